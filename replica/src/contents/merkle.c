@@ -2,6 +2,7 @@
  * for the last one, so that their ids are inner nodes of the same tree: whoever has these needs no bytes to
  * check those above. */
 #include "contents/merkle_pair.h"
+#include "contents/merkle_wide.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 
 #define LEAVES_PER_CHUNK 16
+_Static_assert(LEAVES_PER_CHUNK == MERKLE_WIDE_LEAVES, "a full chunk is hashed in one pass");
 
 static void digest(EVP_MD_CTX *context, uint8_t prefix, const void *a, size_t a_n, const void *b, size_t b_n,
                    struct replica_hash *ret_hash)
@@ -49,17 +51,31 @@ static void fold_in_place(EVP_MD_CTX *context, struct replica_hash *ids, size_t 
     }
 }
 
+/* The ids of as many of the first leaves as this processor hashes faster together. Returns how many. */
+static size_t hash_together(const uint8_t *bytes, size_t n, struct replica_hash ret_ids[LEAVES_PER_CHUNK])
+{
+    size_t count = 0;
+    if (merkle_pair_is_there()) {
+        for (; (count + 2) * REPLICA_LEAF_SIZE <= n; count += 2)
+            merkle_pair_hash(bytes + count * REPLICA_LEAF_SIZE, bytes + (count + 1) * REPLICA_LEAF_SIZE,
+                             &ret_ids[count]);
+    } else if (n == REPLICA_CHUNK_SIZE && merkle_wide_is_there()) {
+        merkle_wide_hash(bytes, ret_ids);
+        count = MERKLE_WIDE_LEAVES;
+    }
+    return count;
+}
+
 void replica_merkle_chunk(const void *data, size_t n, struct replica_hash *ret_hash)
 {
     struct replica_hash leaves[LEAVES_PER_CHUNK];
     EVP_MD_CTX *context = context_new();
     const uint8_t *bytes = data;
-    size_t count = 0, at = 0;
+    size_t count;
     assert(n >= 1);
     assert(n <= REPLICA_CHUNK_SIZE);
-    for (; n - at >= 2 * REPLICA_LEAF_SIZE && merkle_pair_is_there(); at += 2 * REPLICA_LEAF_SIZE, count += 2)
-        merkle_pair_hash(bytes + at, bytes + at + REPLICA_LEAF_SIZE, &leaves[count]);
-    for (; at < n; at += REPLICA_LEAF_SIZE) {
+    count = hash_together(bytes, n, leaves);
+    for (size_t at = count * REPLICA_LEAF_SIZE; at < n; at += REPLICA_LEAF_SIZE) {
         size_t size = n - at < REPLICA_LEAF_SIZE ? n - at : REPLICA_LEAF_SIZE;
         digest(context, 0, bytes + at, size, NULL, 0, &leaves[count++]);
     }

@@ -2,26 +2,14 @@
 
 #if defined __x86_64__ && __has_include(<sys/platform/x86.h>)
 
+#include "contents/merkle_sha256.h"
+
 #include <immintrin.h>
 #include <string.h>
 #include <sys/platform/x86.h>
 
-#define BLOCK_SIZE 64
-#define WITH_SHA   __attribute__((target("sha,sse4.1,ssse3")))
-#define INLINE     static inline __attribute__((always_inline)) WITH_SHA
-
-/* FIPS 180-4, 4.2.2 and 5.3.3 */
-static const uint32_t K[64] = {
-    0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
-    0xd807aa98, 0x12835b01, 0x243185be, 0x550c7dc3, 0x72be5d74, 0x80deb1fe, 0x9bdc06a7, 0xc19bf174,
-    0xe49b69c1, 0xefbe4786, 0x0fc19dc6, 0x240ca1cc, 0x2de92c6f, 0x4a7484aa, 0x5cb0a9dc, 0x76f988da,
-    0x983e5152, 0xa831c66d, 0xb00327c8, 0xbf597fc7, 0xc6e00bf3, 0xd5a79147, 0x06ca6351, 0x14292967,
-    0x27b70a85, 0x2e1b2138, 0x4d2c6dfc, 0x53380d13, 0x650a7354, 0x766a0abb, 0x81c2c92e, 0x92722c85,
-    0xa2bfe8a1, 0xa81a664b, 0xc24b8b70, 0xc76c51a3, 0xd192e819, 0xd6990624, 0xf40e3585, 0x106aa070,
-    0x19a4c116, 0x1e376c08, 0x2748774c, 0x34b0bcb5, 0x391c0cb3, 0x4ed8aa4a, 0x5b9cca4f, 0x682e6ff3,
-    0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2};
-static const uint32_t BEGIN[8] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
-                                  0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19};
+#define WITH_SHA __attribute__((target("sha,sse4.1,ssse3")))
+#define INLINE   static inline __attribute__((always_inline)) WITH_SHA
 
 /* One leaf's hash so far, as the instructions want it, and the words of the block in hand, of which they need
  * the last sixteen. */
@@ -46,7 +34,7 @@ INLINE void add_quarter(struct lane *lane, const uint8_t *block, int i)
             _mm_add_epi32(_mm_sha256msg1_epu32(words[i % 4], words[(i + 1) % 4]), seventh),
             words[(i + 3) % 4]);
     }
-    sum = _mm_add_epi32(words[i % 4], _mm_loadu_si128((const __m128i *)(const void *)&K[4 * i]));
+    sum = _mm_add_epi32(words[i % 4], _mm_loadu_si128((const __m128i *)(const void *)&SHA256_K[4 * i]));
     lane->cdgh = _mm_sha256rnds2_epu32(lane->cdgh, lane->abef, sum);
     lane->abef = _mm_sha256rnds2_epu32(lane->abef, lane->cdgh, _mm_shuffle_epi32(sum, 0x0e));
 }
@@ -60,7 +48,7 @@ INLINE void add_quarters(struct lane lanes[2], const uint8_t *one, const uint8_t
 INLINE void add_blocks(struct lane lanes[2], const uint8_t *one, const uint8_t *other, size_t n)
 {
     struct lane a = lanes[0], b = lanes[1];
-    for (; n > 0; n--, one += BLOCK_SIZE, other += BLOCK_SIZE) {
+    for (; n > 0; n--, one += SHA256_BLOCK_SIZE, other += SHA256_BLOCK_SIZE) {
         struct lane now[2] = {a, b};
         add_quarters(now, one, other, 0);
         add_quarters(now, one, other, 1);
@@ -95,8 +83,10 @@ static int word(const uint32_t *words, int i)
 WITH_SHA static void begin(struct lane *lane)
 {
     memset(lane, 0, sizeof *lane);
-    lane->abef = _mm_set_epi32(word(BEGIN, 0), word(BEGIN, 1), word(BEGIN, 4), word(BEGIN, 5));
-    lane->cdgh = _mm_set_epi32(word(BEGIN, 2), word(BEGIN, 3), word(BEGIN, 6), word(BEGIN, 7));
+    lane->abef = _mm_set_epi32(word(SHA256_BEGIN, 0), word(SHA256_BEGIN, 1), word(SHA256_BEGIN, 4),
+                               word(SHA256_BEGIN, 5));
+    lane->cdgh = _mm_set_epi32(word(SHA256_BEGIN, 2), word(SHA256_BEGIN, 3), word(SHA256_BEGIN, 6),
+                               word(SHA256_BEGIN, 7));
 }
 
 WITH_SHA static void end(const struct lane *lane, struct replica_hash *ret_id)
@@ -109,28 +99,30 @@ WITH_SHA static void end(const struct lane *lane, struct replica_hash *ret_id)
 
 /* What is hashed of a leaf is a zero and its bytes: so the first block has one byte less of it, and the last
  * one a single byte, the mark of the end, and the length in bits. */
-static void make_ends(const uint8_t *leaf, uint8_t ret_first[BLOCK_SIZE], uint8_t ret_last[BLOCK_SIZE])
+static void make_ends(const uint8_t *leaf, uint8_t ret_first[SHA256_BLOCK_SIZE],
+                      uint8_t ret_last[SHA256_BLOCK_SIZE])
 {
     const uint64_t bits = 8 * (REPLICA_LEAF_SIZE + 1);
-    memset(ret_last, 0, BLOCK_SIZE);
+    memset(ret_last, 0, SHA256_BLOCK_SIZE);
     ret_first[0] = 0;
-    memcpy(ret_first + 1, leaf, BLOCK_SIZE - 1);
+    memcpy(ret_first + 1, leaf, SHA256_BLOCK_SIZE - 1);
     ret_last[0] = leaf[REPLICA_LEAF_SIZE - 1];
     ret_last[1] = 0x80;
     for (int i = 0; i < 8; i++)
-        ret_last[BLOCK_SIZE - 1 - i] = (uint8_t)(bits >> (8 * i));
+        ret_last[SHA256_BLOCK_SIZE - 1 - i] = (uint8_t)(bits >> (8 * i));
 }
 
 WITH_SHA void merkle_pair_hash(const uint8_t *one, const uint8_t *other, struct replica_hash ret_ids[2])
 {
-    uint8_t first[2][BLOCK_SIZE], last[2][BLOCK_SIZE];
+    uint8_t first[2][SHA256_BLOCK_SIZE], last[2][SHA256_BLOCK_SIZE];
     struct lane lanes[2];
     begin(&lanes[0]);
     begin(&lanes[1]);
     make_ends(one, first[0], last[0]);
     make_ends(other, first[1], last[1]);
     add_blocks(lanes, first[0], first[1], 1);
-    add_blocks(lanes, one + BLOCK_SIZE - 1, other + BLOCK_SIZE - 1, REPLICA_LEAF_SIZE / BLOCK_SIZE - 1);
+    add_blocks(lanes, one + SHA256_BLOCK_SIZE - 1, other + SHA256_BLOCK_SIZE - 1,
+               REPLICA_LEAF_SIZE / SHA256_BLOCK_SIZE - 1);
     add_blocks(lanes, last[0], last[1], 1);
     end(&lanes[0], &ret_ids[0]);
     end(&lanes[1], &ret_ids[1]);

@@ -13,6 +13,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include <xxhash.h>
+#if defined __x86_64__ && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h> /* the same sums, by the widest registers that this processor has */
+#endif
 
 #define THREADS_MAX 8                   /* hash as fast as memory is read */
 #define THREAD_SIZE ((uint64_t)4 << 20) /* for each thread at least: below, it costs as much as its hashing */

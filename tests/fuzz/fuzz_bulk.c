@@ -36,13 +36,13 @@ static int write_stream(void *context, const void *bytes, size_t n, bool more)
     return 0;
 }
 
-static void read_plain(const uint8_t *data, size_t n, uint8_t *bytes, uint8_t *scratch)
+static void read_plain(const uint8_t *data, size_t n, uint8_t *bytes)
 {
     struct stream stream = {.bytes = (uint8_t *)data, .n = n};
     const struct node_bulk_wire wire = {.context = &stream, .read = read_stream};
     uint8_t head[NODE_PIECE_HEAD_SIZE];
     size_t size, before = 0;
-    while (node_bulk_record_read_piece(&wire, NULL, head, bytes, &size, scratch) == 0) {
+    while (node_bulk_record_read_piece(&wire, NULL, head, bytes, &size) == 0) {
         assert(size > 0 && size <= NODE_PIECE_SIZE_MAX);
         assert(stream.at == before + NODE_BULK_HEAD_SIZE + size);
         before = stream.at;
@@ -71,7 +71,7 @@ static void read_sealed(const uint8_t *data, size_t n, uint8_t *bytes, uint8_t *
     for (size_t i = 2; i + 3 <= n; i += 3)
         stream.bytes[((size_t)data[i] << 8 | data[i + 1]) % whole] ^= data[i + 2];
     same = stream.n == whole && memcmp(before, stream.bytes, whole) == 0;
-    assert((node_bulk_record_read_piece(&wire, in, head, bytes, &size, scratch) == 0) == same);
+    assert((node_bulk_record_read_piece(&wire, in, head, bytes, &size) == 0) == same);
     assert(!same || (size == sizeof TEXT && memcmp(bytes, TEXT, size) == 0));
     free(before);
     free(stream.bytes);
@@ -81,9 +81,9 @@ static void read_sealed(const uint8_t *data, size_t n, uint8_t *bytes, uint8_t *
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    static uint8_t bytes[NODE_PIECE_SIZE_MAX], scratch[NODE_BULK_SCRATCH_SIZE];
+    static uint8_t bytes[NODE_BULK_PIECE_SPACE], scratch[NODE_BULK_SCRATCH_SIZE];
     if (n > 0 && data[0] % 2 == 0)
-        read_plain(data + 1, n - 1, bytes, scratch);
+        read_plain(data + 1, n - 1, bytes);
     else if (n > 0)
         read_sealed(data + 1, n - 1, bytes, scratch);
     return 0;

@@ -44,7 +44,7 @@ static int write_stream(void *context, const void *bytes, size_t n, bool more)
 
 static struct stream stream;
 static const struct node_bulk_wire wire = {&stream, read_stream, write_stream};
-static uint8_t sent[NODE_PIECE_SIZE_MAX], got[NODE_PIECE_SIZE_MAX], scratch[NODE_BULK_SCRATCH_SIZE];
+static uint8_t sent[NODE_PIECE_SIZE_MAX], got[NODE_BULK_PIECE_SPACE], scratch[NODE_BULK_SCRATCH_SIZE];
 static const uint8_t KEY[NODE_BULK_KEY_SIZE] = {1, 2, 3};
 
 struct ends {
@@ -99,7 +99,7 @@ static void pieces_come_out_as_they_went_in(void **state)
             size_t n = draw_size(), got_n;
             draw_piece(head, n);
             assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, head, sent, n, scratch), 0);
-            assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, got_head, got, &got_n, scratch), 0);
+            assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, got_head, got, &got_n), 0);
             assert_int_equal(got_n, n);
             assert_memory_equal(got_head, head, sizeof head);
             assert_memory_equal(got, sent, n);
@@ -119,8 +119,7 @@ static void what_was_changed_is_refused(void **state)
         draw_piece(head, n);
         assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, head, sent, n, scratch), 0);
         stream.bytes[randombytes_uniform((uint32_t)stream.n)] ^= (uint8_t)(1u << randombytes_uniform(8));
-        assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, head, got, &got_n, scratch),
-                         REPLICA_E_DENIED);
+        assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, head, got, &got_n), REPLICA_E_DENIED);
         close_ends(&ends);
     }
 }
@@ -153,8 +152,7 @@ static void a_size_beyond_a_chunk_is_malformed(void **state)
         for (int byte = 0; byte < 4; byte++)
             head[NODE_PIECE_HEAD_SIZE + byte] = (uint8_t)(wrong[i] >> (24 - 8 * byte));
         write_stream(&stream, head, sizeof head, false);
-        assert_int_equal(node_bulk_record_read_piece(&wire, NULL, head, got, &n, scratch),
-                         REPLICA_E_MALFORMED);
+        assert_int_equal(node_bulk_record_read_piece(&wire, NULL, head, got, &n), REPLICA_E_MALFORMED);
         close_ends(&ends);
     }
 }

@@ -25,7 +25,7 @@
 #include <semaphore.h>
 
 /* Connections that others opened to us. A node takes a content from ten others at once; this is for a few of
- * them. Each has a thread and 1.3 MiB. */
+ * them. Each has a thread and 1 MiB. */
 #define NODE_BULK_INBOUND_MAX 64
 /* Of one peer, both ways: on a fast network one processor at each end is not enough. */
 #define NODE_BULK_PEER_STREAMS_MAX 4
@@ -86,8 +86,8 @@ struct node_bulk_stream {
     bool ended;                       /* its thread has nothing to do any more, and is to be joined */
     struct node_bulk_cipher *out, *in;
     struct node_turn *turn;
-    uint8_t *bytes, *scratch;
-    int waits_for; /* bytes that the kernel gathers before it wakes the thread */
+    uint8_t *bytes, *scratch; /* the latter only where it sends */
+    int waits_for;            /* bytes that the kernel gathers before it wakes the thread */
 };
 
 struct node_bulk_ticket {

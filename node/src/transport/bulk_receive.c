@@ -71,8 +71,7 @@ static void *run(void *context)
     if (code == 0)
         code = wire.write(wire.context, seal, sizeof seal, false);
     while (code == 0) {
-        code = node_bulk_record_read_piece(&wire, plain ? NULL : stream->in, head, stream->bytes, &n,
-                                           stream->scratch);
+        code = node_bulk_record_read_piece(&wire, plain ? NULL : stream->in, head, stream->bytes, &n);
         if (code == 0)
             code = hand_over(stream, head, n);
     }

@@ -161,23 +161,23 @@ int node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_
     return code == 0 ? wire->write(wire->context, bytes, n, false) : code;
 }
 
-static int read_record(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher, void *plain,
-                       size_t n, uint8_t *scratch)
+/* It is decrypted where it lies, which the processor's cache has just then. Its tag lies behind it meanwhile. */
+static int read_record(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher, uint8_t *bytes,
+                       size_t n)
 {
     int code;
     if (cipher == NULL)
-        return wire->read(wire->context, plain, n);
-    code = wire->read(wire->context, scratch, n + NODE_BULK_TAG_SIZE);
-    return code == 0 ? node_bulk_record_open(cipher, scratch, n, plain) : code;
+        return wire->read(wire->context, bytes, n);
+    code = wire->read(wire->context, bytes, n + NODE_BULK_TAG_SIZE);
+    return code == 0 ? node_bulk_record_open(cipher, bytes, n, bytes) : code;
 }
 
 int node_bulk_record_read_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n,
-                                uint8_t *scratch)
+                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n)
 {
-    uint8_t head[NODE_BULK_HEAD_SIZE];
+    uint8_t head[NODE_BULK_HEAD_SIZE + NODE_BULK_TAG_SIZE];
     size_t n, size;
-    int code = read_record(wire, cipher, head, sizeof head, scratch);
+    int code = read_record(wire, cipher, head, NODE_BULK_HEAD_SIZE);
     if (code != 0)
         return code;
     n = read_size(head);
@@ -187,7 +187,7 @@ int node_bulk_record_read_piece(const struct node_bulk_wire *wire, struct node_b
     *ret_n = n;
     for (; code == 0 && n > 0; n -= size, bytes += size) {
         size = record_size(n);
-        code = read_record(wire, cipher, bytes, size, scratch);
+        code = read_record(wire, cipher, bytes, size);
     }
     return code;
 }

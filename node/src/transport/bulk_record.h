@@ -17,7 +17,9 @@
  * processor's cache then; smaller ones only mean more calls. */
 #define NODE_BULK_RECORD_MAX ((size_t)256 << 10)
 #define NODE_BULK_HEAD_SIZE  (NODE_PIECE_HEAD_SIZE + 4)
-/* What a sender or a receiver of records works in: a sealed head and a sealed record. */
+/* What a receiver reads a piece into: the tag of its last record lies behind it. */
+#define NODE_BULK_PIECE_SPACE (NODE_PIECE_SIZE_MAX + NODE_BULK_TAG_SIZE)
+/* What a sender of records works in: a sealed head and a sealed record. */
 #define NODE_BULK_SCRATCH_SIZE (NODE_BULK_HEAD_SIZE + NODE_BULK_RECORD_MAX + 2 * NODE_BULK_TAG_SIZE)
 
 /* One direction of one connection. Its key is used for nothing else, and its records are counted: that number
@@ -30,7 +32,7 @@ void node_bulk_record_cipher_destroy(struct node_bulk_cipher **cipher);
 /* n plain bytes (0 … RECORD_MAX) become n + TAG_SIZE at sealed. Errors: LIMIT (the key has been used up: the
  * connection must end). */
 int node_bulk_record_seal(struct node_bulk_cipher *cipher, const void *plain, size_t n, uint8_t *sealed);
-/* The other way; n is without the tag. Errors: LIMIT, DENIED (not what was sealed: plain holds nothing to
+/* The other way; n is without the tag, and plain may be sealed itself. Errors: LIMIT, DENIED (not what was sealed: plain holds nothing to
  * rely on). */
 int node_bulk_record_open(struct node_bulk_cipher *cipher, const uint8_t *sealed, size_t n, void *plain);
 
@@ -58,10 +60,9 @@ void node_bulk_record_pack_head(const uint8_t piece[NODE_PIECE_HEAD_SIZE], size_
 int node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
                                  const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n,
                                  uint8_t *scratch);
-/* bytes: NODE_PIECE_SIZE_MAX of them. Errors: the wire's; DENIED; MALFORMED (no such size): the stream cannot
+/* bytes: NODE_BULK_PIECE_SPACE of them. Errors: the wire's; DENIED; MALFORMED (no such size): the stream cannot
  * be read any further. */
 int node_bulk_record_read_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n,
-                                uint8_t *scratch);
+                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n);
 
 #endif

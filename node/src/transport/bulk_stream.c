@@ -116,13 +116,15 @@ int node_bulk_stream_ready(struct node_bulk_stream *stream)
 {
     const struct timeval stall = {.tv_sec = STALL_S};
     const int on = 1, unsent = UNSENT_MAX;
+    const bool sends = stream->peer != NULL;
     assert(stream->fd >= 0 && stream->bytes == NULL);
     setsockopt(stream->fd, SOL_SOCKET, SO_SNDTIMEO, &stall, sizeof stall);
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
-    stream->bytes = malloc(NODE_PIECE_SIZE_MAX);
-    stream->scratch = malloc(NODE_BULK_SCRATCH_SIZE);
-    return stream->bytes != NULL && stream->scratch != NULL ? 0 : REPLICA_E_NOMEM;
+    stream->bytes = malloc(NODE_BULK_PIECE_SPACE);
+    if (sends)
+        stream->scratch = malloc(NODE_BULK_SCRATCH_SIZE);
+    return stream->bytes != NULL && (!sends || stream->scratch != NULL) ? 0 : REPLICA_E_NOMEM;
 }
 
 void node_bulk_stream_sleep(const struct node_bulk *bulk, uint64_t us)

@@ -167,7 +167,7 @@ int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_even
         update->again = true; /* more may be wanted before that: they share messages */
     else
         swarm_source_pump(swarm, update);
-    swarm_send_news_due(swarm, update);
+    swarm_news_tell_due(swarm, update);
     swarm_fetch_progress_due(swarm, update);
     swarm_serve_upload_some(swarm, update);
     swarm_turn_give(swarm, update);

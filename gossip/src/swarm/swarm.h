@@ -144,7 +144,8 @@ struct swarm_holder {
     struct swarm_fetch *fetch;
     struct swarm_peer *peer;
     struct swarm_link ready;
-    uint64_t *bits; /* PARTIAL: chunks it has; NULL: none */
+    uint64_t *bits;   /* PARTIAL: chunks it has; NULL: none */
+    uint32_t present; /* … and how many these are */
     uint16_t volume;
     uint8_t state;   /* enum swarm_holding */
     uint32_t ids;    /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
@@ -152,7 +153,6 @@ struct swarm_holder {
     bool opened;     /* this node asked for that */
     bool connecting; /* a CONNECT is unanswered */
     bool rotten;     /* a chunk of its was wrong: that may have been its disk */
-    bool begun;      /* PARTIAL: it has some chunk */
     bool turns;      /* it gives turns: chunks are asked for when it says so */
     bool fetches;    /* it takes part in fetching the content, too */
     bool told;       /* … and was told that this node does */
@@ -160,6 +160,9 @@ struct swarm_holder {
     bool far;        /* it is in another zone */
     uint64_t zone;
     uint64_t wished_ms;
+    /* What it was told at news_ms: so many of the fetch's news, and the ids of so many pages */
+    uint32_t news_told, ids_told;
+    uint64_t news_ms;
 };
 
 /* A receiver that would take chunks of a content from this node. */
@@ -242,7 +245,7 @@ struct swarm_large {
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
     uint64_t slow_until_ms;  /* all that he gets beforehand was here lately: he reads slower than it comes */
     struct swarm_narrow *narrow; /* NULL: all of it is to be here, or may be */
-    uint32_t *news;              /* chunks that arrived and were not told of */
+    uint32_t *news;              /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
     struct swarm_link telling; /* in swarm->telling */
     uint64_t told_ms, tell_at_ms;
@@ -299,17 +302,13 @@ struct swarm_item {
     int code;
 };
 
-/* How many chunks a node gives, and takes, at once in turns: four, which share the link, so that one that is held
- * up at its other end leaves none of it idle. More would each take longer, and are on their way to others later. On
- * fast links, what passes within SWARM_PACE_MS, to bridge the time that a turn's messages take. */
+/* The least and the most chunks that a node gives, and takes, at once in turns (swarm_pace.c). */
 #define SWARM_PACE_MIN 4
 #define SWARM_PACE_MAX 16
-#define SWARM_PACE_MS  150
 struct swarm_pace {
     uint64_t since_ms;
-    uint32_t n, at_once; /* chunks since then; 0: SWARM_PACE_MIN */
+    uint32_t n, at_once; /* chunks since then, and in the time that was measured last */
 };
-void swarm_turn_note_pace(struct swarm_pace *pace, uint64_t now_ms); /* a chunk is through */
 
 /* How long chunks take this node, beside what they take others (swarm_zone.c). */
 struct swarm_lag {
@@ -408,8 +407,6 @@ void swarm_arrival_of_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetc
                             uint32_t index, uint64_t bytes, struct gossip_update *update);
 void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                  struct gossip_update *update);
-/* Others are to hear soon what is here now. */
-void swarm_arrival_tell_later(struct gossip_swarm *swarm, struct swarm_large *large);
 /* The content vanished: begin anew. */
 void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                            struct gossip_update *update);
@@ -436,6 +433,7 @@ void swarm_holder_set_wished(struct gossip_swarm *swarm, struct swarm_holder *ho
 bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch); /* a reader waits for it */
 bool swarm_holder_is_alive(const struct gossip_swarm *swarm, const struct replica_id *store);
 bool swarm_holder_has(const struct swarm_holder *holder, uint32_t chunk);
+void swarm_holder_set_chunk(struct swarm_holder *holder, uint32_t chunk, bool has); /* it has bits */
 /* Takes in what a peer says that it has. */
 void swarm_holder_learn(struct gossip_swarm *swarm, struct swarm_holder *holder, enum swarm_holding state,
                         const uint8_t *bitmap, size_t n, uint32_t ids);
@@ -531,13 +529,32 @@ void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
                     const struct replica_content_id *content, enum swarm_holding state,
                     const struct replica_id *others, size_t others_n, struct gossip_update *update);
-/* What arrived since, to everybody connected; whole: all of it. */
-void swarm_send_news(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool whole,
-                     struct gossip_update *update);
-/* To a complete holder, which hears no news, that a chunk of its is here. */
-void swarm_send_arrived(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t chunk,
-                        struct gossip_update *update);
-void swarm_send_news_due(struct gossip_swarm *swarm, struct gossip_update *update);
+/* These chunks are here; whole: all are. */
+void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
+                     const uint32_t *chunks, uint32_t n, struct gossip_update *update);
+
+/* swarm_news.c: when other receivers hear what has changed here. A chunk has come, or more ids of chunks, or the last piece; … */
+void swarm_news_of_chunk(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
+                         struct gossip_update *update);
+void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
+void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                       struct gossip_update *update);
+/* … a chunk has gone, or all have. */
+void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk);
+void swarm_news_forget(struct swarm_large *large);
+/* Its receiver is about to choose among the chunks that are here. */
+void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish,
+                            struct gossip_update *update);
+void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update);
+
+/* swarm_pace.c: how many chunks are on their way at once */
+void swarm_pace_note(struct swarm_pace *pace, uint64_t now_ms); /* a chunk is through */
+uint32_t swarm_pace_at_once(const struct swarm_pace *pace, const struct replica_content_id *content);
+/* Whether there is a place for another chunk of that holder's, and whether it is worth telling it so. */
+bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+/* Chunks that one holder, of this zone or of another, may give in a turn. */
+uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far);
 
 /* Times what a transfer takes that it is waited for; then others go on beside it. */
 #define SWARM_PATIENCE 3
@@ -654,6 +671,16 @@ static inline void swarm_bit_set(uint64_t *bits, uint32_t index, bool value)
 static inline size_t swarm_bit_words(uint32_t n)
 {
     return ((size_t)n + 63) / 64;
+}
+
+/* Of n bits, behind which their last word has zeros. */
+static inline uint32_t swarm_bit_count(const uint64_t *bits, uint32_t n)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < swarm_bit_words(n); i++)
+        for (uint64_t word = bits[i]; word != 0; word &= word - 1)
+            count++;
+    return count;
 }
 
 #endif

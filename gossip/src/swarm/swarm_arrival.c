@@ -1,11 +1,9 @@
-/* What of a content is here: found when a fetch resumes, or arrived; who is told of it; and how a fetch ends.
- */
+/* What of a content is here: found when a fetch resumes, or arrived; and how a fetch ends. */
 #include "swarm/swarm.h"
 
 #include "replica/error.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Resuming: which pieces an earlier life left here, in slices. */
@@ -114,7 +112,8 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
     memset(large->have, 0, swarm_bit_words(large->chunks) * sizeof(uint64_t));
     memset(large->pages_have, 0, swarm_bit_words(large->pages) * sizeof(uint64_t));
     large->root = large->pages == 1;
-    large->present = large->page_low = large->ids_low = large->news_n = 0;
+    large->present = large->page_low = large->ids_low = 0;
+    swarm_news_forget(large);
     swarm_narrow_forget(large);
     swarm_arrival_scan(swarm, fetch);
 }
@@ -130,7 +129,7 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
         gossip_update_answer(update, SWARM_ITEM(link, struct swarm_waiter, in_fetch)->token, 0, NULL, false);
     gossip_update_note(update, GOSSIP_NOTE_HAVE, &swarm->volumes[fetch->volume], NULL, &fetch->content);
     if (fetch->large != NULL)
-        swarm_send_news(swarm, fetch, true, update);
+        swarm_news_of_end(swarm, fetch, update);
     swarm_fetch_destroy(swarm, fetch);
     return true;
 }
@@ -179,46 +178,6 @@ void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch 
     }
 }
 
-/* Others hear of some chunks at once, since each message costs all that it wakes. Half of the time that a chunk needs from being
- * asked for until it is here is two chunks' time on a link that is busy; later news would keep links waiting. */
-static uint64_t news_wait_ms(const struct gossip_swarm *swarm)
-{
-    uint64_t wait_ms = swarm->taking[0].ms / 2;
-    return wait_ms > SWARM_HAVE_MS ? wait_ms : SWARM_HAVE_MS;
-}
-
-void swarm_arrival_tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
-{
-    if (!swarm_link_alone(&large->telling))
-        return;
-    large->tell_at_ms = swarm->now_ms + news_wait_ms(swarm);
-    swarm_link_append(&swarm->telling, &large->telling);
-}
-
-static void tell_soon(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
-{
-    struct swarm_large *large = fetch->large;
-    if (large->news_n == SWARM_HAVE_MAX || swarm->now_ms >= large->told_ms + news_wait_ms(swarm))
-        swarm_send_news(swarm, fetch, false, update);
-    else
-        swarm_arrival_tell_later(swarm, large);
-}
-
-static void add_news(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
-                     struct gossip_update *update)
-{
-    struct swarm_large *large = fetch->large;
-    if (large->news == NULL)
-        large->news = malloc(SWARM_HAVE_MAX * sizeof large->news[0]);
-    if (large->news == NULL) {
-        swarm->no_memory = true;
-        return;
-    }
-    assert(large->news_n < SWARM_HAVE_MAX);
-    large->news[large->news_n++] = chunk;
-    tell_soon(swarm, fetch, update);
-}
-
 /* The ids of a page's chunks are here, so that others may have them from this node. */
 static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t page,
                      struct gossip_update *update)
@@ -227,7 +186,7 @@ static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint
     scan_page(swarm, fetch, page);
     raise_page_low(fetch);
     if (fetch->large->ids_low > before)
-        tell_soon(swarm, fetch, update);
+        swarm_news_of_ids(swarm, fetch, update);
 }
 
 static void cancel_others(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint8_t kind, uint32_t index)
@@ -269,7 +228,7 @@ void swarm_arrival_of_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetc
             if (known)
                 swarm->duplicate_bytes += bytes;
             else
-                add_news(swarm, fetch, index, update);
+                swarm_news_of_chunk(swarm, fetch, index, update);
         }
         raise_page_low(fetch);
         swarm_arrival_answer_ranges(swarm, fetch, update);

@@ -20,10 +20,7 @@ static void check_narrow(const struct gossip_swarm *swarm, const struct swarm_fe
 static void check_large(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    uint32_t present = 0;
-    for (uint32_t chunk = 0; chunk < large->chunks; chunk++)
-        present += swarm_bit(large->have, chunk);
-    assert(present == large->present);
+    assert(swarm_bit_count(large->have, large->chunks) == large->present);
     assert(large->page_low <= large->ids_low); /* a page is complete only if its ids are known */
     assert(fetch->scanning || large->ids_low == large->pages ||
            !swarm_bit(large->pages_have, large->ids_low));
@@ -31,6 +28,10 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
         const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
         if (request->kind == REPLICA_PIECE_CHUNK)
             assert(swarm_bit(large->asked, request->index));
+    }
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+        assert(holder->news_told <= large->news_n);
+        assert(holder->present == (holder->bits == NULL ? 0 : swarm_bit_count(holder->bits, large->chunks)));
     }
     assert(large->news_n == 0 || !swarm_link_alone(&large->telling));
     if (large->narrow != NULL)

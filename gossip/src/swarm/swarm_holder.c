@@ -224,12 +224,20 @@ void swarm_holder_learn(struct gossip_swarm *swarm, struct swarm_holder *holder,
         swarm->no_memory = true;
         return;
     }
-    holder->begun = n > 0;
     memset(holder->bits, 0, swarm_bit_words(large->chunks) * sizeof(uint64_t));
     for (size_t i = 0; i < n && i * 8 < large->chunks; i++)
         holder->bits[i / 8] |= (uint64_t)bitmap[i] << (i % 8 * 8);
     if (large->chunks % 64 != 0) /* bits past the end mean nothing */
         holder->bits[large->chunks / 64] &= ((uint64_t)1 << (large->chunks % 64)) - 1;
+    holder->present = swarm_bit_count(holder->bits, large->chunks);
+}
+
+void swarm_holder_set_chunk(struct swarm_holder *holder, uint32_t chunk, bool has)
+{
+    if (swarm_bit(holder->bits, chunk) == has)
+        return;
+    swarm_bit_set(holder->bits, chunk, has);
+    holder->present = has ? holder->present + 1 : holder->present - 1;
 }
 
 bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch)

@@ -172,9 +172,8 @@ static void take_news(struct gossip_swarm *swarm, struct swarm_holder *holder, b
     if (holder->state != SWARM_PARTIAL || holder->bits == NULL)
         swarm_holder_learn(swarm, holder, SWARM_PARTIAL, NULL, 0, ids);
     holder->ids = ids;
-    holder->begun = holder->begun || n > 0;
     for (size_t i = 0; i < n && holder->bits != NULL; i++)
-        swarm_bit_set(holder->bits, chunks[i], true);
+        swarm_holder_set_chunk(holder, chunks[i], true);
 }
 
 static int on_have(struct gossip_swarm *swarm, const struct gossip_principal *from,

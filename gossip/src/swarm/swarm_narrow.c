@@ -104,17 +104,12 @@ bool swarm_narrow_tells(const struct swarm_large *large)
 
 static void lose(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk)
 {
-    uint32_t n = 0;
     swarm_bit_set(large->have, chunk, false);
     large->present--;
     if (large->page_low > chunk / REPLICA_PAGE_CHUNKS)
         large->page_low = chunk / REPLICA_PAGE_CHUNKS;
-    for (uint32_t i = 0; i < large->news_n; i++) /* what others have not heard of they never will */
-        if (large->news[i] != chunk)
-            large->news[n++] = large->news[i];
-    large->news_n = n;
     large->narrow->lost_n++;
-    swarm_arrival_tell_later(swarm, large);
+    swarm_news_of_loss(swarm, large, chunk);
 }
 
 /* Moves the hand until something went, or `rounds` times round. */

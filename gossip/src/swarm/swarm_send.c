@@ -98,66 +98,19 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
     send(swarm, to, SWARM_MAP, update);
 }
 
-/* Whether a fetch's news concern that holder. */
-static bool hears_news(const struct swarm_holder *holder)
+void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
+                     const uint32_t *chunks, uint32_t n, struct gossip_update *update)
 {
-    return !holder->peer->dead && (holder->state == SWARM_PARTIAL || holder->connecting);
-}
-
-/* All that is here, to those who believe that there is more. */
-static void send_maps(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                      struct gossip_update *update)
-{
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        if (hears_news(holder))
-            swarm_send_map(swarm, &holder->peer->store, &fetch->content, SWARM_PARTIAL, NULL, 0, update);
-    fetch->large->narrow->lost_n = 0;
-}
-
-void swarm_send_news(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool whole,
-                     struct gossip_update *update)
-{
-    struct swarm_large *large = fetch->large;
-    const bool tells = !whole && swarm_narrow_tells(large);
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 4);
-    replica_pack_content_id(&swarm->payload, &fetch->content);
-    replica_pack_bool(&swarm->payload, whole);
-    replica_pack_array(&swarm->payload, whole ? 0 : large->news_n);
-    for (uint32_t i = 0; !whole && i < large->news_n; i++)
-        replica_pack_uint(&swarm->payload, large->news[i]);
-    replica_pack_uint(&swarm->payload, large->ids_low);
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        if (!tells && hears_news(holder))
-            send(swarm, &holder->peer->store, SWARM_HAVE, update);
-    if (tells)
-        send_maps(swarm, fetch, update);
-    large->news_n = 0;
-    large->told_ms = swarm->now_ms;
-    swarm_link_remove(&large->telling);
-}
-
-void swarm_send_arrived(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t chunk,
-                        struct gossip_update *update)
-{
+    assert(n <= SWARM_HAVE_MAX);
     replica_buffer_clear(&swarm->payload);
     replica_pack_array(&swarm->payload, 4);
     replica_pack_content_id(&swarm->payload, &holder->fetch->content);
-    replica_pack_bool(&swarm->payload, false);
-    replica_pack_array(&swarm->payload, 1);
-    replica_pack_uint(&swarm->payload, chunk);
+    replica_pack_bool(&swarm->payload, whole);
+    replica_pack_array(&swarm->payload, n);
+    for (uint32_t i = 0; i < n; i++)
+        replica_pack_uint(&swarm->payload, chunks[i]);
     replica_pack_uint(&swarm->payload, holder->fetch->large->ids_low);
     send(swarm, &holder->peer->store, SWARM_HAVE, update);
-}
-
-void swarm_send_news_due(struct gossip_swarm *swarm, struct gossip_update *update)
-{
-    while (!swarm_link_alone(&swarm->telling)) {
-        struct swarm_large *large = SWARM_ITEM(swarm->telling.next, struct swarm_large, telling);
-        if (large->tell_at_ms > swarm->now_ms)
-            return;
-        swarm_send_news(swarm, large->fetch, false, update);
-    }
 }
 
 void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, const struct replica_id *volume,

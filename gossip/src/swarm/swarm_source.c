@@ -161,7 +161,7 @@ static void lacks(struct swarm_holder *holder, uint8_t kind, uint32_t index)
 {
     bool chunk = kind == REPLICA_PIECE_CHUNK;
     if (holder->state == SWARM_PARTIAL && chunk && holder->bits != NULL)
-        swarm_bit_set(holder->bits, index, false);
+        swarm_holder_set_chunk(holder, index, false);
     else if (holder->state != SWARM_BAD)
         holder->state = SWARM_LACKS;
 }
@@ -247,11 +247,12 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
         return; /* not asked for, and of no use */
     if (request != NULL) {
         if (event->code == 0 && request->turn) {
-            swarm_turn_note_pace(&swarm->taking_pace, swarm->now_ms);
+            swarm_pace_note(&swarm->taking_pace, swarm->now_ms);
             swarm_zone_compare(swarm, swarm->now_ms - request->asked_ms, request->usual_ms);
             swarm->taking[request->far].ms =
                 swarm_smooth(swarm->taking[request->far].ms, swarm->now_ms - request->asked_ms);
-            swarm_send_arrived(swarm, request->holder, request->index, update);
+            /* Its giver waits for this word, before it gives another turn. */
+            swarm_send_have(swarm, request->holder, false, &request->index, 1, update);
         }
         swarm_peer_request_release(swarm, request, false);
     }

@@ -28,67 +28,12 @@
 
 /* Receiving */
 
-void swarm_turn_note_pace(struct swarm_pace *pace, uint64_t now_ms)
-{
-    uint64_t took_ms = now_ms - pace->since_ms;
-    pace->n++;
-    if (took_ms < SWARM_PACE_MS)
-        return;
-    pace->at_once = (uint32_t)(pace->n * (uint64_t)SWARM_PACE_MS / took_ms);
-    pace->n = 0;
-    pace->since_ms = now_ms;
-}
-
-static uint32_t at_once(const struct swarm_pace *pace)
-{
-    if (pace->at_once < SWARM_PACE_MIN)
-        return SWARM_PACE_MIN;
-    return pace->at_once < SWARM_PACE_MAX ? pace->at_once : SWARM_PACE_MAX;
-}
-
 uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_passing passing[2],
                                 bool far)
 {
     if (passing[far].ms > 0)
         return (uint64_t)SWARM_PATIENCE * passing[far].ms;
     return (uint64_t)swarm->options.request_ms_min * (far ? UNKNOWN_FAR : 1) / 2;
-}
-
-/* Each holder gives its share, counted among those that have something: one that always answers first would have all
- * places otherwise, while the links of the others are idle. */
-static bool has_its_share(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
-{
-    const struct swarm_fetch *fetch = holder->fetch;
-    uint32_t holders = 0, given = 0;
-    for (const struct swarm_holder *other = fetch->holders; other != NULL; other = other->next)
-        holders += other == holder ||
-                   (other->wished && other->far == holder->far && swarm_holder_usable(swarm, other));
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        given += request->holder == holder && request->turn && !request->slow;
-    }
-    return given * holders >= at_once(&swarm->taking_pace);
-}
-
-/* What one holder may give in a turn: the others are to have theirs. */
-static uint32_t share_of_turn(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far)
-{
-    uint32_t holders = 0, share;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        holders += holder->turns && holder->far == far && swarm_holder_usable(swarm, holder);
-    share = at_once(&swarm->taking_pace) / (holders > 0 ? holders : 1);
-    return share > 0 ? share : 1;
-}
-
-/* A content of which nothing is on its way takes a chunk in any case: no other one, however large, keeps it waiting. */
-static bool may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
-{
-    uint32_t max = at_once(&swarm->taking_pace);
-    if (holder->fetch->requests_n == 0)
-        return true;
-    if (holder->far && !swarm_zone_has_place(swarm, holder, max))
-        return false;
-    return swarm->taking[holder->far].n < max && !has_its_share(swarm, holder);
 }
 
 /* What takes much longer than usual has a slow link at its other end, and does not fill this one. Or its receiver will never
@@ -138,7 +83,8 @@ void swarm_turn_pass_slow(struct gossip_swarm *swarm)
 
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
-    if ((holder->wished && swarm->now_ms < holder->wished_ms + SWARM_WISH_MS) || !may_take(swarm, holder))
+    if ((holder->wished && swarm->now_ms < holder->wished_ms + SWARM_WISH_MS) ||
+        !swarm_pace_may_wish(swarm, holder))
         return;
     swarm_holder_set_wished(swarm, holder, true);
     holder->wished_ms = swarm->now_ms;
@@ -156,11 +102,11 @@ void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from,
     if (holder != NULL && fetch->large != NULL && fetch->begun && !fetch->scanning &&
         swarm_holder_usable(swarm, holder)) {
         struct replica_piece piece;
-        uint32_t share = share_of_turn(swarm, fetch, holder->far);
+        uint32_t share = swarm_pace_share(swarm, fetch, holder->far);
         holder->wished_ms = swarm->now_ms;
         if (chunks > share)
             chunks = share;
-        for (; taken < chunks && may_take(swarm, holder) &&
+        for (; taken < chunks && swarm_pace_may_take(swarm, holder) &&
                swarm_pick(swarm, holder, holder->state == SWARM_WHOLE ? first : SWARM_FROM_ANY, &piece);
              taken++) {
             struct swarm_request *request = swarm_peer_request_add(
@@ -346,7 +292,7 @@ void swarm_turn_heard_of(struct gossip_swarm *swarm, const struct replica_id *st
             learn_late(swarm, store);
         return;
     }
-    swarm_turn_note_pace(&swarm->giving_pace, swarm->now_ms);
+    swarm_pace_note(&swarm->giving_pace, swarm->now_ms);
     swarm->giving[upload->far].ms =
         swarm_smooth(swarm->giving[upload->far].ms, swarm->now_ms - upload->began_ms);
     swarm_serve_upload_end(swarm, upload);
@@ -374,6 +320,7 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
     if (wish->far)
         swarm->giving_far_n += wish->given;
     swarm_link_append(&swarm->turns_given, &wish->in_turns);
+    swarm_news_before_turn(swarm, wish, update);
     swarm_send_turn(swarm, wish, update);
     return true;
 }
@@ -396,16 +343,26 @@ static void end_unanswered(struct gossip_swarm *swarm)
     }
 }
 
+/* How many more chunks may be on their way before that wish has its turn. Links to other zones may be slow: what is on its way
+ * there takes no places of those in this one. */
+static size_t places_for(const struct gossip_swarm *swarm, const struct swarm_wish *wish, size_t max)
+{
+    size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n,
+           at_once = swarm_pace_at_once(&swarm->giving_pace, &wish->content);
+    if (max > at_once)
+        max = at_once;
+    return under_way < max ? max - under_way : 0;
+}
+
 /* Before others, or they would never have one; so not often. */
-static void give_silent(struct gossip_swarm *swarm, size_t max, struct gossip_update *update)
+static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update)
 {
     bool alone = swarm_link_alone(&swarm->wishes[0]) && swarm_link_alone(&swarm->wishes[1]);
     for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(&swarm->silent) &&
                            (alone || swarm->now_ms >= swarm->silent_ms);
          tries++) {
         struct swarm_wish *wish = SWARM_ITEM(swarm->silent.next, struct swarm_wish, in_turns);
-        size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n;
-        if (under_way >= max)
+        if (places_for(swarm, wish, SWARM_PACE_MAX) == 0)
             return;
         give_turn(swarm, wish, 1, update);
     }
@@ -419,25 +376,23 @@ static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct g
     for (size_t tries = 0;
          tries < TRIES_MAX && swarm->uploading_n < 2 * SWARM_PACE_MAX && !swarm_link_alone(ring);) {
         struct swarm_wish *wish = SWARM_ITEM(ring->next, struct swarm_wish, in_turns);
-        size_t under_way = far ? swarm->giving_far_n : swarm->giving[0].n;
-        if (under_way >= max)
+        size_t places = places_for(swarm, wish, max);
+        if (places == 0)
             return;
         if (wish->peer->silent)
             line_up(swarm, wish);
         else
-            tries += !give_turn(swarm, wish, max - under_way, update);
+            tries += !give_turn(swarm, wish, places, update);
     }
 }
 
-/* Links to other zones may be slow: what is on its way there takes no places of those in this one. And they pass on among
- * themselves what they get: one chunk at a time is enough for them while anybody of this zone waits. */
+/* Other zones pass on among themselves what they get: one chunk at a time is enough for them while anybody of this zone waits. */
 void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    size_t max = at_once(&swarm->giving_pace);
     end_unanswered(swarm);
-    give_silent(swarm, max, update);
-    give_some(swarm, false, max, update);
-    give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : max, update);
+    give_silent(swarm, update);
+    give_some(swarm, false, SWARM_PACE_MAX, update);
+    give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : SWARM_PACE_MAX, update);
     for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
          link = link->next)
         gossip_update_wake(update, answer_due_ms(swarm, SWARM_ITEM(link, struct swarm_wish, in_turns)));

@@ -51,7 +51,7 @@ static bool is_read_apart(const struct gossip_swarm *swarm, const struct swarm_f
         for (size_t word = low; word < end; word++)
             if (holder->bits[word] != 0)
                 return false;
-        begun = begun || holder->begun;
+        begun = begun || holder->present > 0;
     }
     return begun;
 }

@@ -21,8 +21,9 @@ os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release
 import fanout_torrent
 import remora
 from fanout_links import PAYLOAD, Host, make_switch, private_directory
+from fanout_memory import WarmMemory
 from measure import GIB, process_s, threads_of
-from yardsticks import cool, make_file
+from yardsticks import make_file
 
 MIB = 1 << 20
 PORT = 7410
@@ -52,7 +53,7 @@ class Swarm:
 
     def measure(self, name, wait_for_reader, processor_s, threads_s=dict, watch=lambda: None):
         """wait_for_reader(i) returns once reader i has the file."""
-        cool(int(self.size * (self.options.n + 1) * 1.1))
+        memory = WarmMemory(self.size * self.options.n, self.directory)
         packets_s = soft_interrupts_s()
         sent, received = self.hosts[0].sent(), sum(host.received() for host in self.hosts[1:])
         spent, threads_spent, self.times = processor_s(), threads_s(), [None] * self.options.n
@@ -71,6 +72,7 @@ class Swarm:
         watch()
         for thread in threads:
             thread.join()
+        memory.close()
         done = [t for t in self.times if t is not None]
         received = sum(host.received() for host in self.hosts[1:]) - received
         delivered = self.size * self.options.n / GIB

@@ -12,8 +12,8 @@ DELAY_MS = 50  # that a link's queue holds: less than a home router's, more than
 BURST_S = 0.004  # what the kernel's timer may let through at once
 # Bytes that the kernel hands to a link as one packet, as it does to network cards, which cut it into frames. What is larger than a burst it
 # would cut before the link: then ten times as many packets take half of the processors, and programs wait for these, not for the links.
-PACKET = 16000
-BURST_LEAST = PACKET * 5 // 4  # the headers of its frames count as well
+PACKET_LEAST, PACKET_MOST = 16000, 65536
+PACKET_SHARE = 0.8  # of a burst: the headers of its frames count as well
 
 
 def command(*words):
@@ -21,8 +21,10 @@ def command(*words):
 
 
 def private_directory():
-    """In memory, seen by this process and its children alone."""
-    command("mount", "-t", "tmpfs", "-o", "size=90%", "fanout", "/run")
+    """In memory, seen by this process and its children alone. In large pages, as ext4 and XFS cache large files: small ones cost twice as much
+    to write, and all hosts share the processors."""
+    pages = ",huge=within_size" if os.path.exists("/sys/kernel/mm/transparent_hugepage/shmem_enabled") else ""
+    command("mount", "-t", "tmpfs", "-o", f"size=90%{pages}", "fanout", "/run")
     os.mkdir("/run/netns")
     os.mkdir("/run/fanout")
     return "/run/fanout"
@@ -46,13 +48,15 @@ class Host:
         self.address = f"{NETWORK}.1.{number}"
         self.prefix = ["ip", "netns", "exec", self.name]
         port = f"port{number}"
+        burst = int(max(PACKET_LEAST / PACKET_SHARE, rate * 1e6 / 8 * BURST_S))
+        packet = min(PACKET_MOST, int(burst * PACKET_SHARE))
         command("ip", "netns", "add", self.name)
         command("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", self.name)
         command("ip", "link", "set", port, "master", "switch", "up")
         command(*self.prefix, "ip", "address", "add", f"{self.address}/16", "dev", "eth0")
-        command(*self.prefix, "ip", "link", "set", "eth0", "gso_max_size", PACKET, "up")
+        command(*self.prefix, "ip", "link", "set", "eth0", "gso_max_size", packet, "up")
         command(*self.prefix, "ip", "link", "set", "lo", "up")
-        shape = ["root", "tbf", "rate", f"{rate}mbit", "burst", max(BURST_LEAST, int(rate * 1e6 / 8 * BURST_S)), "latency", f"{DELAY_MS}ms"]
+        shape = ["root", "tbf", "rate", f"{rate}mbit", "burst", burst, "latency", f"{DELAY_MS}ms"]
         command("tc", "qdisc", "add", "dev", port, *shape)
         command(*self.prefix, "tc", "qdisc", "add", "dev", "eth0", *shape)
         self.port = port

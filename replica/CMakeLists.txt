@@ -20,3 +20,13 @@ target_link_libraries(replica_leveldb PUBLIC replica ${LEVELDB_LIBRARY} Threads:
 add_library(replica_files STATIC ${REPLICA_FILES_SOURCES})
 target_include_directories(replica_files PRIVATE src)
 target_link_libraries(replica_files PUBLIC replica PkgConfig::XXHASH Threads::Threads)
+# Only some builds of xxHash for x86 can choose their instructions when they run.
+include(CheckSymbolExists)
+include(CMakePushCheckState)
+cmake_push_check_state()
+set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)
+check_symbol_exists(XXH3_64bits_withSeed_dispatch xxh_x86dispatch.h REPLICA_XXHASH_DISPATCH)
+cmake_pop_check_state()
+if(REPLICA_XXHASH_DISPATCH)
+  target_compile_definitions(replica_files PRIVATE REPLICA_XXHASH_DISPATCH)
+endif()

@@ -59,7 +59,7 @@ def get_far(bench, name, goal, *arguments):
 
 def get_far_curve(bench):
     """a file of 1 GiB from another node into a cache, encrypted"""
-    get_far(bench, "get of a large file from another node", Speed(0.4))
+    get_far(bench, "get of a large file from another node", Speed(1.0))
 
 
 def get_far_plain(bench):

@@ -85,6 +85,25 @@ static void links_and_buffers_are_those_of_a_real_network(void **state)
     assert_true(run_and_forget(&options).duplicate > 0.1);
 }
 
+/* Where the nodes share few processors, messages are what keeps real links from being full. */
+static void a_long_transfer_is_near_the_bound_with_few_messages(void **state)
+{
+    struct fanout_options options;
+    struct fanout_result result;
+    struct fanout_summary summary;
+    (void)state;
+    begin(&options);
+    options.nodes = 16;
+    options.size = 512 * MIB;
+    summary = run(&options, &result);
+    assert_true(summary.last < 1.08);
+    assert_true(summary.seed < 1.1);
+    assert_true(summary.duplicate < 0.01);
+    assert_true(result.messages <
+                11 /* for each chunk that arrives */ * options.nodes * (options.size / MIB));
+    fanout_result_close(&result);
+}
+
 /* Whichever of them has the content at first. */
 static void older_nodes_take_part(void **state)
 {
@@ -256,6 +275,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_same_seed_gives_the_same_run),
         cmocka_unit_test(links_and_buffers_are_those_of_a_real_network),
+        cmocka_unit_test(a_long_transfer_is_near_the_bound_with_few_messages),
         cmocka_unit_test(older_nodes_take_part),
         cmocka_unit_test(slow_nodes_get_it_too),
         cmocka_unit_test(crashes_leave_the_others_whole),

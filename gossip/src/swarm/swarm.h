@@ -160,7 +160,7 @@ struct swarm_holder {
     bool far;        /* it is in another zone */
     uint64_t zone;
     uint64_t wished_ms;
-    /* What it was told at news_ms: so many of the fetch's news, and the ids of so many pages */
+    /* When it was last told of news: how many of large->news it has heard of, and large->ids_low at that time */
     uint32_t news_told, ids_told;
     uint64_t news_ms;
 };
@@ -302,12 +302,14 @@ struct swarm_item {
     int code;
 };
 
-/* The least and the most chunks that a node gives, and takes, at once in turns (swarm_pace.c). */
+/* Chunks that a node gives, and takes, at once in turns (swarm_pace.c). With fewer than four a link is idle whenever one
+ * is held up; sixteen fill a link of 10 Gbit/s while the messages of a turn take 10 ms. */
 #define SWARM_PACE_MIN 4
 #define SWARM_PACE_MAX 16
 struct swarm_pace {
     uint64_t since_ms;
     uint32_t n, at_once; /* chunks since then, and in the time that was measured last */
+    uint32_t long_left;  /* chunks of short contents until no long one counts as being on its way */
 };
 
 /* How long chunks take this node, beside what they take others (swarm_zone.c). */
@@ -533,23 +535,30 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
 void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
                      const uint32_t *chunks, uint32_t n, struct gossip_update *update);
 
-/* swarm_news.c: when other receivers hear what has changed here. A chunk has come, or more ids of chunks, or the last piece; … */
+/* swarm_news.c: when other receivers hear what has changed here */
 void swarm_news_of_chunk(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
                          struct gossip_update *update);
+/* The ids of further pages' chunks are here. */
 void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
+/* The content is complete. */
 void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                        struct gossip_update *update);
-/* … a chunk has gone, or all have. */
+/* That chunk is no longer here. */
 void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk);
+/* Nothing is known to be here any more. */
 void swarm_news_forget(struct swarm_large *large);
-/* Its receiver is about to choose among the chunks that are here. */
+/* The fetch is about to end before the content is complete; its chunks stay, and are given to others. */
+void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                          struct gossip_update *update);
+/* The wish's receiver is about to choose among the chunks that are here. */
 void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish,
                             struct gossip_update *update);
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update);
 
 /* swarm_pace.c: how many chunks are on their way at once */
-void swarm_pace_note(struct swarm_pace *pace, uint64_t now_ms); /* a chunk is through */
-uint32_t swarm_pace_at_once(const struct swarm_pace *pace, const struct replica_content_id *content);
+/* A chunk of that content is through. */
+void swarm_pace_note(struct swarm_pace *pace, const struct replica_content_id *content, uint64_t now_ms);
+uint32_t swarm_pace_at_once(const struct swarm_pace *pace);
 /* Whether there is a place for another chunk of that holder's, and whether it is worth telling it so. */
 bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
@@ -673,7 +682,7 @@ static inline size_t swarm_bit_words(uint32_t n)
     return ((size_t)n + 63) / 64;
 }
 
-/* Of n bits, behind which their last word has zeros. */
+/* How many of n bits are set. Further bits of the last word have to be zero. */
 static inline uint32_t swarm_bit_count(const uint64_t *bits, uint32_t n)
 {
     uint32_t count = 0;

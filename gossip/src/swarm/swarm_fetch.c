@@ -214,6 +214,8 @@ bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch
 {
     if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || is_read_in_order(swarm, fetch))
         return false;
+    if (fetch->large != NULL)
+        swarm_news_tell_rest(swarm, fetch, update);
     swarm_zone_tell(swarm, fetch, update);
     swarm_fetch_destroy(swarm, fetch);
     return true;

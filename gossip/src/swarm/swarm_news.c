@@ -1,11 +1,13 @@
 /* When other receivers hear which chunks have arrived here (HAVE).
  *
- * Each message wakes five threads, and there are ten receivers or more to tell. So news are gathered, and looked at in rounds. In a round a receiver is told if that gives it its first reason to wish
- * for a turn here. If it has a reason already, it is told just before its turn, when it chooses. All are told in the end, since
- * they judge by it which chunks are rare.
+ * There are ten receivers or more to tell, and a message for each chunk to each of them would be most of all
+ * messages. So the chunks are gathered as *news*, which are looked at in rounds. In a round a receiver is told
+ * only if it seems to know of no chunk that it could get here, since then it will not ask for a turn. Otherwise
+ * it is told just before its turn, when it chooses. Everybody is told after two chunks' time at the latest: they
+ * judge by it which chunks are rare, and what they seem to know is a guess from their own late news.
  *
- * Invariant: a holder that hears news knows all chunks that are here but for large->news[holder->news_told …]. While any are
- * left, another round is due. */
+ * Invariant: each chunk that arrives while a holder hears news has been told to it, or is in large->news from
+ * holder->news_told on. While there are any news, another round is due. */
 #include "swarm/swarm.h"
 
 #include <assert.h>
@@ -71,7 +73,9 @@ static bool lacks_more(const struct swarm_holder *holder, uint32_t n)
     return false;
 }
 
-/* Whether its news can wait for a later round. They never do for a node that takes no turns, for other zones, which divide the chunks among them, or while somebody reads here: then others are likely to read, too, and need certain chunks. */
+/* Whether its news can wait for a later round. They never do for a node that takes no turns, for other zones,
+ * which divide the chunks among them, or while somebody reads here: then others are likely to read, too, and
+ * need certain chunks. */
 static bool can_wait(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     const struct swarm_fetch *fetch = holder->fetch;
@@ -106,7 +110,8 @@ static void tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
     swarm_link_append(&swarm->telling, &large->telling);
 }
 
-/* If many chunks have gone, all that is here is told instead, to those who believe that there is more. */
+/* Tells those whose news cannot wait, and drops what all have been told. If many chunks have gone, everybody gets
+ * a MAP instead, which replaces what he believes. */
 static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, struct gossip_update *update)
 {
     const bool maps = swarm_narrow_tells(large);
@@ -169,7 +174,7 @@ void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fet
             swarm_send_have(swarm, holder, true, NULL, 0, update);
 }
 
-/* Whoever has not heard of it yet never will. */
+/* Its news are withdrawn, so that nobody is offered a chunk that is not here. */
 void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk)
 {
     for (uint32_t i = large->news_n; i-- > 0;)
@@ -185,6 +190,14 @@ void swarm_news_forget(struct swarm_large *large)
         holder->ids_told = 0;
 }
 
+void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                          struct gossip_update *update)
+{
+    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        if (hears_news(holder) && count_untold(holder) > 0)
+            tell(swarm, holder, update);
+}
+
 void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish,
                             struct gossip_update *update)
 {
@@ -197,7 +210,7 @@ void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish 
 
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    while (!swarm_link_alone(&swarm->telling)) {
+    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&swarm->telling); n++) {
         struct swarm_large *large = SWARM_ITEM(swarm->telling.next, struct swarm_large, telling);
         if (large->tell_at_ms > swarm->now_ms)
             return;

@@ -247,7 +247,7 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
         return; /* not asked for, and of no use */
     if (request != NULL) {
         if (event->code == 0 && request->turn) {
-            swarm_pace_note(&swarm->taking_pace, swarm->now_ms);
+            swarm_pace_note(&swarm->taking_pace, &fetch->content, swarm->now_ms);
             swarm_zone_compare(swarm, swarm->now_ms - request->asked_ms, request->usual_ms);
             swarm->taking[request->far].ms =
                 swarm_smooth(swarm->taking[request->far].ms, swarm->now_ms - request->asked_ms);

@@ -292,7 +292,7 @@ void swarm_turn_heard_of(struct gossip_swarm *swarm, const struct replica_id *st
             learn_late(swarm, store);
         return;
     }
-    swarm_pace_note(&swarm->giving_pace, swarm->now_ms);
+    swarm_pace_note(&swarm->giving_pace, content, swarm->now_ms);
     swarm->giving[upload->far].ms =
         swarm_smooth(swarm->giving[upload->far].ms, swarm->now_ms - upload->began_ms);
     swarm_serve_upload_end(swarm, upload);
@@ -343,26 +343,16 @@ static void end_unanswered(struct gossip_swarm *swarm)
     }
 }
 
-/* How many more chunks may be on their way before that wish has its turn. Links to other zones may be slow: what is on its way
- * there takes no places of those in this one. */
-static size_t places_for(const struct gossip_swarm *swarm, const struct swarm_wish *wish, size_t max)
-{
-    size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n,
-           at_once = swarm_pace_at_once(&swarm->giving_pace, &wish->content);
-    if (max > at_once)
-        max = at_once;
-    return under_way < max ? max - under_way : 0;
-}
-
 /* Before others, or they would never have one; so not often. */
-static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update)
+static void give_silent(struct gossip_swarm *swarm, size_t max, struct gossip_update *update)
 {
     bool alone = swarm_link_alone(&swarm->wishes[0]) && swarm_link_alone(&swarm->wishes[1]);
     for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(&swarm->silent) &&
                            (alone || swarm->now_ms >= swarm->silent_ms);
          tries++) {
         struct swarm_wish *wish = SWARM_ITEM(swarm->silent.next, struct swarm_wish, in_turns);
-        if (places_for(swarm, wish, SWARM_PACE_MAX) == 0)
+        size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n;
+        if (under_way >= max)
             return;
         give_turn(swarm, wish, 1, update);
     }
@@ -376,23 +366,25 @@ static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct g
     for (size_t tries = 0;
          tries < TRIES_MAX && swarm->uploading_n < 2 * SWARM_PACE_MAX && !swarm_link_alone(ring);) {
         struct swarm_wish *wish = SWARM_ITEM(ring->next, struct swarm_wish, in_turns);
-        size_t places = places_for(swarm, wish, max);
-        if (places == 0)
+        size_t under_way = far ? swarm->giving_far_n : swarm->giving[0].n;
+        if (under_way >= max)
             return;
         if (wish->peer->silent)
             line_up(swarm, wish);
         else
-            tries += !give_turn(swarm, wish, places, update);
+            tries += !give_turn(swarm, wish, max - under_way, update);
     }
 }
 
-/* Other zones pass on among themselves what they get: one chunk at a time is enough for them while anybody of this zone waits. */
+/* Links to other zones may be slow: what is on its way there takes no places of those in this one. And they pass on among
+ * themselves what they get: one chunk at a time is enough for them while anybody of this zone waits. */
 void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update)
 {
+    size_t max = swarm_pace_at_once(&swarm->giving_pace);
     end_unanswered(swarm);
-    give_silent(swarm, update);
-    give_some(swarm, false, SWARM_PACE_MAX, update);
-    give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : SWARM_PACE_MAX, update);
+    give_silent(swarm, max, update);
+    give_some(swarm, false, max, update);
+    give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : max, update);
     for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
          link = link->next)
         gossip_update_wake(update, answer_due_ms(swarm, SWARM_ITEM(link, struct swarm_wish, in_turns)));

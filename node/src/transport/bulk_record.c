@@ -161,7 +161,8 @@ int node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_
     return code == 0 ? wire->write(wire->context, bytes, n, false) : code;
 }
 
-/* It is decrypted where it lies, which the processor's cache has just then. Its tag lies behind it meanwhile. */
+/* A record is decrypted in place, since it has just been copied there and is still in the processor's cache.
+ * Its tag takes the 16 bytes behind it, until the next record overwrites them. */
 static int read_record(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher, uint8_t *bytes,
                        size_t n)
 {

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include <xxhash.h>
-#if defined __x86_64__ && __has_include(<xxh_x86dispatch.h>)
+#ifdef REPLICA_XXHASH_DISPATCH
 #include <xxh_x86dispatch.h> /* the same sums, by the widest registers that this processor has */
 #endif
 

@@ -95,7 +95,7 @@ INLINE void add_round(__m512i variables[8], int round, __m512i word, uint32_t co
                             _mm512_ternarylogic_epi32(*name[0], *name[1], *name[2], MAJORITY)));
 }
 
-/* words are used up. */
+/* Adds one block of each leaf to its hash. The message schedule overwrites words. */
 INLINE void add_blocks(__m512i hashes[8], __m512i words[WORDS])
 {
     __m512i variables[8];

@@ -380,6 +380,8 @@ struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
 bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                        const struct replica_id *volume);
 bool swarm_fetch_whole(const struct swarm_fetch *fetch); /* somebody wants more than ranges */
+/* A reader waits for a chunk of it, or has read one lately. */
+bool swarm_fetch_is_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Somebody wants it whole, or reads it in order, and so will want it whole in the end; and this node's link is no slower than
  * others'. They count on what comes here. */
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);

@@ -61,6 +61,12 @@ static bool is_read_in_order(const struct gossip_swarm *swarm, const struct swar
 
 /* Not if what was read goes again: others could not rely on it. Nor if the reader is slower than the links: others would wait for
  * chunks that come to this node only when he gets to them. */
+bool swarm_fetch_is_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    return swarm_fetch_is_urgent(fetch) ||
+           (fetch->large != NULL && swarm->now_ms < fetch->large->reads_until_ms);
+}
+
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     return !swarm->lag.slow && (fetch->large == NULL || fetch->large->narrow == NULL) &&

@@ -116,6 +116,6 @@ bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_ho
     const struct swarm_fetch *fetch = holder->fetch;
     if (!swarm_pace_may_take(swarm, holder))
         return false;
-    return !is_neighbour(holder) || fetch->requests_n == 0 || swarm_fetch_is_urgent(fetch) ||
-           !swarm_fetch_whole(fetch) || is_behind(swarm, fetch) || !has_wished_enough(swarm, fetch);
+    return !is_neighbour(holder) || fetch->requests_n == 0 || swarm_fetch_is_read(swarm, fetch) ||
+           is_behind(swarm, fetch) || !has_wished_enough(swarm, fetch);
 }

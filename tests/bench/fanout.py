@@ -21,8 +21,8 @@ os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release
 import fanout_torrent
 import remora
 from fanout_links import PAYLOAD, Host, make_switch, private_directory
-from fanout_memory import WarmMemory
 from measure import GIB, process_s, threads_of
+from warm_memory import WarmMemory
 from yardsticks import make_file
 
 MIB = 1 << 20

@@ -10,7 +10,8 @@ import gluster
 import remora
 from measure import GIB, Latency, Rate, Speed, Within
 from one_node import fill
-from yardsticks import append_and_sync, change_file, cool, copy, hash_on_one_core, make_file, make_files
+from warm_memory import WarmMemory
+from yardsticks import append_and_sync, cool, copy, hash_on_one_core, make_file, make_files
 
 PROGRAMS = os.path.join(os.path.dirname(os.environ["REMORA"]), "..", "tests")
 COMMITTERS = 200
@@ -37,17 +38,15 @@ def get_far(bench, name, goal, *arguments):
     with remora.Cluster(1, arguments=arguments) as cluster, bench.work(name, goal, size=size) as work:
         cluster[1].cli("volume", "create", "v")
         source = make_file(os.path.join(cluster.directory, "source"), size)
+        cluster[1].cli("put", "v", source, "/file")  # once: a version for each pair would not fit into memory at 4 GiB
         for i in work.pairs():
-            change_file(source, i)
-            cluster[1].cli("put", "v", source, f"/f{i}")
             cache = cluster.add(f"cache{i}", *arguments).start()
             cache.wait_cluster()
             with cache.api() as api:
                 view = api.view("v")
-                cool(2 * size)
-                with work.ours(cluster[1], cache):
-                    api.call("fs.fetch", view=view, path=f"f{i}")
-            cool(2 * size)
+                cool(0)
+                with contextlib.closing(WarmMemory(size, cluster.directory)), work.ours(cluster[1], cache):
+                    api.call("fs.fetch", view=view, path="file")
             with work.yardstick("a pair of sockets" if plain else "a pair of CURVE sockets"):
                 program("bench_socket_pair", size >> 20, *([] if plain else ["curve"]))
             if plain:

@@ -1,4 +1,4 @@
-"""Memory that was touched before, for a tmpfs that fills over a minute.
+"""Memory that was touched before, for a tmpfs that fills over many seconds.
 
 The host of a virtual machine takes back what has been free for some seconds, and its next use costs a fifth of all processor time in a
 fan-out, for Remora and its yardstick alike. So the memory is touched beforehand and kept, and given up just ahead of what the tmpfs takes."""
@@ -7,9 +7,9 @@ import mmap
 import shutil
 import threading
 
-AHEAD = 64 << 20  # some periods' worth at the rates that two processors carry; more would lie free, and be taken back
+AHEAD = 64 << 20  # a period's worth at the rates that two processors carry; more would lie free, and be taken back
 STEP = 2 << 20  # a large page, which costs next to nothing to give up
-PERIOD_S = 0.1
+PERIOD_S = 0.05
 
 
 class WarmMemory:

@@ -13,5 +13,7 @@ int main(int argc, char **argv)
     memory_keep();
     if (argc > 1 && strcmp(argv[1], "doctor") == 0)
         return doctor_main(argc - 1, argv + 1);
-    return node_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], "node") == 0)
+        return node_main(argc - 1, argv + 1);
+    return node_main(argc, argv); /* called by its own name: the first word is an option already */
 }

@@ -82,6 +82,15 @@ class Usage(Errors):
             self.assertIn(" ".join(a for a in arguments if a != "help" and a[0] != "-"), out)
         self.assertRegex(run("--version")[1], r"^remora \d+\.\d+\.\d+\n$")
 
+    def test_the_program_of_the_node_takes_its_first_word_for_an_option(self):
+        """Whoever finds it beside `remora`, and asks it for help, does not start a node."""
+        program = os.path.join(os.path.dirname(remora.REMORA), "remora-node")
+        with remora.scratch() as directory:
+            own = {"REMORA_DATA": directory + "/data", "REMORA_SOCKET": directory + "/socket", "REMORA_LISTEN": "tcp://127.0.0.1:0"}
+            result = subprocess.run([program, "--help"], capture_output=True, timeout=remora.READY_S, env={**os.environ, **own})
+            self.assertEqual((result.returncode, result.stdout.decode()), run("node", "--help")[:2])
+            self.assertEqual(os.listdir(directory), [])
+
     def test_sockets(self):
         """One that is missing, a stale one, one that is none, one whose name is too long."""
         stale = self.path("stale")

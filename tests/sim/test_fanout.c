@@ -97,6 +97,7 @@ static void a_long_transfer_is_near_the_bound_with_few_messages(void **state)
     options.size = 512 * MIB;
     summary = run(&options, &result);
     assert_true(summary.last < 1.08);
+    assert_true(summary.last_s > (double)options.size / (double)options.rate);
     assert_true(summary.seed < 1.1);
     assert_true(summary.duplicate < 0.01);
     assert_true(result.messages <

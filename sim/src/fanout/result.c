@@ -43,6 +43,7 @@ void fanout_result_summarize(const struct fanout_options *options, const struct 
                                            .zone = (double)result->zone_bytes_max / size};
     for (size_t i = 1; i < result->nodes_n; i++) {
         const struct fanout_node *node = &result->nodes[i];
+        double ratio;
         if (!counts(node))
             continue;
         ret_summary->expected++;
@@ -50,18 +51,21 @@ void fanout_result_summarize(const struct fanout_options *options, const struct 
         ret_summary->stalled += node->stalled_s / link_s;
         if (node->stalled_s / link_s > ret_summary->stalled_max)
             ret_summary->stalled_max = node->stalled_s / link_s;
-        if (node->complete)
-            ratios[ret_summary->complete++] =
-                (node->done_s - node->joined_s) / fanout_result_bound_s(options, node);
+        if (!node->complete)
+            continue;
+        ratio = (node->done_s - node->joined_s) / fanout_result_bound_s(options, node);
+        ratios[ret_summary->complete++] = ratio;
+        if (ratio > ret_summary->last) {
+            ret_summary->last = ratio;
+            ret_summary->last_s = node->done_s - node->joined_s;
+        }
     }
     if (ret_summary->expected > 0) {
         ret_summary->duplicate /= (double)ret_summary->expected;
         ret_summary->stalled /= (double)ret_summary->expected;
     }
     qsort(ratios, ret_summary->complete, sizeof *ratios, compare);
-    if (ret_summary->complete > 0) {
-        ret_summary->last = ratios[ret_summary->complete - 1];
+    if (ret_summary->complete > 0)
         ret_summary->median = ratios[ret_summary->complete / 2];
-    }
     free(ratios);
 }

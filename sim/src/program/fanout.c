@@ -14,7 +14,9 @@ static int print_result(const struct fanout_options *options, const struct fanou
 {
     struct fanout_summary summary;
     fanout_result_summarize(options, result, &summary);
-    printf("last reader    %.2f x the bound\nmedian reader  %.2f x\n", summary.last, summary.median);
+    if (summary.complete > 0)
+        printf("last reader    %.2f x the bound, after %.1f s\nmedian reader  %.2f x\n", summary.last,
+               summary.last_s, summary.median);
     printf("the seed sent  %.2f of the size\n", summary.seed);
     printf("duplicates     %.3f of the size, at each node\n", summary.duplicate);
     printf("stalled        %.2f of the time that the size takes on a link, at most %.2f\n", summary.stalled,
@@ -22,6 +24,13 @@ static int print_result(const struct fanout_options *options, const struct fanou
     if (options->zones > 1)
         printf("into a zone    %.2f of the size\n", summary.zone);
     printf("complete       %zu of %zu\n", summary.complete, summary.expected);
+    if (summary.expected < options->nodes)
+        printf("not counted    %zu that crashed, left or have slow links\n",
+               options->nodes - summary.expected);
+    if (summary.complete < summary.expected)
+        printf("the others never get it: %s\n",
+               result->nodes[0].crashed ? "the seed has ended, and no node that lives has what they lack"
+                                        : "nothing has arrived anywhere for ten minutes");
     printf("hash           %016" PRIx64 "\n%" PRIu64 " events, %" PRIu64 " messages, %.1f s\n", result->hash,
            result->events, result->messages, seconds);
     return summary.complete == summary.expected ? 0 : EXIT_VIOLATED;
@@ -71,12 +80,12 @@ int verb_fanout(int argc, char **argv)
          .max = 1000},
         {.name = "--slow",
          .value = "PERCENT",
-         .help = "of the nodes have a tenth of the rate",
+         .help = "is each node's chance to have a tenth of the rate, 90 at most",
          .number = &slow,
          .max = 90},
         {.name = "--crash",
          .value = "PERCENT",
-         .help = "of the nodes end on the way",
+         .help = "is each node's chance to end on the way, 90 at most",
          .number = &crash,
          .max = 90},
         {.name = "--kill-seed-at",
@@ -96,7 +105,7 @@ int verb_fanout(int argc, char **argv)
          .max = 100},
         {.name = "--leave",
          .value = "PERCENT",
-         .help = "of the nodes read only the beginning",
+         .help = "is each node's chance to read only the beginning, 90 at most",
          .number = &leave,
          .max = 90},
         {.name = "--sequential", .help = "they read in order while it arrives", .flag = &options.sequential},

@@ -17,13 +17,15 @@ static void *room_for(size_t n, size_t size)
 
 static void show_figures(struct report *report, const struct fanout_summary *summary)
 {
-    struct report_figure figures[] = {{"last reader over the bound", ""},
-                                      {"median reader", ""},
+    struct report_figure figures[] = {{"last reader over the bound", "none"},
+                                      {"median reader", "none"},
                                       {"the seed sent, of the size", ""},
                                       {"duplicates, of the size", ""},
                                       {"complete", ""}};
-    snprintf(figures[0].value, sizeof figures[0].value, "%.2f", summary->last);
-    snprintf(figures[1].value, sizeof figures[1].value, "%.2f", summary->median);
+    if (summary->complete > 0) {
+        snprintf(figures[0].value, sizeof figures[0].value, "%.2f", summary->last);
+        snprintf(figures[1].value, sizeof figures[1].value, "%.2f", summary->median);
+    }
     snprintf(figures[2].value, sizeof figures[2].value, "%.2f", summary->seed);
     snprintf(figures[3].value, sizeof figures[3].value, "%.3f", summary->duplicate);
     snprintf(figures[4].value, sizeof figures[4].value, "%zu of %zu", summary->complete, summary->expected);

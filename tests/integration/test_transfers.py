@@ -144,7 +144,7 @@ class Transfers(unittest.TestCase):
                 nodes = api.call("cluster.transfers")["nodes"]
             return {node["name"]: node["answered"] for node in nodes} == {"n1": True, "later": True, "earlier": False}
         remora.wait_for("the later one does not answer", answered)
-        self.assertIn(b"1 of 3 nodes have not answered", self.holder.cli("cluster", "transfers").stderr)
+        self.assertIn(b"1 of 3 nodes has not answered", self.holder.cli("cluster", "transfers").stderr)
 
     def test_a_member_is_asked_only_about_what_it_may_read(self):
         """The id of a content is as good as its bytes to who may write any volume."""

@@ -32,7 +32,9 @@ static void print_content(const struct model_transfer *transfer)
     printf("%s /%s  %s", transfer->volume, shown, size);
     if (transfer->path[0] == '\0')
         printf("  content %.16s", transfer->content);
-    if (transfer->copies_known)
+    if (transfer->copies_known && transfer->copies == 0)
+        printf("  some parts are on no node that has answered");
+    else if (transfer->copies_known)
         printf("  at least %llu %s of each part", (unsigned long long)transfer->copies,
                replica_plural(transfer->copies, "copy", "copies"));
     printf("\n");
@@ -74,8 +76,9 @@ static void print_transfers(struct model *model)
     if (model->transfers_n == 0)
         printf("nothing is under way\n");
     if (silent > 0)
-        cli_warn("%zu of %zu %s not answered, or %s not asked: what goes there is not shown", silent, alive,
-                 replica_plural(alive, "node has", "nodes have"), replica_plural(silent, "was", "were"));
+        cli_warn("%zu of %zu %s %s not answered, or %s not asked: what goes there is not shown", silent,
+                 alive, replica_plural(alive, "node", "nodes"), replica_plural(silent, "has", "have"),
+                 replica_plural(silent, "was", "were"));
     if (model->more_transfers)
         cli_warn(
             "there are more transfers than are told at once: the largest are shown, and those that stand "

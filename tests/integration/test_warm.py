@@ -1,5 +1,6 @@
 """What lies on a node that only caches is its users' to say: files come before they are needed (warm), stay although others want the room, also
 after later commits and restarts (pin), and go when they are told to (evict). What a voter keeps, and the only copy of anything, stays."""
+import concurrent.futures
 import json
 import os
 import random
@@ -149,6 +150,34 @@ class Warm(unittest.TestCase):
         told = self.refuse(1, "warm", "v", "--wait")
         self.assertIn("/a", told)
         self.assertTrue(self.here("/b"))
+
+    def test_it_waits_for_a_holder_as_long_as_it_was_told(self):
+        """A reader who begins later gives up first. Then the holder comes back."""
+        self.begin("a")
+        self.cache.cli("ls", "v")
+        self.cluster[1].kill()
+        with self.cache.api() as api, self.assertRaises(remora.ApiError) as refusal:
+            api.call("volume.warm", name="v", local=True, timeout_ms=1000)
+        self.assertEqual(refusal.exception.symbol, "UNAVAILABLE")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            warm = pool.submit(self.json, "warm", "v", "--wait", "--local", "--timeout", str(remora.READY_S))
+            for _ in range(2):
+                self.refuse(3, "cat", "v", "/a", "--local")
+            self.assertFalse(warm.done())
+            self.cluster[1].start()
+            self.assertEqual(warm.result()["missing"], 5 * MIB)
+        self.assertTrue(self.here("/a"))
+
+    def test_a_pin_follows_commits_after_a_long_fetch(self):
+        """The node rests between its searches for ten times as long as they take. If the fetch counted, that would be 160 s."""
+        self.begin()
+        self.put("pinned/a", content("a", 16 * MIB))
+        cache = self.cluster.add("slow", "--download-limit", "1M").start()
+        cache.wait_cluster()
+        cache.cli("pin", "v", "/pinned")
+        remora.wait_for("what is pinned comes", lambda: self.json("stat", "v", "/pinned/a", node=cache)["complete"])
+        self.put("pinned/b", content("b", MIB))
+        remora.wait_for("what a later commit put there comes", lambda: self.json("stat", "v", "/pinned/b", node=cache)["complete"])
 
     def test_a_pin_keeps_what_others_would_push_out(self):
         self.begin("keep/a", "keep/b")

@@ -3,8 +3,8 @@
  *
  *   resting ──the volume has changed, or long after──▶ looking (a call with `kept`) ──its end──▶ resting
  *
- * How long it rests follows from how long the last look took, and from how often looks failed: neither a
- * large volume nor one that cannot be fetched now may keep the loop busy. */
+ * How long it rests follows from how long the last look searched the volume, and from how often looks failed:
+ * neither a large volume nor one that cannot be fetched now may keep the loop busy. */
 #include "api/pin_keeper.h"
 
 #include "api/api_internal.h"
@@ -14,14 +14,14 @@
 
 /* After so long a look is due though nothing has changed: the disk may have lost something. */
 #define LOOK_AGAIN_MS 600000
-/* A keeper rests REST_MS and REST_SHARE times what its last look took, so that looks take at most a tenth of
- * the loop's time. */
+/* A keeper rests REST_MS and REST_SHARE times what its last search took, so that searches take at most a
+ * tenth of the loop's time. Waiting for bytes costs the loop nothing, and does not count. */
 #define REST_MS    1000
 #define REST_SHARE 10
 /* After a look that failed it rests FAILED_MS longer, and twice as long after each further one, up to
  * FAILED_TIMES in a row. */
 #define FAILED_MS    10000
-#define FAILED_TIMES 6
+#define FAILED_TIMES 3
 #define ANY_SEQ      UINT64_MAX
 
 /* Of each volume that has pins. */
@@ -30,6 +30,7 @@ struct api_pin_keeper {
     uint64_t kept_seq; /* all was here as of that place in the volume's order; ANY_SEQ: it is not known */
     uint64_t index;    /* of the control log, at which the volume was as it was at the last look */
     uint64_t began_ms, again_ms;
+    uint64_t searched_ms; /* when this look knew what is missing; 0: not yet */
     bool looks;
     bool is_behind;  /* more was pinned since this look began */
     unsigned failed; /* times in a row */
@@ -58,6 +59,7 @@ static void begin_keeping(struct node_api *api, struct api_pin_keeper *keeper, u
     api_pack_bool(&params, "local", true);
     keeper->looks = true;
     keeper->began_ms = now_ms;
+    keeper->searched_ms = 0;
     keeper->kept_seq = ANY_SEQ;
     (void)api_call_make(api, "volume.warm", &keeper->volume, &params);
 }
@@ -72,7 +74,8 @@ static bool is_looking(const struct node_api *api, const struct api_pin_keeper *
 
 static void end_keeping(struct api_pin_keeper *keeper, uint64_t now_ms)
 {
-    uint64_t rest_ms = REST_SHARE * (now_ms - keeper->began_ms);
+    uint64_t rest_ms =
+        REST_SHARE * ((keeper->searched_ms > 0 ? keeper->searched_ms : now_ms) - keeper->began_ms);
     assert(keeper->looks);
     keeper->looks = false;
     if (keeper->is_behind) {
@@ -163,6 +166,13 @@ void api_pin_keeper_pinned(struct node_api *api, const struct replica_id *volume
     keeper->failed = 0;
     keeper->again_ms = 0;
     look_after(api, keeper, node_now_ms());
+}
+
+void api_pin_keeper_searched(struct node_api *api, const struct replica_id *volume)
+{
+    struct api_pin_keeper *keeper = find_keeper(api, volume);
+    if (keeper != NULL)
+        keeper->searched_ms = node_now_ms();
 }
 
 void api_pin_keeper_found_all(struct node_api *api, const struct replica_id *volume, uint64_t seq)

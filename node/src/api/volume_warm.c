@@ -23,7 +23,10 @@
 #define REPORT_MS      100        /* between words of progress: there may be many small files */
 #define SPACE_AGAIN_MS 100 /* between tries to learn what could be let go of, while another asks for that */
 #define SPACE_WAIT_MS  30000
-#define MIB            ((uint64_t)1 << 20)
+/* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
+#define PATIENCE_MS 30000
+#define TRY_MS_MIN  1000 /* a fetch that fails sooner has waited for no holder, and would fail again at once */
+#define MIB         ((uint64_t)1 << 20)
 
 struct warming;
 
@@ -31,6 +34,7 @@ struct slot {
     struct warming *warming;
     struct replica_content_id content;
     uint64_t bytes; /* here */
+    uint64_t asked_ms;
     bool busy;
 };
 
@@ -53,7 +57,8 @@ struct warming {
     struct node_space_wait space; /* that others have */
     bool awaits_space;
     uint64_t report_at_ms;
-    uint64_t absent; /* contents that nobody has, and the first of them */
+    uint64_t progress_ms; /* since when nothing has come; 0: not known */
+    uint64_t absent;      /* contents that nobody has, and the first of them */
     struct replica_content_id first_absent;
     struct replica_content_id last; /* filled: a sync that covers it covers all */
 };
@@ -161,11 +166,19 @@ static void report(struct warming *warming)
     api_call_progress_now(warming->call, bytes, warming->missing_bytes);
 }
 
+/* A call without a caller does not hear of the bytes within a content. Its patience begins when a fetch fails. */
+static void note_progress(struct warming *warming)
+{
+    warming->progress_ms = warming->call->session == NULL ? 0 : node_now_ms();
+}
+
 static void on_slot_progress(struct api_call *call, void *context, uint64_t bytes, uint64_t total)
 {
     struct slot *slot = context;
     (void)call;
     (void)total;
+    if (bytes > slot->bytes)
+        note_progress(slot->warming);
     slot->bytes = bytes;
     report(slot->warming);
 }
@@ -189,11 +202,28 @@ static bool is_put_off(struct warming *warming, const struct replica_content_id 
     return true;
 }
 
+/* A reader is told within seconds that the holders cannot be reached. Whoever warms would rather wait for them,
+ * as for a seed that restarts. */
+static bool waits_for_holders(struct warming *warming, const struct slot *slot)
+{
+    const uint32_t patience_ms = warming->call->timeout_ms != 0 ? warming->call->timeout_ms : PATIENCE_MS;
+    const uint64_t now_ms = node_now_ms();
+    if (warming->progress_ms == 0)
+        warming->progress_ms = now_ms;
+    return now_ms >= slot->asked_ms + TRY_MS_MIN && now_ms < warming->progress_ms + patience_ms;
+}
+
+static void ask_for_slot(struct slot *slot);
+
 static void on_slot(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     struct slot *slot = context;
     struct warming *warming = slot->warming;
     assert(slot->busy && warming->busy > 0);
+    if (code == REPLICA_E_UNAVAILABLE && waits_for_holders(warming, slot)) {
+        ask_for_slot(slot);
+        return;
+    }
     slot->busy = false;
     warming->busy--;
     if (code == REPLICA_E_ABSENT) { /* the others are worth having */
@@ -206,23 +236,30 @@ static void on_slot(struct api_call *call, void *context, int code, const uint8_
         return;
     } else {
         warming->last = slot->content;
+        note_progress(warming);
     }
     warming->done_bytes += slot->content.length;
     report(warming);
     fetch(call);
 }
 
-static void ask_for_content(struct warming *warming, const struct replica_content_id *content)
+static void ask_for_slot(struct slot *slot)
 {
     struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_FETCH, .volume = warming->selection.volume, .content = *content};
+        .kind = GOSSIP_PEER_FETCH, .volume = slot->warming->selection.volume, .content = slot->content};
+    slot->asked_ms = node_now_ms();
+    api_request(slot->warming->call, &request, on_slot, slot);
+}
+
+static void ask_for_content(struct warming *warming, const struct replica_content_id *content)
+{
     struct slot *slot = warming->slots;
     assert(warming->busy < FETCHES_MAX); /* so one is free */
     while (slot->busy)
         slot++;
     *slot = (struct slot){.warming = warming, .content = *content, .busy = true};
     warming->busy++;
-    api_request(warming->call, &request, on_slot, slot);
+    ask_for_slot(slot);
 }
 
 static void fetch(struct api_call *call)
@@ -250,6 +287,7 @@ static void begin_fetching(struct warming *warming)
         if (!api_call_reply_and_go_on(warming->call, &reply))
             return;
     }
+    note_progress(warming);
     fetch(warming->call);
 }
 
@@ -407,6 +445,8 @@ static void find(struct api_call *call)
         api_call_fail(call, rv, NULL);
     } else {
         sort_missing(warming);
+        if (!replica_id_is_zero(&call->kept))
+            api_pin_keeper_searched(call->api, &call->kept);
         warming->space_from_ms = node_now_ms();
         look_for_space(call);
     }

@@ -164,6 +164,22 @@ static void the_seed_ends_when_it_is_told_to(void **state)
     fanout_result_close(&result);
 }
 
+/* The seed gives each chunk once before it gives many twice, also to readers who all want the same one first. */
+static void a_twentieth_more_than_the_content_is_enough(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 2; seed <= 6; seed += 4) {
+        struct fanout_options options;
+        begin(&options);
+        options.seed = seed;
+        options.nodes = 31;
+        options.size = 256 * MIB;
+        options.sequential = true;
+        options.kill_seed = 105;
+        assert_true(run_and_forget(&options).last < 1.25);
+    }
+}
+
 static void who_comes_later_gets_it_too(void **state)
 {
     struct fanout_options options;
@@ -281,6 +297,7 @@ int main(void)
         cmocka_unit_test(slow_nodes_get_it_too),
         cmocka_unit_test(crashes_leave_the_others_whole),
         cmocka_unit_test(the_seed_ends_when_it_is_told_to),
+        cmocka_unit_test(a_twentieth_more_than_the_content_is_enough),
         cmocka_unit_test(who_comes_later_gets_it_too),
         cmocka_unit_test(a_crowd_is_a_few_steps_wide),
         cmocka_unit_test(a_content_comes_into_each_zone_about_once),

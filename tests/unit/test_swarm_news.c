@@ -193,7 +193,7 @@ static void news_that_waited_are_told_when_the_fetch_is_given_up(void **state)
  * one does not need. */
 static void a_link_has_more_places_while_it_carries_a_long_content(void **state)
 {
-    const struct replica_content_id shorter = {.length = 256 * MIB - 1}, longer = {.length = 256 * MIB};
+    const struct replica_content_id shorter = {.length = 512 * MIB - 1}, longer = {.length = 512 * MIB};
     struct swarm_pace pace = {0};
     uint64_t now_ms = 0;
     (void)state;

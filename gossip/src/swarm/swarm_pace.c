@@ -10,10 +10,10 @@
 /* On fast links as many chunks are on their way as pass within this time, which bridges the messages of a
  * turn. */
 #define PACE_MS 150
-/* Six keep a real link some 5 % fuller than four, and the beginning takes about ten chunks' time longer: that
- * pays for contents from this size on. */
+/* Six keep a real link some 5 % fuller than four, but the beginning takes about ten chunks' time longer,
+ * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
 #define LONG_AT_ONCE 6
-#define LONG_SIZE    (256 * REPLICA_CHUNK_SIZE)
+#define LONG_SIZE    (512 * REPLICA_CHUNK_SIZE)
 /* Places that a receiver has in addition while it has fewer chunks than the others. Without them it would go
  * on at their speed, and end as much later as it has fallen behind. */
 #define BEHIND_PLACES 2

@@ -8,7 +8,8 @@
 #include <immintrin.h>
 #include <sys/platform/x86.h>
 
-#define WITH_AVX512 __attribute__((target("avx512f,avx512bw")))
+/* The thread sanitizer would watch each vector as if it were shared memory, which takes 170 times as long. */
+#define WITH_AVX512 __attribute__((target("avx512f,avx512bw"), no_sanitize("thread")))
 #define INLINE      static inline __attribute__((always_inline)) WITH_AVX512
 /* Every index has to be a constant, or the vectors would lie in memory instead of registers. */
 #define UNROLLED _Pragma("GCC unroll 16")

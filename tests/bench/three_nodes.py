@@ -5,16 +5,20 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 import gluster
 import remora
-from measure import GIB, Latency, Rate, Speed, Within
+from measure import GIB, Latency, Rate, Speed, Within, process_s
 from one_node import fill
 from warm_memory import WarmMemory
 from yardsticks import append_and_sync, cool, copy, hash_on_one_core, make_file, make_files
 
 PROGRAMS = os.path.join(os.path.dirname(os.environ["REMORA"]), "..", "tests")
 COMMITTERS = 200
+SETTLE_S = 15  # after the last commit, until its syncs and news have passed
+IDLE_S = 60
+IDLE_PERCENT = 0.2
 
 
 def program(name, *arguments):
@@ -165,6 +169,24 @@ def newcomer(bench):
         bench.memory("memory of who joined last", node, 300)
 
 
+def idle(bench):
+    """processor time of three founders with five volumes, and of a cache, while nobody asks anything"""
+    with remora.Cluster(3) as cluster:
+        nodes = {f"founder {i}": cluster[i] for i in (1, 2, 3)} | {"cache": cluster.add("cache").start()}
+        nodes["cache"].wait_cluster()
+        for i in range(5):
+            cluster[1].cli("volume", "create", f"v{i}")
+            cluster[1].cli("put", f"v{i}", "-", "/file", input=bytes([i]) * (2 << 20))
+            nodes["cache"].cli("warm", f"v{i}", "--wait")
+        time.sleep(SETTLE_S)
+        before, began = {name: process_s(node) for name, node in nodes.items()}, time.perf_counter()
+        time.sleep(bench.scaled(IDLE_S))
+        for name, node in nodes.items():
+            percent = 100 * (process_s(node) - before[name]) / (time.perf_counter() - began)
+            bench.add({"work": f"idle: {name}", "measured": f"{percent:.2f} % of a processor", "goal": f"≤ {IDLE_PERCENT} %",
+                       "met": percent <= IDLE_PERCENT})
+
+
 ROWS = {"get-far": get_far_curve, "get-far-plain": get_far_plain, "commit-small": commit_small, "commit-many": commit_many,
         "reload": reload, "put-small-three": put_small, "gluster-large": large_beside_gluster, "gluster-small": small_beside_gluster,
-        "newcomer": newcomer}
+        "newcomer": newcomer, "idle": idle}

@@ -173,6 +173,7 @@ class NodeErrors(Errors):
                 (2, "there is no flag --bogus", "--bogus"), (2, "there is no flag --bogus", "--bogus", "3"), (2, "--capacity needs a value", "--capacity"),
                 (2, "did you mean --cache-size?", "--cach-size", "1G"), (2, "did you mean cache-size?", "--config", self.path("near", "cachesize = 1G\n")),
                 (2, 'capacity: "x" is not a size', "--capacity", "x"), (2, "is not an address", "--listen", "foo"), (2, "is even", "--expect", "2"),
+                (2, "upload-limit: at 100 bytes a second", "--upload-limit", "100"), (2, "give 256K or more", "--download-limit", "255K"),
                 (2, "expect: 1 node is expected and join lists 0 addresses; list exactly 1", "--expect", "1"),
                 (2, "conf:2: foo: no such setting", "--config", self.path("conf", "# comment\nfoo = 3\n")),
                 (2, 'number:1: capacity: "3x" is not a size', "--config", self.path("number", "capacity = 3x\n")),

@@ -3,6 +3,7 @@ after later commits and restarts (pin), and go when they are told to (evict). Wh
 import concurrent.futures
 import json
 import os
+import pathlib
 import random
 import unittest
 
@@ -152,21 +153,45 @@ class Warm(unittest.TestCase):
         self.assertTrue(self.here("/b"))
 
     def test_it_waits_for_a_holder_as_long_as_it_was_told(self):
-        """A reader who begins later gives up first. Then the holder comes back."""
-        self.begin("a")
+        """A reader who begins later, and does not say how long he waits, gives up first. Then the holder comes back."""
+        self.begin("a", "b", "c", "d/e")
         self.cache.cli("ls", "v")
         self.cluster[1].kill()
-        with self.cache.api() as api, self.assertRaises(remora.ApiError) as refusal:
-            api.call("volume.warm", name="v", local=True, timeout_ms=1000)
-        self.assertEqual(refusal.exception.symbol, "UNAVAILABLE")
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            warm = pool.submit(self.json, "warm", "v", "--wait", "--local", "--timeout", str(remora.READY_S))
+        with self.cache.api() as api:
+            view = api.view("v", read_only=True, local=True)
+            for method, params in (("volume.warm", {"name": "v", "local": True}), ("fs.fetch", {"view": view, "path": "a"}),
+                                   ("fs.open", {"view": view, "path": "a"})):
+                with self.assertRaises(remora.ApiError) as refusal:
+                    api.call(method, timeout_ms=1000, **params)
+                self.assertEqual(refusal.exception.symbol, "UNAVAILABLE")
+        patient = "--local", "--timeout", str(remora.READY_S)
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            warm = pool.submit(self.json, "warm", "v", "/a", "--wait", *patient)
+            cat = pool.submit(self.cache.cli, "cat", "v", "/b", *patient)
+            get = pool.submit(self.cache.cli, "get", "v", "/c", f"{self.cluster.directory}/c", *patient)
+            checkout = pool.submit(self.cache.cli, "checkout", "v:/d", f"{self.cluster.directory}/d", *patient)
             for _ in range(2):
                 self.refuse(3, "cat", "v", "/a", "--local")
-            self.assertFalse(warm.done())
+            self.assertEqual([verb.done() for verb in (warm, cat, get, checkout)], 4 * [False])
             self.cluster[1].start()
             self.assertEqual(warm.result()["missing"], 5 * MIB)
+            self.assertEqual(cat.result().stdout, content("b"))
+            for verb, name in (get, "c"), (checkout, "d/e"):
+                verb.result()
+                self.assertEqual(pathlib.Path(self.cluster.directory, name).read_bytes(), content(name))
         self.assertTrue(self.here("/a"))
+
+    def test_what_is_partly_here_counts_for_what_it_is(self):
+        """The file takes more than half of the cache, so there would be no space for it if it counted twice."""
+        self.begin()
+        self.put("a", content("a", 25 * MIB + 1))
+        self.cache.cli("cat", "v", "/a", "--offset", str(25 * MIB))  # its last chunk, of one byte
+        self.cluster[1].kill()
+        self.assertEqual(self.json("pin", "v", "/a", "--local")["missing"], 25 * MIB)
+        self.assertEqual(self.json("pin")["pins"][0]["present"], 1)
+        self.cluster[1].start()
+        self.cache.cli("warm", "v", "--wait")
+        self.assertEqual(self.json("pin")["pins"][0]["present"], 25 * MIB + 1)
 
     def test_a_pin_follows_commits_after_a_long_fetch(self):
         """The node rests between its searches for ten times as long as they take. If the fetch counted, that would be 160 s."""

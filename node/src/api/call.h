@@ -88,7 +88,8 @@ struct api_call {
     struct node_job job;
     struct api_call *next_job; /* of those that wait for a worker */
     struct api_request *requests;
-    atomic_bool gone; /* for jobs: the client has gone, stop early */
+    uint64_t fetched_ms; /* when it last asked for a content, or got something of one */
+    atomic_bool gone;    /* for jobs: the client has gone, stop early */
     atomic_bool progress_posted;
     _Atomic uint64_t progress_bytes, progress_total;
     struct node_post progress_post;
@@ -156,6 +157,11 @@ void *api_call_new_state(struct api_call *call, size_t size, void (*free_state)(
  * call's state. The call's timeout is the request's. */
 void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
                  void *context);
+/* The same for a FETCH of a whole content. Holders that cannot be reached are waited for until none of the
+ * call's contents has made progress for patience_ms, as for a seed that restarts; 0: for a few seconds. */
+void api_request_content(struct api_call *call, const struct replica_id *volume,
+                         const struct replica_content_id *content, uint32_t patience_ms, api_done_fn done,
+                         void *context);
 void api_request_cancel_all(struct api_call *call); /* what can be taken back: nobody waits for it any more */
 void api_request_free_all(struct api_call *call);   /* the node has ended */
 /* call_wait.c */

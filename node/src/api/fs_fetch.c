@@ -103,9 +103,8 @@ static void on_slot(struct api_call *call, void *context, int code, const uint8_
 
 static void ask_for_content(struct fetching *fetching, struct slot *slot)
 {
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_FETCH, .volume = fetching->volume, .content = slot->content};
-    api_request(fetching->call, &request, on_slot, slot);
+    struct api_call *call = fetching->call;
+    api_request_content(call, &fetching->volume, &slot->content, call->timeout_ms, on_slot, slot);
 }
 
 /* Of a single file. */

@@ -5,6 +5,18 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define TRY_MS_MIN 1000 /* a fetch that fails sooner has waited for no holder, and would fail again at once */
+
+/* A content whose holders are waited for. The swarm gives up on them within seconds, so it is asked again. */
+struct awaited {
+    struct replica_id volume;
+    struct replica_content_id content;
+    uint32_t patience_ms; /* 0: the request is no such fetch */
+    uint64_t asked_ms;
+    uint64_t present; /* bytes */
+    bool unreached;   /* the swarm has given up, and nothing has come since */
+};
+
 struct api_request {
     struct api_call *call;
     struct api_request *next;
@@ -12,6 +24,7 @@ struct api_request {
     bool cancelable; /* no pointer of ours is with the peer */
     api_done_fn done;
     void *context;
+    struct awaited awaited;
 };
 
 static void remove_request(struct api_request *request)
@@ -43,8 +56,25 @@ void api_request_free_all(struct api_call *call)
     }
 }
 
-static void progress_of_answer(struct api_call *call, void *context, const uint8_t *result, size_t n)
+static void finish(struct api_request *request, int code, const uint8_t *result, size_t n)
 {
+    struct api_call *call = request->call;
+    api_done_fn done = request->done;
+    void *context = request->context;
+    remove_request(request);
+    if (api_call_goes_on(call))
+        done(call, context, code, result, n);
+}
+
+static bool is_patient(const struct api_request *request)
+{
+    return request->awaited.patience_ms > 0 &&
+           node_now_ms() < request->call->fetched_ms + request->awaited.patience_ms;
+}
+
+static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
+{
+    struct api_call *call = request->call;
     struct replica_pack_reader reader;
     uint64_t bytes = 0, total = 0;
     size_t items = 0;
@@ -54,48 +84,87 @@ static void progress_of_answer(struct api_call *call, void *context, const uint8
         replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
         replica_pack_read_uint(&reader, UINT64_MAX, &total);
     }
-    if (call->session != NULL && call->on_progress != NULL)
-        call->on_progress(call, context, bytes, total);
-    else
+    if (request->awaited.patience_ms > 0 && bytes > request->awaited.present) {
+        request->awaited.present = bytes;
+        request->awaited.unreached = false;
+        call->fetched_ms = node_now_ms();
+    }
+    if (request->awaited.unreached && !is_patient(request)) { /* this try may last many seconds more */
+        node_request_cancel(api_node(call->api), request->token);
+        finish(request, REPLICA_E_UNAVAILABLE, NULL, 0);
+    } else if (call->session != NULL && call->on_progress != NULL) {
+        call->on_progress(call, request->context, bytes, total);
+    } else {
         api_call_progress_now(call, bytes, total);
+    }
 }
+
+static void ask_for_content(struct api_request *request);
 
 static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct api_request *request = context;
-    struct api_call *call = request->call;
-    api_done_fn done = request->done;
-    void *done_context = request->context;
     if (!final) {
-        progress_of_answer(call, done_context, result, n);
-        return;
+        on_progress(request, result, n);
+    } else if (code == REPLICA_E_UNAVAILABLE && is_patient(request) &&
+               node_now_ms() >= request->awaited.asked_ms + TRY_MS_MIN) {
+        request->awaited.unreached = true;
+        ask_for_content(request);
+    } else {
+        if (code == 0)
+            request->call->fetched_ms = node_now_ms();
+        finish(request, code, result, n);
     }
-    remove_request(request);
-    if (api_call_goes_on(call))
-        done(call, done_context, code, result, n);
+}
+
+static void ask_for_content(struct api_request *request)
+{
+    const struct gossip_peer_request fetch = {
+        .kind = GOSSIP_PEER_FETCH, .volume = request->awaited.volume, .content = request->awaited.content};
+    request->awaited.asked_ms = node_now_ms();
+    request->token = node_request(api_node(request->call->api), &fetch, on_answer, request);
+}
+
+/* NULL: the call is answered. */
+static struct api_request *add_request(struct api_call *call, api_done_fn done, void *context)
+{
+    struct api_request *request;
+    assert(node_loop_is_here(node_get_loop(api_node(call->api))));
+    if (!api_call_goes_on(call))
+        return NULL; /* for want of memory an earlier one of the same turn has answered */
+    request = malloc(sizeof *request);
+    if (request == NULL) {
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+        return NULL;
+    }
+    *request = (struct api_request){.call = call, .next = call->requests, .done = done, .context = context};
+    call->requests = request;
+    return request;
 }
 
 void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
                  void *context)
 {
     struct gossip_peer_request timed = *request;
-    struct api_request *item;
-    assert(node_loop_is_here(node_get_loop(api_node(call->api))));
-    if (!api_call_goes_on(call))
-        return; /* for want of memory an earlier one of the same turn has answered */
-    item = calloc(1, sizeof *item);
-    if (item == NULL) {
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    struct api_request *item = add_request(call, done, context);
+    if (item == NULL)
         return;
-    }
-    item->call = call;
-    item->done = done;
-    item->context = context;
     item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
                        request->kind == GOSSIP_PEER_FETCH ||
                        (request->kind == GOSSIP_PEER_PIN && request->held);
-    item->next = call->requests;
-    call->requests = item;
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
+}
+
+void api_request_content(struct api_call *call, const struct replica_id *volume,
+                         const struct replica_content_id *content, uint32_t patience_ms, api_done_fn done,
+                         void *context)
+{
+    struct api_request *request = add_request(call, done, context);
+    if (request == NULL)
+        return;
+    request->cancelable = true;
+    request->awaited = (struct awaited){.volume = *volume, .content = *content, .patience_ms = patience_ms};
+    call->fetched_ms = node_now_ms();
+    ask_for_content(request);
 }

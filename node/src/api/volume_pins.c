@@ -125,9 +125,9 @@ static int count(void *context, struct replica_path path, const struct replica_e
     (void)path;
     listing->files++;
     listing->bytes += entry->size;
-    if (entry->blob.kind != REPLICA_BLOB_CONTENT || entry->size == 0 ||
-        replica_contents_state(api_contents(call), &entry->blob.content) >= REPLICA_CONTENTS_FILLED)
-        listing->present += entry->size;
+    listing->present += entry->blob.kind == REPLICA_BLOB_CONTENT
+                            ? replica_contents_present(api_contents(call), &entry->blob.content)
+                            : entry->size;
     return 0;
 }
 

@@ -25,7 +25,6 @@
 #define SPACE_WAIT_MS  30000
 /* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
 #define PATIENCE_MS 30000
-#define TRY_MS_MIN  1000 /* a fetch that fails sooner has waited for no holder, and would fail again at once */
 #define MIB         ((uint64_t)1 << 20)
 
 struct warming;
@@ -33,8 +32,8 @@ struct warming;
 struct slot {
     struct warming *warming;
     struct replica_content_id content;
-    uint64_t bytes; /* here */
-    uint64_t asked_ms;
+    uint64_t before; /* bytes that were here when it was asked for */
+    uint64_t bytes;  /* that have come since */
     bool busy;
 };
 
@@ -50,6 +49,7 @@ struct warming {
     struct replica_content_id *missing; /* sorted, each once, when all are found */
     size_t missing_n, missing_capacity, next;
     uint64_t missing_bytes, done_bytes;
+    uint64_t needed_bytes; /* of space */
     uint64_t space_from_ms;
     size_t pinned; /* paths whose pins are made */
     struct slot slots[FETCHES_MAX];
@@ -57,8 +57,7 @@ struct warming {
     struct node_space_wait space; /* that others have */
     bool awaits_space;
     uint64_t report_at_ms;
-    uint64_t progress_ms; /* since when nothing has come; 0: not known */
-    uint64_t absent;      /* contents that nobody has, and the first of them */
+    uint64_t absent; /* contents that nobody has, and the first of them */
     struct replica_content_id first_absent;
     struct replica_content_id last; /* filled: a sync that covers it covers all */
 };
@@ -166,20 +165,12 @@ static void report(struct warming *warming)
     api_call_progress_now(warming->call, bytes, warming->missing_bytes);
 }
 
-/* A call without a caller does not hear of the bytes within a content. Its patience begins when a fetch fails. */
-static void note_progress(struct warming *warming)
-{
-    warming->progress_ms = warming->call->session == NULL ? 0 : node_now_ms();
-}
-
 static void on_slot_progress(struct api_call *call, void *context, uint64_t bytes, uint64_t total)
 {
     struct slot *slot = context;
     (void)call;
     (void)total;
-    if (bytes > slot->bytes)
-        note_progress(slot->warming);
-    slot->bytes = bytes;
+    slot->bytes = bytes > slot->before ? bytes - slot->before : 0;
     report(slot->warming);
 }
 
@@ -202,28 +193,11 @@ static bool is_put_off(struct warming *warming, const struct replica_content_id 
     return true;
 }
 
-/* A reader is told within seconds that the holders cannot be reached. Whoever warms would rather wait for them,
- * as for a seed that restarts. */
-static bool waits_for_holders(struct warming *warming, const struct slot *slot)
-{
-    const uint32_t patience_ms = warming->call->timeout_ms != 0 ? warming->call->timeout_ms : PATIENCE_MS;
-    const uint64_t now_ms = node_now_ms();
-    if (warming->progress_ms == 0)
-        warming->progress_ms = now_ms;
-    return now_ms >= slot->asked_ms + TRY_MS_MIN && now_ms < warming->progress_ms + patience_ms;
-}
-
-static void ask_for_slot(struct slot *slot);
-
 static void on_slot(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     struct slot *slot = context;
     struct warming *warming = slot->warming;
     assert(slot->busy && warming->busy > 0);
-    if (code == REPLICA_E_UNAVAILABLE && waits_for_holders(warming, slot)) {
-        ask_for_slot(slot);
-        return;
-    }
     slot->busy = false;
     warming->busy--;
     if (code == REPLICA_E_ABSENT) { /* the others are worth having */
@@ -236,30 +210,26 @@ static void on_slot(struct api_call *call, void *context, int code, const uint8_
         return;
     } else {
         warming->last = slot->content;
-        note_progress(warming);
     }
-    warming->done_bytes += slot->content.length;
+    warming->done_bytes += slot->content.length - slot->before;
     report(warming);
     fetch(call);
 }
 
-static void ask_for_slot(struct slot *slot)
-{
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_FETCH, .volume = slot->warming->selection.volume, .content = slot->content};
-    slot->asked_ms = node_now_ms();
-    api_request(slot->warming->call, &request, on_slot, slot);
-}
-
 static void ask_for_content(struct warming *warming, const struct replica_content_id *content)
 {
+    struct api_call *call = warming->call;
     struct slot *slot = warming->slots;
     assert(warming->busy < FETCHES_MAX); /* so one is free */
     while (slot->busy)
         slot++;
-    *slot = (struct slot){.warming = warming, .content = *content, .busy = true};
+    *slot = (struct slot){.warming = warming,
+                          .content = *content,
+                          .before = replica_contents_present(api_contents(call), content),
+                          .busy = true};
     warming->busy++;
-    ask_for_slot(slot);
+    api_request_content(call, &warming->selection.volume, content,
+                        call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS, on_slot, slot);
 }
 
 static void fetch(struct api_call *call)
@@ -287,7 +257,6 @@ static void begin_fetching(struct warming *warming)
         if (!api_call_reply_and_go_on(warming->call, &reply))
             return;
     }
-    note_progress(warming);
     fetch(warming->call);
 }
 
@@ -330,7 +299,7 @@ static bool fits(const struct warming *warming, uint64_t evictable, uint64_t *re
     const uint64_t limit = capacity.limit - capacity.limit / GOSSIP_PEER_SPARE;
     const uint64_t stays = capacity.held > evictable ? capacity.held - evictable : 0;
     *ret_space = limit > stays ? limit - stays : 0;
-    return warming->missing_bytes <= *ret_space;
+    return warming->needed_bytes <= *ret_space;
 }
 
 static void look_for_space(struct api_call *call);
@@ -360,7 +329,7 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
             "%s: %llu MiB are to come, and this node has room for %llu MiB: raise its --cache-size, "
             "make room "
             "on its disk, or let go of what is pinned (`remora pin` lists it)",
-            warming->name, (unsigned long long)((warming->missing_bytes + MIB - 1) / MIB),
+            warming->name, (unsigned long long)((warming->needed_bytes + MIB - 1) / MIB),
             (unsigned long long)(space / MIB));
 }
 
@@ -369,7 +338,7 @@ static void look_for_space(struct api_call *call)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
     struct warming *warming = call->state;
     uint64_t space;
-    if (warming->missing_n == 0 || fits(warming, 0, &space))
+    if (warming->needed_bytes == 0 || fits(warming, 0, &space))
         pin_next(warming);
     else
         api_request(call, &request, on_evictable, warming);
@@ -409,6 +378,18 @@ static int compare_contents(const void *a, const void *b)
     return replica_content_id_compare(a, b);
 }
 
+/* A content of which some chunks are here has its space already, unless it has only that for a few at a time. */
+static void count_missing(struct warming *warming, const struct replica_content_id *content)
+{
+    struct replica_contents *contents = api_contents(warming->call);
+    const uint64_t present = replica_contents_present(contents, content);
+    uint64_t room, taken;
+    replica_contents_room(contents, content, &room, &taken);
+    warming->missing_bytes += content->length - present;
+    if (present == 0 || room > 0)
+        warming->needed_bytes += content->length;
+}
+
 static void sort_missing(struct warming *warming)
 {
     size_t n = 0;
@@ -417,7 +398,7 @@ static void sort_missing(struct warming *warming)
     for (size_t i = 0; i < warming->missing_n; i++) {
         if (n > 0 && replica_content_id_equal(&warming->missing[n - 1], &warming->missing[i]))
             continue;
-        warming->missing_bytes += warming->missing[i].length;
+        count_missing(warming, &warming->missing[i]);
         warming->missing[n++] = warming->missing[i];
     }
     warming->missing_n = n;

@@ -20,7 +20,8 @@ static int on_progress(void *context, uint64_t bytes, uint64_t total)
 void cli_connect_prepare(struct cli *cli)
 {
     cli_catch_interrupts();
-    remora_set_timeout(cli->remora, cli->timeout_ms);
+    if (cli_flag(cli, "timeout")) /* the library's default is the same */
+        remora_set_timeout(cli->remora, cli->timeout_ms);
     remora_on_progress(cli->remora, on_progress, cli);
 }
 

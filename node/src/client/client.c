@@ -141,6 +141,15 @@ static int check_owner(const char *path, int fd, char **ret_message)
         path);
 }
 
+static void set_timeout(struct remora *remora, uint32_t timeout_ms)
+{
+    uint32_t grace_ms = timeout_ms / 10;
+    remora->timeout_ms = timeout_ms;
+    remora->grace_ms = grace_ms < CLIENT_GRACE_MS_MIN   ? CLIENT_GRACE_MS_MIN
+                       : grace_ms > CLIENT_GRACE_MS_MAX ? CLIENT_GRACE_MS_MAX
+                                                        : grace_ms;
+}
+
 int remora_connect(const char *path, int wait_ms, struct remora **ret_remora, char **ret_message)
 {
     char standard[PATH_MAX] = "";
@@ -159,7 +168,7 @@ int remora_connect(const char *path, int wait_ms, struct remora **ret_remora, ch
         free(remora);
         return say(ret_message, REPLICA_E_NOMEM, "out of memory");
     }
-    remora_set_timeout(remora, CLIENT_TIMEOUT_MS);
+    set_timeout(remora, CLIENT_TIMEOUT_MS);
     incoming_init(&remora->input);
     code = connect_within(path, wait_ms, &remora->fd, ret_message);
     if (code == 0 && path == standard && strncmp(standard, "/tmp/", 5) == 0 &&
@@ -279,11 +288,8 @@ const char *remora_error_symbol(const struct remora *remora)
 
 void remora_set_timeout(struct remora *remora, uint32_t timeout_ms)
 {
-    uint32_t grace_ms = timeout_ms / 10;
-    remora->timeout_ms = timeout_ms;
-    remora->grace_ms = grace_ms < CLIENT_GRACE_MS_MIN   ? CLIENT_GRACE_MS_MIN
-                       : grace_ms > CLIENT_GRACE_MS_MAX ? CLIENT_GRACE_MS_MAX
-                                                        : grace_ms;
+    set_timeout(remora, timeout_ms);
+    remora->timeout_chosen = true;
 }
 
 void remora_on_progress(struct remora *remora, int (*progress)(void *context, uint64_t bytes, uint64_t total),

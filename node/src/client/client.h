@@ -45,6 +45,7 @@ struct remora {
     uint64_t msgid;
     uint32_t timeout_ms; /* 0: wait for ever */
     uint32_t grace_ms;
+    bool timeout_chosen; /* by the program: then reads wait so long for holders that cannot be reached */
     int (*progress)(void *context, uint64_t bytes, uint64_t total);
     void *context;
     struct incoming input;

@@ -209,10 +209,19 @@ int remora_copy(struct remora *remora, const struct remora_view *view, const cha
 
 /* Bytes */
 
-static void begin_read(struct replica_buffer *params, const struct remora_view *view, const char *path,
-                       uint64_t offset, size_t n)
+/* Of a call that may have to fetch bytes from other nodes. */
+static void begin_fetching(const struct remora *remora, struct replica_buffer *params,
+                           const struct remora_view *view, const char *path, size_t more)
 {
-    begin_path(params, view, path, 2);
+    begin_path(params, view, path, more + remora->timeout_chosen);
+    if (remora->timeout_chosen)
+        pack_number(params, "timeout_ms", remora->timeout_ms);
+}
+
+static void begin_read(const struct remora *remora, struct replica_buffer *params,
+                       const struct remora_view *view, const char *path, uint64_t offset, size_t n)
+{
+    begin_fetching(remora, params, view, path, 2);
     pack_number(params, "offset", offset);
     pack_number(params, "length", n);
 }
@@ -225,7 +234,7 @@ static int read_piece(struct remora *remora, const struct remora_view *view, con
     struct client_result result;
     const uint8_t *bytes;
     int code;
-    begin_read(&params, view, path, offset, n);
+    begin_read(remora, &params, view, path, offset, n);
     code = client_result_of_call(remora, "fs.read", &params, &result);
     if (code == 0 && (!client_result_find(&result, "data", &value) ||
                       replica_pack_read_bin(&value, n, &bytes, ret_n) != 0))
@@ -254,7 +263,7 @@ int remora_read(struct remora *remora, const struct remora_view *view, const cha
 void remora_read_ahead(struct remora *remora, const struct remora_view *view, const char *path, size_t n)
 {
     struct replica_buffer params;
-    begin_read(&params, view, path, 0, n);
+    begin_read(remora, &params, view, path, 0, n);
     client_ahead_send(remora, "fs.read", &params);
 }
 
@@ -324,7 +333,7 @@ int remora_open(struct remora *remora, const struct remora_view *view, const cha
     size_t n, fds_n = 1;
     uint64_t size = 0, checksum = 0;
     int fd, code;
-    begin_path(&params, view, path, 0);
+    begin_fetching(remora, &params, view, path, 0);
     code = params.failed ? client_fail(remora, REPLICA_E_NOMEM, "out of memory")
                          : remora_call(remora, "fs.open", params.data, params.size, NULL, 0, &result.bytes,
                                        &result.n, &fd, &fds_n);
@@ -355,7 +364,7 @@ int remora_open(struct remora *remora, const struct remora_view *view, const cha
 void remora_open_ahead(struct remora *remora, const struct remora_view *view, const char *path)
 {
     struct replica_buffer params;
-    begin_path(&params, view, path, 0);
+    begin_fetching(remora, &params, view, path, 0);
     client_ahead_send(remora, "fs.open", &params);
 }
 

@@ -159,7 +159,7 @@ static const struct setting SETTINGS[] = {
     {"scrub", BYTES, AT(scrub), 0, 0, "SIZE",
      "bytes of contents that are read through in a second, to find what the disk has lost; 0: never (4M)"},
     {"upload-limit", BYTES, AT(upload_limit), 0, 0, "SIZE",
-     "bytes of contents that others are sent in a second; 0: as many as the network takes (0)"},
+     "bytes of contents that others are sent in a second, 256K or more; 0: as many as the network takes (0)"},
     {"download-limit", BYTES, AT(download_limit), 0, 0, "SIZE", "the same for what comes from others (0)"},
     {"history", NUMBER, AT(history_days), 0, HISTORY_DAYS_MAX, "DAYS",
      "that overwritten and removed versions are kept for (7)"},

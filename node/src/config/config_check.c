@@ -6,6 +6,10 @@
 
 #include <assert.h>
 
+/* Bytes a second. Four chunks of a MiB are on their way at once, and a holder whose first ones take 20 s counts
+ * as unreachable. */
+#define LIMIT_MIN ((uint64_t)256 << 10)
+
 /* config_value.c lets nothing else through than addresses. */
 static struct gossip_endpoint read_endpoint(const char *text)
 {
@@ -28,8 +32,24 @@ static bool is_any(const char *text)
     return gossip_endpoint_is_any(&endpoint);
 }
 
+static int check_limit(const char *name, uint64_t limit, char **ret_message)
+{
+    if (limit == 0 || limit >= LIMIT_MIN)
+        return 0;
+    return node_complain(REPLICA_E_INVALID, ret_message,
+                         "%s: at %llu %s a second nodes would take each other for unreachable; give %lluK or "
+                         "more, such as 100M, or 0 for no limit",
+                         name, (unsigned long long)limit, replica_plural(limit, "byte", "bytes"),
+                         (unsigned long long)(LIMIT_MIN >> 10));
+}
+
 int node_config_check(const struct node_config *config, char **ret_message)
 {
+    int code = check_limit("upload-limit", config->upload_limit, ret_message);
+    if (code == 0)
+        code = check_limit("download-limit", config->download_limit, ret_message);
+    if (code != 0)
+        return code;
     if (config->expect != 0 && config->expect % 2 == 0)
         return node_complain(
             REPLICA_E_INVALID, ret_message,

@@ -1,13 +1,14 @@
 /* Bringing bytes here that are not.
  *
  * A fetch asks the swarm for the chunks that are missing. It waits while the space for them is taken by what
- * others are reading, and ends once nothing has come in for too long. A content whose file somebody touched
+ * others are reading, and for holders that cannot be reached if its caller says how long. It ends once nothing
+ * has come in for too long. A content whose file somebody touched
  * is read through; if that finds damage, it is fetched like any other that is missing.
  *
  *   ASKING ─bytes are here─▸ done, or for a descriptor: SYNCING ─▸ done
  *     │ ▴                                    │
  *     ▾ │                                    ▾ touched
- *    WAITING for space                    VERIFYING ─damaged─▸ ASKING
+ *    WAITING for space or holders         VERIFYING ─damaged─▸ ASKING
  *
  * Of a draft only bytes that it rests on can be missing, after damage. Who wants a descriptor to it is to
  * have it as it is now: so it is sealed, and made whole. */
@@ -28,7 +29,7 @@
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
 #define SYNC_MS          2      /* between looks whether a sync has come */
 #define SYNC_WAIT_MS     60000  /* a sync that takes longer has failed */
-#define LOOK_MS          250    /* between looks at deadlines */
+#define LOOK_MS          250    /* between looks at deadlines, and before holders are tried again */
 
 enum fetch_state {
     FETCH_BEGINNING,
@@ -54,6 +55,7 @@ struct node_file_fetch {
     uint64_t sync_ms;                        /* SYNCING: since when */
     uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
     struct node_space_wait space;            /* WAITING */
+    bool unreached; /* the swarm has given up on the holders, and nothing has come since */
     unsigned damaged;
     _Atomic uint64_t verified; /* bytes */
     atomic_bool gone;          /* cancelled: for the job */
@@ -183,10 +185,11 @@ static uint32_t patience_ms(const struct node_file_fetch *fetch)
     return fetch->fetching->timeout_ms > 0 ? fetch->fetching->timeout_ms : NODE_FILES_TIMEOUT_MS;
 }
 
+/* Bytes of other contents count as progress as long as this one may only be waiting for its turn. */
 static bool has_stalled(struct node_file_fetch *fetch)
 {
     uint64_t now_ms = node_now_ms(), received = received_bytes(fetch);
-    if (received != fetch->received)
+    if (received != fetch->received && !fetch->unreached)
         fetch->progress_ms = now_ms;
     fetch->received = received;
     return now_ms >= fetch->progress_ms + patience_ms(fetch);
@@ -203,8 +206,10 @@ static void on_present(struct node_file_fetch *fetch, const uint8_t *result, siz
     replica_pack_read_uint(&reader, UINT64_MAX, &total);
     if (reader.failed)
         return;
-    if (bytes != fetch->present)
+    if (bytes != fetch->present) {
         fetch->progress_ms = node_now_ms();
+        fetch->unreached = false;
+    }
     fetch->present = bytes;
     if (fetch->fetching->progress != NULL)
         fetch->fetching->progress(fetch->fetching, bytes, total);
@@ -222,10 +227,13 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
         return;
     }
     fetch->token = 0;
+    fetch->unreached = code == REPLICA_E_UNAVAILABLE;
     if (code == 0 && fetch->fetching->ahead)
         finish(fetch, 0);
     else if (code == 0)
         go_on(fetch);
+    else if (fetch->unreached && fetch->fetching->timeout_ms > 0 && !has_stalled(fetch))
+        wait(fetch, FETCH_WAITING, LOOK_MS);
     else if (node_space_is_coming(fetch->file->files->node, &fetch->space, code, patience_ms(fetch)))
         wait(fetch, FETCH_WAITING, NODE_SPACE_AGAIN_MS);
     else

@@ -46,6 +46,7 @@ struct replica_contents;
 struct replica_contents_ops {
     enum replica_contents_state (*state)(struct replica_contents *contents,
                                          const struct replica_content_id *id);
+    uint64_t (*present)(struct replica_contents *contents, const struct replica_content_id *id);
     int (*begin)(struct replica_contents *contents, const struct replica_content_id *id);
     int (*write)(struct replica_contents *contents, const struct replica_content_id *id,
                  struct replica_piece piece, const void *data, size_t n);
@@ -77,6 +78,9 @@ struct replica_contents {
 
 enum replica_contents_state replica_contents_state(struct replica_contents *contents,
                                                    const struct replica_content_id *id);
+
+/* How many of its bytes are here, holes included: all of them from FILLED on. */
+uint64_t replica_contents_present(struct replica_contents *contents, const struct replica_content_id *id);
 
 /* Makes a partial content to be written piece by piece; no effect if it is not absent. Errors: NOSPACE (the
  * capacity, or what is to stay free on the disk), BUSY (other large contents have to be whole first), TOOBIG

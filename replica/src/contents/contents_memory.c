@@ -85,6 +85,14 @@ static enum replica_contents_state memory_state(struct replica_contents *content
     return item == NULL ? REPLICA_CONTENTS_ABSENT : item->state;
 }
 
+static uint64_t memory_present(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    const struct item *item = contents_memory_find((struct memory *)contents, id);
+    if (item == NULL)
+        return 0;
+    return item->state == REPLICA_CONTENTS_PARTIAL ? contents_tree_present_bytes(&item->tree) : id->length;
+}
+
 static int memory_begin(struct replica_contents *contents, const struct replica_content_id *id)
 {
     struct memory *memory = (struct memory *)contents;
@@ -398,6 +406,7 @@ static void memory_destroy(struct replica_contents *contents)
 
 static const struct replica_contents_ops memory_ops = {
     .state = memory_state,
+    .present = memory_present,
     .begin = memory_begin,
     .write = memory_write,
     .ingest = memory_ingest,

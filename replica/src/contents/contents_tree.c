@@ -146,6 +146,13 @@ void contents_tree_unmark(struct contents_tree *tree, uint32_t chunk)
     tree->present_n--;
 }
 
+uint64_t contents_tree_present_bytes(const struct contents_tree *tree)
+{
+    if (tree->present_n == 0 || !bit(tree->present, tree->chunks - 1))
+        return tree->present_n * REPLICA_CHUNK_SIZE;
+    return tree->id.length - (tree->chunks - tree->present_n) * REPLICA_CHUNK_SIZE;
+}
+
 bool contents_tree_is_hole(const struct replica_content_id *id, uint32_t chunk,
                            const struct replica_hash *hash)
 {

@@ -31,6 +31,7 @@ int contents_tree_learn(struct contents_tree *tree, struct replica_piece piece, 
 void contents_tree_mark(struct contents_tree *tree, uint32_t chunk);
 void contents_tree_unmark(struct contents_tree *tree, uint32_t chunk);
 bool contents_tree_is_filled(const struct contents_tree *tree);
+uint64_t contents_tree_present_bytes(const struct contents_tree *tree);
 /* The id of a chunk; NULL while not known. */
 const struct replica_hash *contents_tree_chunk_id(const struct contents_tree *tree, uint32_t chunk);
 /* Whether a chunk with that id is all zeros. */

@@ -74,7 +74,7 @@ int verb_fanout(int argc, char **argv)
          .max = 100},
         {.name = "--between",
          .value = "PERCENT",
-         .help = "of a node's rate has each zone's link to the others",
+         .help = "of a node's rate has each zone's link to the others, with --zones",
          .number = &between,
          .min = 1,
          .max = 1000},

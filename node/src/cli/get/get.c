@@ -163,7 +163,9 @@ int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
     int code;
     memcpy(view.bytes, cli->view.id, sizeof view.bytes);
     replica_buffer_init(&params);
-    replica_pack_map(&params, 4);
+    replica_pack_map(&params, 5);
+    replica_pack_cstr(&params, "timeout_ms"); /* 0: holders that cannot be reached are not waited for */
+    replica_pack_uint(&params, cli_flag(cli, "timeout") ? cli->timeout_ms : 0);
     replica_pack_cstr(&params, "view");
     replica_pack_id(&params, &view);
     replica_pack_cstr(&params, "at"); /* empty: what the view shows */

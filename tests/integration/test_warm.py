@@ -193,6 +193,17 @@ class Warm(unittest.TestCase):
         self.cache.cli("warm", "v", "--wait")
         self.assertEqual(self.json("pin")["pins"][0]["present"], 25 * MIB + 1)
 
+    def test_what_a_restart_has_interrupted_goes_on(self):
+        """Again the file takes more than half of the cache. Of what the first life left only the space is known."""
+        self.begin()
+        self.put("a", content("a", 25 * MIB))
+        for chunk in range(23, 3, -1):  # backwards, so that nothing is read ahead
+            self.cache.cli("cat", "v", "/a", "--offset", str(chunk * MIB), "--length", "1")
+        self.cache.kill()
+        self.cache.start()
+        self.cache.cli("warm", "v", "--wait")
+        self.assertEqual(self.cache.cli("cat", "v", "/a").stdout, content("a", 25 * MIB))
+
     def test_a_pin_follows_commits_after_a_long_fetch(self):
         """The node rests between its searches for ten times as long as they take. If the fetch counted, that would be 160 s."""
         self.begin()

@@ -67,13 +67,13 @@ static void pieces_arrive_in_any_order(void **state)
         struct replica_content_id id = ingest(fixture->source, fixture->bytes, SIZES[i]);
         uint32_t chunks = replica_merkle_chunks(SIZES[i]);
         assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_ABSENT);
-        assert_int_equal(replica_contents_present(fixture->contents, &id), 0);
+        assert_int_equal(replica_contents_part(fixture->contents, &id).present, 0);
         assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 0)),
                          REPLICA_E_ABSENT); /* not begun */
         assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
         assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
         assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_PARTIAL);
-        assert_int_equal(replica_contents_present(fixture->contents, &id), 0);
+        assert_int_equal(replica_contents_part(fixture->contents, &id).present, 0);
         if (chunks > 1) {
             assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 0)),
                              REPLICA_E_ABSENT); /* no page */
@@ -86,7 +86,7 @@ static void pieces_arrive_in_any_order(void **state)
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
         assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_COMPLETE);
         expect_bytes(fixture->contents, &id, fixture->bytes);
-        assert_int_equal(replica_contents_present(fixture->contents, &id), SIZES[i]);
+        assert_int_equal(replica_contents_part(fixture->contents, &id).claimed, 0); /* it is no part */
         assert_true(replica_contents_has(fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, chunks - 1)));
         assert_false(replica_contents_has(fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, chunks)));
         assert_true(replica_contents_has(fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0)) ==
@@ -183,7 +183,7 @@ static void holes_are_present_as_soon_as_the_page_is(void **state)
     assert_true(
         replica_contents_has(fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 3))); /* the short one, too */
     assert_false(replica_contents_has(fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 2)));
-    assert_int_equal(replica_contents_present(fixture->contents, &id), 3 * MIB - 7);
+    assert_int_equal(replica_contents_part(fixture->contents, &id).present, 3 * MIB - 7);
     assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 2)), 0);
     assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_FILLED);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);

@@ -1,5 +1,6 @@
-/* What calls ask of the peer. Each request is answered by it once, after any number of words of progress;
- * then the call goes on in `done`, unless it was answered or its client has gone meanwhile. */
+/* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
+ * goes on in `done`, unless it was answered or its client has gone meanwhile. It ends with the peer's answer,
+ * but for an awaited content, which is asked for again while the call is patient. */
 #include "api/api_internal.h"
 
 #include <assert.h>

@@ -125,9 +125,11 @@ static int count(void *context, struct replica_path path, const struct replica_e
     (void)path;
     listing->files++;
     listing->bytes += entry->size;
-    listing->present += entry->blob.kind == REPLICA_BLOB_CONTENT
-                            ? replica_contents_present(api_contents(call), &entry->blob.content)
-                            : entry->size;
+    if (entry->blob.kind != REPLICA_BLOB_CONTENT || entry->size == 0 ||
+        replica_contents_state(api_contents(call), &entry->blob.content) >= REPLICA_CONTENTS_FILLED)
+        listing->present += entry->size;
+    else
+        listing->present += replica_contents_part(api_contents(call), &entry->blob.content).present;
     return 0;
 }
 

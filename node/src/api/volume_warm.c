@@ -32,8 +32,7 @@ struct warming;
 struct slot {
     struct warming *warming;
     struct replica_content_id content;
-    uint64_t before; /* bytes that were here when it was asked for */
-    uint64_t bytes;  /* that have come since */
+    uint64_t bytes; /* here */
     bool busy;
 };
 
@@ -48,8 +47,9 @@ struct warming {
     uint64_t files, bytes;
     struct replica_content_id *missing; /* sorted, each once, when all are found */
     size_t missing_n, missing_capacity, next;
-    uint64_t missing_bytes, done_bytes;
-    uint64_t needed_bytes; /* of space */
+    uint64_t total_bytes, done_bytes; /* of these contents, and of those that have ended */
+    uint64_t missing_bytes;           /* of total_bytes, those that were not here in the beginning … */
+    uint64_t needed_bytes;            /* … and those that had no space yet */
     uint64_t space_from_ms;
     size_t pinned; /* paths whose pins are made */
     struct slot slots[FETCHES_MAX];
@@ -162,7 +162,7 @@ static void report(struct warming *warming)
     for (size_t i = 0; i < FETCHES_MAX; i++)
         if (warming->slots[i].busy)
             bytes += warming->slots[i].bytes;
-    api_call_progress_now(warming->call, bytes, warming->missing_bytes);
+    api_call_progress_now(warming->call, bytes, warming->total_bytes);
 }
 
 static void on_slot_progress(struct api_call *call, void *context, uint64_t bytes, uint64_t total)
@@ -170,7 +170,7 @@ static void on_slot_progress(struct api_call *call, void *context, uint64_t byte
     struct slot *slot = context;
     (void)call;
     (void)total;
-    slot->bytes = bytes > slot->before ? bytes - slot->before : 0;
+    slot->bytes = bytes;
     report(slot->warming);
 }
 
@@ -211,7 +211,7 @@ static void on_slot(struct api_call *call, void *context, int code, const uint8_
     } else {
         warming->last = slot->content;
     }
-    warming->done_bytes += slot->content.length - slot->before;
+    warming->done_bytes += slot->content.length;
     report(warming);
     fetch(call);
 }
@@ -223,10 +223,7 @@ static void ask_for_content(struct warming *warming, const struct replica_conten
     assert(warming->busy < FETCHES_MAX); /* so one is free */
     while (slot->busy)
         slot++;
-    *slot = (struct slot){.warming = warming,
-                          .content = *content,
-                          .before = replica_contents_present(api_contents(call), content),
-                          .busy = true};
+    *slot = (struct slot){.warming = warming, .content = *content, .busy = true};
     warming->busy++;
     api_request_content(call, &warming->selection.volume, content,
                         call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS, on_slot, slot);
@@ -378,16 +375,13 @@ static int compare_contents(const void *a, const void *b)
     return replica_content_id_compare(a, b);
 }
 
-/* A content of which some chunks are here has its space already, unless it has only that for a few at a time. */
 static void count_missing(struct warming *warming, const struct replica_content_id *content)
 {
-    struct replica_contents *contents = api_contents(warming->call);
-    const uint64_t present = replica_contents_present(contents, content);
-    uint64_t room, taken;
-    replica_contents_room(contents, content, &room, &taken);
-    warming->missing_bytes += content->length - present;
-    if (present == 0 || room > 0)
-        warming->needed_bytes += content->length;
+    const struct replica_contents_part part = replica_contents_part(api_contents(warming->call), content);
+    warming->total_bytes += content->length;
+    warming->missing_bytes += content->length - part.present;
+    if (part.claimed < content->length)
+        warming->needed_bytes += content->length - part.claimed;
 }
 
 static void sort_missing(struct warming *warming)

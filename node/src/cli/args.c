@@ -15,7 +15,8 @@
 
 const struct cli_option CLI_GLOBAL_OPTIONS[] = {
     {0, "socket", CLI_FILE, "PATH", "the node to speak to (REMORA_SOCKET; else this user's default)"},
-    {0, "timeout", CLI_SECONDS, "S", "give up after so long without progress (default 30)"},
+    {0, "timeout", CLI_SECONDS, "S",
+     "give up after so long without progress (default 30; less if a file's holders are unreachable)"},
     {0, "json", CLI_FLAG, NULL, "print JSON, with the keys of docs/cli.md"},
     {'q', "quiet", CLI_FLAG, NULL, "no progress, no words about success"},
     {'h', "help", CLI_FLAG, NULL, "this help"},

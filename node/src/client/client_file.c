@@ -275,7 +275,7 @@ int remora_write(struct remora *remora, const struct remora_view *view, const ch
         struct replica_buffer params;
         size_t piece = n - done < CLIENT_DATA_MAX ? n - done : CLIENT_DATA_MAX;
         int code;
-        begin_path(&params, view, path, 3);
+        begin_fetching(remora, &params, view, path, 3);
         pack_number(&params, "offset", offset + done);
         client_pack_key(&params, "data");
         replica_pack_bin(&params, piece > 0 ? (const uint8_t *)data + done : (const uint8_t *)"", piece);
@@ -375,7 +375,7 @@ int remora_verify(struct remora *remora, const struct remora_view *view, const c
     struct client_result result;
     bool damaged = false;
     int code;
-    begin_path(&params, view, path, 0);
+    begin_fetching(remora, &params, view, path, 0);
     code = client_result_of_call(remora, "fs.verify", &params, &result);
     if (code == 0 &&
         (!client_result_find(&result, "damaged", &value) || replica_pack_read_bool(&value, &damaged) != 0))

@@ -1,9 +1,9 @@
 /* Bringing bytes here that are not.
  *
  * A fetch asks the swarm for the chunks that are missing. It waits while the space for them is taken by what
- * others are reading, and for holders that cannot be reached if its caller says how long. It ends once nothing
- * has come in for too long. A content whose file somebody touched
- * is read through; if that finds damage, it is fetched like any other that is missing.
+ * others are reading, and for holders that cannot be reached if its caller says how long. It ends once
+ * nothing has come in for too long. A content whose file somebody touched is read through; if that finds
+ * damage, it is fetched like any other that is missing.
  *
  *   ASKING ─bytes are here─▸ done, or for a descriptor: SYNCING ─▸ done
  *     │ ▴                                    │

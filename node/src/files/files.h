@@ -75,7 +75,7 @@ struct node_file_reading {
     void *data;
     size_t n;
     uint64_t offset;
-    uint32_t timeout_ms; /* without progress; 0: NODE_FILES_TIMEOUT_MS */
+    uint32_t timeout_ms; /* as of node_file_fetching */
     /* Called once, on a worker or the loop: it may take a moment, but not wait. Errors: those of
      * node_file_fetch. */
     void (*done)(struct node_file_reading *reading, int code, size_t n);
@@ -91,7 +91,8 @@ struct node_file_fetching {
     struct node_file *file; /* kept meanwhile */
     uint64_t offset, n;     /* of the bytes; n UINT64_MAX: all of the file, ready for node_file_read_fd */
     bool ahead;             /* nobody reads them yet: as many as there is space for */
-    uint32_t timeout_ms;    /* without progress; 0: NODE_FILES_TIMEOUT_MS */
+    /* Without progress. 0: NODE_FILES_TIMEOUT_MS, and holders that cannot be reached are not waited for */
+    uint32_t timeout_ms;
     void (*progress)(struct node_file_fetching *fetching, uint64_t bytes, uint64_t total); /* may be NULL */
     /* Called once, on the loop, and never from within node_file_fetch. Errors: ABSENT (nobody has them),
      * UNAVAILABLE (those that have them cannot be reached, or nothing came for so long), NOSPACE (there is no

@@ -41,12 +41,20 @@ struct replica_contents_totals {
     uint64_t bytes; /* that they take or may come to take: holes are not counted once they are known */
 };
 
+/* How far a PARTIAL content has come, in bytes. */
+struct replica_contents_part {
+    uint64_t
+        present; /* verified, holes included; what an earlier life left is not, until it is fetched again */
+    uint64_t claimed; /* that it counts for in the totals */
+};
+
 struct replica_contents;
 
 struct replica_contents_ops {
     enum replica_contents_state (*state)(struct replica_contents *contents,
                                          const struct replica_content_id *id);
-    uint64_t (*present)(struct replica_contents *contents, const struct replica_content_id *id);
+    struct replica_contents_part (*part)(struct replica_contents *contents,
+                                         const struct replica_content_id *id);
     int (*begin)(struct replica_contents *contents, const struct replica_content_id *id);
     int (*write)(struct replica_contents *contents, const struct replica_content_id *id,
                  struct replica_piece piece, const void *data, size_t n);
@@ -79,8 +87,9 @@ struct replica_contents {
 enum replica_contents_state replica_contents_state(struct replica_contents *contents,
                                                    const struct replica_content_id *id);
 
-/* How many of its bytes are here, holes included: all of them from FILLED on. */
-uint64_t replica_contents_present(struct replica_contents *contents, const struct replica_content_id *id);
+/* Zeros in any other state than PARTIAL. Reads nothing from the disk. */
+struct replica_contents_part replica_contents_part(struct replica_contents *contents,
+                                                   const struct replica_content_id *id);
 
 /* Makes a partial content to be written piece by piece; no effect if it is not absent. Errors: NOSPACE (the
  * capacity, or what is to stay free on the disk), BUSY (other large contents have to be whole first), TOOBIG

@@ -12,9 +12,10 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
     return id->length == 0 ? REPLICA_CONTENTS_COMPLETE : contents->ops->state(contents, id);
 }
 
-uint64_t replica_contents_present(struct replica_contents *contents, const struct replica_content_id *id)
+struct replica_contents_part replica_contents_part(struct replica_contents *contents,
+                                                   const struct replica_content_id *id)
 {
-    return contents->ops->present(contents, id);
+    return contents->ops->part(contents, id);
 }
 
 int replica_contents_begin(struct replica_contents *contents, const struct replica_content_id *id)

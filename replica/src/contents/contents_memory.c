@@ -85,12 +85,23 @@ static enum replica_contents_state memory_state(struct replica_contents *content
     return item == NULL ? REPLICA_CONTENTS_ABSENT : item->state;
 }
 
-static uint64_t memory_present(struct replica_contents *contents, const struct replica_content_id *id)
+/* As the files count. */
+static uint64_t claimed_bytes(const struct item *item)
+{
+    if (item->room > 0)
+        return item->room > item->taken ? item->room : item->taken;
+    if (item->state != REPLICA_CONTENTS_COMPLETE || item->tree.id.length <= 64 * 1024)
+        return item->tree.id.length;
+    return contents_tree_stored(&item->tree);
+}
+
+static struct replica_contents_part memory_part(struct replica_contents *contents,
+                                                const struct replica_content_id *id)
 {
     const struct item *item = contents_memory_find((struct memory *)contents, id);
-    if (item == NULL)
-        return 0;
-    return item->state == REPLICA_CONTENTS_PARTIAL ? contents_tree_present_bytes(&item->tree) : id->length;
+    if (item == NULL || item->state != REPLICA_CONTENTS_PARTIAL)
+        return (struct replica_contents_part){0};
+    return (struct replica_contents_part){contents_tree_present_bytes(&item->tree), claimed_bytes(item)};
 }
 
 static int memory_begin(struct replica_contents *contents, const struct replica_content_id *id)
@@ -382,15 +393,8 @@ static void memory_totals(struct replica_contents *contents, struct replica_cont
 {
     const struct memory *memory = (struct memory *)contents;
     *ret_totals = (struct replica_contents_totals){.count = memory->n};
-    for (size_t i = 0; i < memory->n; i++) {
-        const struct item *item = memory->items[i];
-        bool whole = item->state != REPLICA_CONTENTS_COMPLETE ||
-                     item->tree.id.length <= 64 * 1024; /* as the files count */
-        if (item->room > 0)
-            ret_totals->bytes += item->room > item->taken ? item->room : item->taken;
-        else
-            ret_totals->bytes += whole ? item->tree.id.length : contents_tree_stored(&item->tree);
-    }
+    for (size_t i = 0; i < memory->n; i++)
+        ret_totals->bytes += claimed_bytes(memory->items[i]);
 }
 
 static void memory_destroy(struct replica_contents *contents)
@@ -406,7 +410,7 @@ static void memory_destroy(struct replica_contents *contents)
 
 static const struct replica_contents_ops memory_ops = {
     .state = memory_state,
-    .present = memory_present,
+    .part = memory_part,
     .begin = memory_begin,
     .write = memory_write,
     .ingest = memory_ingest,

@@ -197,7 +197,8 @@ int files_state_begin(struct replica_contents *contents, const struct replica_co
 bool files_state_has(struct replica_contents *contents, const struct replica_content_id *id,
                      struct replica_piece piece);
 int files_state_remove(struct replica_contents *contents, const struct replica_content_id *id);
-uint64_t files_state_present(struct replica_contents *contents, const struct replica_content_id *id);
+struct replica_contents_part files_state_part(struct replica_contents *contents,
+                                              const struct replica_content_id *id);
 uint64_t files_state_lacking(struct replica_contents *contents, const struct replica_content_id *id);
 int files_state_next(struct replica_contents *contents, const struct replica_content_id *after,
                      struct replica_content_id *ret_id, enum replica_contents_state *ret_state);

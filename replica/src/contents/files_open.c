@@ -67,7 +67,7 @@ static void files_destroy(struct replica_contents *contents)
 
 static const struct replica_contents_ops files_ops = {
     .state = files_state_get,
-    .present = files_state_present,
+    .part = files_state_part,
     .begin = files_state_begin,
     .write = files_arrive_write,
     .ingest = files_ingest,

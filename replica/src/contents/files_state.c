@@ -31,18 +31,18 @@ enum replica_contents_state files_state_get(struct replica_contents *contents,
     return state;
 }
 
-uint64_t files_state_present(struct replica_contents *contents, const struct replica_content_id *id)
+struct replica_contents_part files_state_part(struct replica_contents *contents,
+                                              const struct replica_content_id *id)
 {
     struct files *files = files_of(contents);
-    struct files_place place;
+    struct replica_contents_part part = {0};
     const struct files_item *item;
-    uint64_t bytes = id->length;
     pthread_mutex_lock(&files->lock);
     item = files_find(files, id);
     if (item != NULL && item->state == REPLICA_CONTENTS_PARTIAL)
-        bytes = contents_tree_present_bytes(&item->tree);
+        part = (struct replica_contents_part){contents_tree_present_bytes(&item->tree), item->claims};
     pthread_mutex_unlock(&files->lock);
-    return item != NULL || files_index_get(files, id, &place) == 0 ? bytes : 0;
+    return part;
 }
 
 /* The file of a partial content, sparse from the start. */

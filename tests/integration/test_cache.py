@@ -388,6 +388,18 @@ class Cache(unittest.TestCase):
             self.assertLess(api.call("cluster.status")["received_bytes"] - before, 4 * MIB)
         self.assertLessEqual(self.held(cache), size)
 
+    def test_a_new_version_takes_the_place_of_the_former(self):
+        """What is new does not fit beside the former version, whether that is all of it, most of it, or the smaller part."""
+        size = 28 * MIB
+        cluster, cache = self.begin(1, size, 1, 24 * MIB)
+        data = cache.cli("cat", "v", "/t/f0").stdout
+        for new in 24, 16, 8:
+            with self.subTest(new=new):
+                data = random.Random(new).randbytes(new * MIB) + data[new * MIB :]
+                cluster[1].cli("put", "v", "-f", "-", "/t/f0", input=data)
+                self.assertTrue(cache.cli("cat", "v", "/t/f0").stdout == data)
+                self.assertLessEqual(self.held(cache), size)
+
     def test_small_files_that_all_came_in_lately(self):
         """Fewer than are spared at first, and together more than fits."""
         cluster, cache = self.begin(1, 8 * MIB, 1, 100)

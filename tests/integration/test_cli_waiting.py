@@ -141,6 +141,22 @@ class Waiting(unittest.TestCase):
             self.assertEqual(process.returncode, 0)
             self.assertEqual(json.loads(out)["waiting"], "")
 
+    def test_a_reader_learns_soon_that_the_only_holder_has_ended_midway(self):
+        """What the holder says and sends after its farewell is no sign of life."""
+        with remora.Cluster(1) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            cluster[1].cli("put", "v", "-", "/file", input=os.urandom(64 << 20))
+            cache = cluster.add("cache", "--download-limit", "4M").start()
+            cache.wait_cluster()
+            with subprocess.Popen([remora.REMORA, "cat", "v", "/file", "--socket", cache.socket], stdout=subprocess.PIPE,
+                                  stderr=subprocess.PIPE) as cat:
+                cat.stdout.read(6 << 20)
+                cluster[1].stop()
+                with remora.within(10 + SPARE_S):
+                    _, told = cat.communicate(timeout=remora.READY_S)
+            self.assertEqual(cat.returncode, 3)
+            self.assertIn(b"cannot be reached", told)
+
     def test_what_was_lacking_is_said_not_that_time_is_up(self):
         with remora.Alone() as node:
             refused = node.cli("wait", "--volume", "never", "--timeout", "2", check=3)

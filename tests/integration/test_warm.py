@@ -46,6 +46,10 @@ class Warm(unittest.TestCase):
         with self.cache.api() as api:
             return api.call("cluster.status")["contents"]["bytes"]
 
+    def wanted(self):
+        """The files that are on their way to the cache."""
+        return sorted(transfer["path"] for transfer in self.json("cluster", "transfers")["transfers"])
+
     def state(self, name):
         return next(member["state"] for member in self.json("cluster", "members")["members"] if member["name"] == name)
 
@@ -203,6 +207,25 @@ class Warm(unittest.TestCase):
         self.cache.start()
         self.cache.cli("warm", "v", "--wait")
         self.assertEqual(self.cache.cli("cat", "v", "/a").stdout, content("a", 25 * MIB))
+
+    def test_a_pin_follows_a_file_of_which_one_version_fits(self):
+        self.begin()
+        for version in "first", "second":
+            self.put("a", content(version, 25 * MIB))
+            self.cache.cli("pin", "v", "/a")
+            remora.wait_for(f"the {version} version comes", lambda: self.here("/a"))
+
+    def test_what_is_unpinned_is_fetched_no_further(self):
+        """Both files would take minutes."""
+        self.begin()
+        for name in "a", "b":
+            self.put(name, content(name, 48 * MIB))
+        self.cache = self.cluster.add("slow", "--download-limit", "256K").start()
+        self.cache.wait_cluster()
+        self.cache.cli("pin", "v", "/a", "/b")
+        remora.wait_for("both are asked for", lambda: self.wanted() == ["a", "b"])
+        self.cache.cli("unpin", "v", "/a")
+        remora.wait_for("only what is still pinned is asked for", lambda: self.wanted() == ["b"])
 
     def test_a_pin_follows_commits_after_a_long_fetch(self):
         """The node rests between its searches for ten times as long as they take. If the fetch counted, that would be 160 s."""

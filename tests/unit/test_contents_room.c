@@ -299,6 +299,38 @@ static void a_large_file_needs_room_for_what_is_new(void **state)
     free(from);
 }
 
+/* Its first pages borrow from the former version, and a later one does not fit beside that. Removing the former
+ * version gives no space by itself, so the second refusal lets go of both. */
+static void a_change_that_does_not_fit_begins_anew(void **state)
+{
+    static const size_t BEFORE[PAGES] = {1000, 2000, 3000, 4000, 5000, 6000},
+                        CHANGED[PAGES] = {1000, 2000, 3000, 4000, 7, 8};
+    const struct replica_piece last = piece(REPLICA_PIECE_PAGE, PAGES - 1);
+    struct fixture *fixture = *state, *from;
+    struct replica_content_id before, changed;
+    void *other;
+    setup_files(&other);
+    from = other;
+    memcpy(from->bytes, fixture->bytes, 3 * MIB);
+    changed = make_large(from, CHANGED);
+    fixture->capacity = (2 * PAGES + 2) * MIB;
+    reopen(fixture);
+    before = make_large(fixture, BEFORE);
+    assert_int_equal(replica_contents_sync(fixture->contents), 0);
+    assert_int_equal(replica_contents_begin(fixture->contents, &changed), 0);
+    assert_int_equal(transfer(from->contents, fixture->contents, &changed, piece(REPLICA_PIECE_ROOT, 0)), 0);
+    for (uint32_t i = 0; i < PAGES - 1; i++)
+        assert_int_equal(transfer(from->contents, fixture->contents, &changed, piece(REPLICA_PIECE_PAGE, i)),
+                         0);
+    assert_int_equal(transfer(from->contents, fixture->contents, &changed, last), REPLICA_E_NOSPACE);
+    assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
+    assert_int_equal(bytes_of(fixture->contents), (2 * PAGES + 2) * MIB);
+    assert_int_equal(transfer(from->contents, fixture->contents, &changed, last), REPLICA_E_ABSENT);
+    assert_int_equal(replica_contents_state(fixture->contents, &changed), REPLICA_CONTENTS_ABSENT);
+    assert_int_equal(bytes_of(fixture->contents), 0);
+    teardown(&other);
+}
+
 static void the_floor_of_free_space_is_kept(void **state)
 {
     struct fixture *fixture = *state;
@@ -436,6 +468,7 @@ int main(void)
         FILES(holes_take_no_capacity),
         FILES(a_page_that_failed_claims_nothing),
         FILES(a_large_file_needs_room_for_what_is_new),
+        FILES(a_change_that_does_not_fit_begins_anew),
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),

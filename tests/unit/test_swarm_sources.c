@@ -196,23 +196,52 @@ static void absent_is_not_unreachable(void **state)
     }
 }
 
-/* Membership knows nobody alive: told soon, but only after membership had a moment to learn. */
-static void unknown_members_are_unavailable_soon(void **state)
+/* Node 1 gets a membership that knows nobody else alive. */
+static void know_nobody(struct swarm_net *net)
 {
-    struct swarm_net *net = swarm_net_new(2, 2, NULL);
-    struct replica_content_id id = swarm_net_put(net, 0, 3, 100);
     struct gossip_member_options options;
     struct gossip_member_record self = {
         .store = swarm_net_store(1), .generation = 1, .endpoint = "tcp://10.0.0.1:7000"};
-    (void)state;
     gossip_member_options_default(&options);
     assert_int_equal(gossip_directory_new(&net->directory), 0);
     assert_int_equal(gossip_member_new(&options, net->directory, &self, NULL, 0, 1, &net->nodes[1].member),
                      0);
     swarm_net_restart(net, 1, NULL);
+}
+
+/* Membership knows nobody alive: told soon, but only after membership had a moment to learn. */
+static void unknown_members_are_unavailable_soon(void **state)
+{
+    struct swarm_net *net = swarm_net_new(2, 2, NULL);
+    struct replica_content_id id = swarm_net_put(net, 0, 3, 100);
+    (void)state;
+    know_nobody(net);
     swarm_net_want(net, 1, &id, NOBODY, 7);
     assert_false(swarm_net_run_until_answer(net, 1, 7, 1900));
     assert_true(swarm_net_run_until_answer(net, 1, 7, 2000));
+    assert_int_equal(net->nodes[1].code, REPLICA_E_UNAVAILABLE);
+    swarm_net_destroy(&net);
+}
+
+/* The only source leaves, and what it had sent comes afterwards. That is no sign of life: else the caller would wait
+ * for deadlines, which are many times what a chunk takes on this slow link. */
+static void late_piece_revives_nobody(void **state)
+{
+    struct swarm_net *net = swarm_net_new(2, 2, NULL);
+    struct replica_content_id id = swarm_net_put(net, 0, 3, 40 * MIB);
+    const struct gossip_swarm_event late = {.kind = GOSSIP_SWARM_EVENT_PIECE,
+                                            .source = swarm_net_store(0),
+                                            .content = id,
+                                            .piece = {REPLICA_PIECE_PAGE, 0}};
+    (void)state;
+    know_nobody(net);
+    net->nodes[0].rate = 2000; /* bytes a millisecond */
+    swarm_net_want(net, 1, &id, 0, 7);
+    assert_false(swarm_net_run_until_answer(net, 1, 7, 5000));
+    net->nodes[0].dead = true;
+    swarm_net_member_dead(net, 1, 0);
+    swarm_net_step(net, 1, &late);
+    assert_true(swarm_net_run_until_answer(net, 1, 7, 10000));
     assert_int_equal(net->nodes[1].code, REPLICA_E_UNAVAILABLE);
     swarm_net_destroy(&net);
 }
@@ -225,6 +254,7 @@ int main(void)
         cmocka_unit_test(dying_source_is_replaced),  cmocka_unit_test(silent_source),
         cmocka_unit_test(silent_source_of_many),     cmocka_unit_test(slow_source_is_relieved),
         cmocka_unit_test(absent_is_not_unreachable), cmocka_unit_test(unknown_members_are_unavailable_soon),
+        cmocka_unit_test(late_piece_revives_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,7 @@ void peer_evict_touch(struct gossip_peer *peer, const struct replica_content_id 
     else if (evict->recent_n == EVICT_RECENT)
         forget_recent(evict, &evict->recent[0]);
     assert(evict->recent_n < EVICT_RECENT);
-    evict->recent[evict->recent_n++] = (struct peer_recent){*content, came_ms};
+    evict->recent[evict->recent_n++] = (struct peer_recent){.content = *content, .came_ms = came_ms};
 }
 
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes, uint64_t exceeding_bytes,
@@ -188,8 +188,10 @@ static int let_go(struct gossip_peer *peer, uint64_t above, size_t max, size_t *
     return 0;
 }
 
-/* The same of those that came in last, from the older to the newer ones. */
-static int let_go_recent(struct gossip_peer *peer, uint64_t above, size_t max, uint64_t now_ms, size_t *reads)
+/* The same of those that came in last, from the older to the newer ones. refused: the store has refused bytes, so
+ * it has looked what is new in them, and former versions are spared no longer. */
+static int let_go_recent(struct gossip_peer *peer, uint64_t above, size_t max, bool refused, uint64_t now_ms,
+                         size_t *reads)
 {
     struct peer_evict *evict = &peer->evict;
     size_t looked = 0;
@@ -202,7 +204,8 @@ static int let_go_recent(struct gossip_peer *peer, uint64_t above, size_t max, u
         evict->recent_looked++;
         if (replica_contents_state(peer->contents, &recent->content) == REPLICA_CONTENTS_ABSENT)
             continue;
-        rv = let_go_of(peer, &recent->content, now_ms < recent->came_ms + EVICT_FRESH_MS);
+        rv = let_go_of(peer, &recent->content,
+                       now_ms < recent->came_ms + EVICT_FRESH_MS && !(recent->spared && refused));
         looked++;
         *reads += 8;
         if (rv != 0)
@@ -218,7 +221,7 @@ static void end_pass(struct peer_evict *evict, uint64_t at_ms)
 }
 
 /* Evicts until no more than `above` bytes are held, as far as one step may look. */
-static int make_space(struct gossip_peer *peer, uint64_t above, uint64_t now_ms, size_t *reads)
+static int make_space(struct gossip_peer *peer, uint64_t above, bool refused, uint64_t now_ms, size_t *reads)
 {
     struct peer_evict *evict = &peer->evict;
     bool end;
@@ -227,7 +230,7 @@ static int make_space(struct gossip_peer *peer, uint64_t above, uint64_t now_ms,
         end_pass(evict, evict->at_ms);
         rv = let_go(peer, above, EVICT_AT_ONCE, reads, &end);
     }
-    return rv == 0 ? let_go_recent(peer, above, EVICT_AT_ONCE, now_ms, reads) : rv;
+    return rv == 0 ? let_go_recent(peer, above, EVICT_AT_ONCE, refused, now_ms, reads) : rv;
 }
 
 /* Bytes that other contents will take, which were asked for before and are still on their way. */
@@ -287,7 +290,7 @@ int peer_evict_make_space(struct gossip_peer *peer, const struct replica_content
     if (missing >= evict->limit)
         return REPLICA_E_BUSY;
     above = evict->limit - missing;
-    rv = make_space(peer, above, now_ms, &update->reads);
+    rv = make_space(peer, above, false, now_ms, &update->reads);
     evict->awaited = evict->awaited || missing > own;
     return rv == 0 && holds_more(peer, above) && is_worth_waiting(peer, now_ms, update) ? REPLICA_E_BUSY : rv;
 }
@@ -314,6 +317,15 @@ static int look_at_version(void *context, const struct replica_version *version)
     return FORMER_FOUND;
 }
 
+static void spare(struct gossip_peer *peer, const struct replica_content_id *content, uint64_t now_ms)
+{
+    struct peer_recent *recent;
+    peer_evict_touch(peer, content, now_ms);
+    recent = find_recent(&peer->evict, content);
+    if (recent != NULL)
+        recent->spared = true;
+}
+
 int peer_evict_spare_former(struct gossip_peer *peer, const struct replica_id *volume,
                             const struct replica_content_id *content, uint64_t now_ms, bool *ret_spared)
 {
@@ -330,7 +342,7 @@ int peer_evict_spare_former(struct gossip_peer *peer, const struct replica_id *v
         rv = replica_map_history(replica_volume_map(attached), (struct replica_path){path, strlen(path)},
                                  look_at_version, &former);
     if (rv == FORMER_FOUND) {
-        peer_evict_touch(peer, &former.found, now_ms);
+        spare(peer, &former.found, now_ms);
         *ret_spared = true;
     }
     return rv > 0 || rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -358,7 +370,7 @@ static int make_space_for(struct gossip_peer *peer, uint64_t bytes, uint64_t now
     if (before.bytes <= above)
         above = before.bytes > bytes ? before.bytes - bytes : 0;
     evict->awaited = false;
-    rv = make_space(peer, above, now_ms, &update->reads);
+    rv = make_space(peer, above, true, now_ms, &update->reads);
     awaited = evict->awaited;
     evict->awaited = awaited || awaited_before;
     if (rv != 0 || (before.bytes > 0 && !holds_more(peer, before.bytes - 1)))
@@ -389,7 +401,7 @@ int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_
         return 0;
     rv = let_go(peer, above, EVICT_PER_STEP, &update->reads, &end);
     if (rv == 0 && end && evict->pressed)
-        rv = let_go_recent(peer, above, EVICT_PER_STEP, time.now_ms, &update->reads);
+        rv = let_go_recent(peer, above, EVICT_PER_STEP, false, time.now_ms, &update->reads);
     found = evict->found;
     if (end)
         end_pass(evict, time.now_ms + (found ? EVICT_STEP_MS : EVICT_REST_MS));

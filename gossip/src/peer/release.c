@@ -45,9 +45,18 @@ static int find_why(struct gossip_peer *peer, const struct replica_content_id *c
     return rv != 0 || left ? rv : peer_kept_why(peer, content, ret_kept);
 }
 
+/* A partial content may have less space than it will take. */
+static uint64_t space_of(const struct gossip_peer *peer, const struct replica_content_id *content)
+{
+    return replica_contents_state(peer->contents, content) == REPLICA_CONTENTS_PARTIAL
+               ? replica_contents_part(peer->contents, content).claimed
+               : content->length;
+}
+
 static int release_one(struct gossip_peer *peer, const struct replica_content_id *content, bool dry_run,
                        struct gossip_released *released)
 {
+    const uint64_t bytes = space_of(peer, content);
     enum peer_kept kept;
     int rv = find_why(peer, content, &kept);
     if (rv == 0 && kept == PEER_CACHED && !dry_run)
@@ -64,7 +73,7 @@ static int release_one(struct gossip_peer *peer, const struct replica_content_id
       : kept == PEER_KEPT_BY_SEAT ? &released->seat_bytes
       : kept == PEER_KEPT_BY_PIN  ? &released->pin_bytes
       : kept == PEER_KEPT_ALONE   ? &released->alone_bytes
-                                  : &released->use_bytes) += content->length;
+                                  : &released->use_bytes) += bytes;
     return 0;
 }
 

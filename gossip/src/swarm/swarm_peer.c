@@ -102,10 +102,18 @@ void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer)
 }
 
 /* A dead one that speaks is not dead. */
+/* A node that ends in order goes on answering for a moment after it has said so. */
+static bool is_leaving(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
+{
+    struct gossip_member_record record;
+    return peer->dead && swarm->member != NULL && gossip_member_find(swarm->member, &peer->store, &record) &&
+           record.state == GOSSIP_MEMBER_LEFT;
+}
+
 void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, store);
-    if (peer == NULL)
+    if (peer == NULL || is_leaving(swarm, peer))
         return;
     peer->dead = false;
     peer->progress_ms = swarm->now_ms;

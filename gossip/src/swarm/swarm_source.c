@@ -224,7 +224,9 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     uint8_t kind = (uint8_t)event->piece.kind;
     struct swarm_request *request = NULL;
     bool asked;
-    swarm_peer_heard(swarm, &event->source);
+    if (swarm_holder_is_alive(swarm,
+                              &event->source)) /* pieces may come for seconds after their sender has gone */
+        swarm_peer_heard(swarm, &event->source);
     if (event->code == 0)
         swarm->received_bytes += event->bytes;
     else if (event->code == REPLICA_E_MISMATCH) {

@@ -168,6 +168,15 @@ void api_pin_keeper_pinned(struct node_api *api, const struct replica_id *volume
     look_after(api, keeper, node_now_ms());
 }
 
+void api_pin_keeper_unpinned(struct node_api *api, const struct replica_id *volume)
+{
+    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+        if (replica_id_equal(&call->kept, volume) && !call->answered)
+            api_call_end(call); /* it is freed later */
+    if (has_pins(api, volume))
+        api_pin_keeper_pinned(api, volume);
+}
+
 void api_pin_keeper_searched(struct node_api *api, const struct replica_id *volume)
 {
     struct api_pin_keeper *keeper = find_keeper(api, volume);

@@ -11,6 +11,8 @@
 void api_pin_keeper_look(struct node_api *api);
 /* Paths of the volume were pinned just now: what is missing of them is fetched at once. */
 void api_pin_keeper_pinned(struct node_api *api, const struct replica_id *volume);
+/* Pins of the volume have ended just now: only what others keep is fetched any further. */
+void api_pin_keeper_unpinned(struct node_api *api, const struct replica_id *volume);
 /* The keeper's look knows what is missing of volume, and only fetches from now on. */
 void api_pin_keeper_searched(struct node_api *api, const struct replica_id *volume);
 /* All that is pinned of volume is here, as of that place in its order. */

@@ -7,6 +7,9 @@
 #include <stdlib.h>
 
 #define TRY_MS_MIN 1000 /* a fetch that fails sooner has waited for no holder, and would fail again at once */
+/* Patience is looked at with each word of progress, once a second. One that comes a moment early must not
+ * leave it to the next. */
+#define EARLY_MS 100
 
 /* A content whose holders are waited for. The swarm gives up on them within seconds, so it is asked again. */
 struct awaited {
@@ -70,7 +73,16 @@ static void finish(struct api_request *request, int code, const uint8_t *result,
 static bool is_patient(const struct api_request *request)
 {
     return request->awaited.patience_ms > 0 &&
-           node_now_ms() < request->call->fetched_ms + request->awaited.patience_ms;
+           node_now_ms() + EARLY_MS < request->call->fetched_ms + request->awaited.patience_ms;
+}
+
+/* A try may last many seconds longer than the call's patience. A caller who has said how long he waits is
+ * answered before he gives up on the node; for others only a try that follows a failed one is cut short. */
+static bool has_waited_enough(const struct api_request *request)
+{
+    const struct api_call *call = request->call;
+    return request->awaited.patience_ms > 0 && !is_patient(request) &&
+           (request->awaited.unreached || (call->session != NULL && call->timeout_ms != 0));
 }
 
 static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
@@ -90,7 +102,7 @@ static void on_progress(struct api_request *request, const uint8_t *result, size
         request->awaited.unreached = false;
         call->fetched_ms = node_now_ms();
     }
-    if (request->awaited.unreached && !is_patient(request)) { /* this try may last many seconds more */
+    if (has_waited_enough(request)) {
         node_request_cancel(api_node(call->api), request->token);
         finish(request, REPLICA_E_UNAVAILABLE, NULL, 0);
     } else if (call->session != NULL && call->on_progress != NULL) {

@@ -1,5 +1,6 @@
 /* volume.unpin, volume.pins: ending pins, and what they keep. volume.pin is in volume_warm.c. */
 #include "api/fs.h"
+#include "api/pin_keeper.h"
 #include "api/selection.h"
 
 #include <assert.h>
@@ -55,6 +56,7 @@ static void on_unpinned(struct api_call *call, void *context, int code, const ui
     if (!api_call_enter_answer(call, code, result, n, 1, &reader, &items))
         return;
     replica_pack_read_uint(&reader, UINT64_MAX, &count);
+    api_pin_keeper_unpinned(call->api, &unpinning->volume);
     unpinning->count += count;
     unpinning->at++;
     unpin_next(call);

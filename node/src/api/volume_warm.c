@@ -323,9 +323,9 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     else
         api_call_fail(
             call, REPLICA_E_NOSPACE,
-            "%s: %llu MiB are to come, and this node has room for %llu MiB: raise its --cache-size, "
-            "make room "
-            "on its disk, or let go of what is pinned (`remora pin` lists it)",
+            "%s: %llu MiB are to come, and this node has room for %llu MiB, beside a tenth of its cache that "
+            "stays free: raise its --cache-size, make room on its disk, or let go of what is pinned (`remora "
+            "pin` lists it)",
             warming->name, (unsigned long long)((warming->needed_bytes + MIB - 1) / MIB),
             (unsigned long long)(space / MIB));
 }

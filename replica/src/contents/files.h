@@ -295,6 +295,8 @@ int files_lent_delete(struct files *files, struct replica_kv_batch *batch,
 void files_lent_forget(struct replica_kv_batch *batch, const struct replica_content_id *id);
 /* Whether chunks of others lie in its file. */
 int files_lent_to_others(struct files *files, const struct replica_content_id *id, bool *ret_lends);
+/* Whether item borrows from the file of a content that was removed, and that no complete one needs. */
+bool files_lent_keeps_a_file(struct files *files, const struct files_item *item);
 int files_lent_recover(struct files *files); /* those that nobody needs go */
 
 /* contents that are alike */

@@ -277,6 +277,19 @@ static void wait_for_looks(struct files *files, struct files_item *item)
     files_leave(files, item);
 }
 
+/* Ids were refused again, though somebody has made space by removing what the content borrows from. That file
+ * takes its space for as long as it is borrowed from, so the content begins anew without it. */
+static bool gives_up_borrowing(struct files *files, struct files_item *item)
+{
+    char name[FILES_NAME_MAX];
+    if (item->lacks == 0 || !files_lent_keeps_a_file(files, item))
+        return false;
+    files_name(&item->tree.id, name);
+    unlinkat(files->partial, name, 0);
+    files_drop(files, item);
+    return true;
+}
+
 /* A content that there is no space for is refused before a byte of what these ids name is asked for. */
 static int take_ids(struct files *files, struct files_item *item, struct replica_piece piece,
                     const void *data, size_t n)
@@ -287,6 +300,8 @@ static int take_ids(struct files *files, struct files_item *item, struct replica
     assert(item->users > 0);
     if (rv == 0)
         rv = claim(files, item, piece, data, &claimed);
+    if (rv == REPLICA_E_NOSPACE && gives_up_borrowing(files, item))
+        return REPLICA_E_ABSENT;
     item->lacks = rv == REPLICA_E_NOSPACE && claimed.bytes > item->claims ? claimed.bytes - item->claims : 0;
     if (rv == 0 && is_resumed) {
         rv = clear_holes(files, item, piece.index, data);

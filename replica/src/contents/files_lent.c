@@ -152,23 +152,16 @@ static bool names(const struct files_lent *lent, const struct replica_content_id
     return false;
 }
 
-/* Except to one that is complete (NULL: to anybody). Those that are not complete have no record `Cu`. */
-static int lends(struct files *files, const struct replica_content_id *lender,
-                 const struct replica_content_id *except, bool *ret_lends)
+/* To a complete content other than except (NULL: to any). */
+static int lends_to_complete(struct files *files, const struct replica_content_id *lender,
+                             const struct replica_content_id *except, bool *ret_lends)
 {
     uint8_t prefix[LENDER_KEY_SIZE], other[LENDER_KEY_SIZE];
     size_t n = files_index_key(prefix, 'u', lender), key_n;
     struct replica_kv_cursor *cursor;
     const uint8_t *key;
-    int rv;
-    assert(files_is_locked(files)); /* whoever is not complete is found in the table only */
+    int rv = replica_kv_cursor_open(files->log, &cursor);
     *ret_lends = false;
-    for (size_t i = 0; i < FILES_TABLE_SIZE && !*ret_lends; i++)
-        for (const struct files_item *item = files->table[i]; item != NULL && !*ret_lends; item = item->next)
-            *ret_lends = names(item->lent, lender);
-    if (*ret_lends)
-        return 0;
-    rv = replica_kv_cursor_open(files->log, &cursor);
     if (rv != 0)
         return rv;
     if (except != NULL)
@@ -178,6 +171,30 @@ static int lends(struct files *files, const struct replica_content_id *lender,
          replica_kv_cursor_next(cursor))
         *ret_lends = except == NULL || key_n != sizeof other || memcmp(key, other, key_n) != 0;
     return replica_kv_cursor_close(&cursor);
+}
+
+/* Except to one that is complete (NULL: to anybody). Those that are not complete have no record `Cu`. */
+static int lends(struct files *files, const struct replica_content_id *lender,
+                 const struct replica_content_id *except, bool *ret_lends)
+{
+    assert(files_is_locked(files)); /* whoever is not complete is found in the table only */
+    *ret_lends = false;
+    for (size_t i = 0; i < FILES_TABLE_SIZE && !*ret_lends; i++)
+        for (const struct files_item *item = files->table[i]; item != NULL && !*ret_lends; item = item->next)
+            *ret_lends = names(item->lent, lender);
+    return *ret_lends ? 0 : lends_to_complete(files, lender, except, ret_lends);
+}
+
+bool files_lent_keeps_a_file(struct files *files, const struct files_item *item)
+{
+    for (uint32_t i = 0; item->lent != NULL && i < item->lent->lenders_n; i++) {
+        struct files_place place;
+        bool needed;
+        if (files_index_kept_get(files, &item->lent->lenders[i], &place) == 0 &&
+            lends_to_complete(files, &item->lent->lenders[i], NULL, &needed) == 0 && !needed)
+            return true;
+    }
+    return false;
 }
 
 int files_lent_to_others(struct files *files, const struct replica_content_id *id, bool *ret_lends)

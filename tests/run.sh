@@ -10,9 +10,9 @@
 #   tsan       the thread sanitizer, over tests that pass through a node's threads
 #   arm64      everything is built by a cross compiler, and some of it run in an emulator
 #   ecosystem  the Python package with current frameworks, containers, and Kubernetes' manifests. Needs root and micromamba
-#   full       all of these, for releases, with the sizes and times that the project promises; it takes two to three hours. What is long or loads
+#   full       all of these, for releases, with the sizes and times that the project promises; it takes two to four hours. What is long or loads
 #              the machine runs then, too, and what measures time runs by itself. A failure does not keep the rest from running: what failed is
-#              named at the end
+#              named at the end. `full STAGE …` runs only these stages in that way
 #
 # Variables:
 #
@@ -30,9 +30,10 @@ command -v npm >/dev/null || install_packages npm # it may have come with nodejs
 jobs=$((3 * $(nproc))) # many tests wait more than they work
 full=no
 [ $# -gt 0 ] || set -- lint release asan tsan
-if [ "$*" = full ]; then
+if [ "$1" = full ]; then
     full=yes
-    set -- lint release asan tsan arm64 ecosystem
+    shift
+    [ $# -gt 0 ] || set -- lint release asan tsan arm64 ecosystem
 fi
 seed=1000
 [ $full = no ] || seed=$(date +%s)000

@@ -278,13 +278,16 @@ static void slow_receivers_hold_up_no_zone(void **state)
     }
 }
 
-static void readers_in_order_get_everything(void **state)
+/* What they read next comes before what is rare. If only the chunk that one waits for did, it would be 0.20. */
+static void readers_in_order_seldom_stand_still(void **state)
 {
     struct fanout_options options;
     (void)state;
     begin(&options);
+    options.nodes = 100;
+    options.size = 512 * MIB;
     options.sequential = true;
-    run_and_forget(&options);
+    assert_true(run_and_forget(&options).stalled_max < 0.16);
 }
 
 int main(void)
@@ -304,7 +307,7 @@ int main(void)
         cmocka_unit_test(a_zone_gets_everything_whoever_ends),
         cmocka_unit_test(readers_share_the_links_between_zones),
         cmocka_unit_test(slow_receivers_hold_up_no_zone),
-        cmocka_unit_test(readers_in_order_get_everything),
+        cmocka_unit_test(readers_in_order_seldom_stand_still),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* Which piece to ask of a holder next.
  *
  * The pages' and chunks' ids come first, as bytes cannot be verified without them; then what a reader waits
- * for, in order; then the chunks that fewest of the other receivers have. Of equally rare ones a complete holder
+ * for and what he reads next, in order; then the chunks that fewest of the other receivers have. Of equally rare ones a complete holder
  * says which it has given least. */
 #include "swarm/swarm.h"
 
@@ -9,6 +9,11 @@
 
 #include <assert.h>
 #include <string.h>
+
+/* Chunks from a reader's place on that come in order, however many have them. With only the one that he waits
+ * for, 200 readers stand still for 0.15 of the time; with 9, 13 and 33, for 0.10, 0.08 and 0.11: too many leave
+ * receivers with nothing to give each other. */
+#define DUE_CHUNKS 13
 
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index)
 {
@@ -181,6 +186,22 @@ static bool find_reader(const struct gossip_swarm *swarm, const struct swarm_fet
     return *ret_low < *ret_end;
 }
 
+/* The first useful chunk in [low, end). */
+static bool pick_first(const struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t low,
+                       uint32_t end, uint32_t *ret_chunk)
+{
+    for (uint32_t word = low / 64; word * 64 < end; word++) {
+        uint64_t chunks = useful(swarm, holder, word);
+        if (word == low / 64)
+            chunks &= ~(((uint64_t)1 << low % 64) - 1);
+        if (chunks != 0) {
+            *ret_chunk = word * 64 + (uint32_t)__builtin_ctzll(chunks);
+            return *ret_chunk < end;
+        }
+    }
+    return false;
+}
+
 /* Who reads alone gets his chunks in order. Many who read the same get each chunk once from a complete holder, and
  * what that one does not give them now from each other: so the front moves on as fast as a link, and not as
  * slowly as a star. */
@@ -188,7 +209,6 @@ static bool pick_for_reader(const struct gossip_swarm *swarm, const struct swarm
                             uint32_t from, struct replica_piece *ret_piece)
 {
     const struct swarm_large *large = holder->fetch->large;
-    uint64_t first = 0; /* bits of the word in which the reader waits */
     uint32_t low, end;
     bool starved;
     if (!find_reader(swarm, holder->fetch, &low, &end, &starved))
@@ -198,11 +218,11 @@ static bool pick_for_reader(const struct gossip_swarm *swarm, const struct swarm
             return true;
     ret_piece->kind = REPLICA_PIECE_CHUNK;
     ret_piece->index = low;
-    if (starved && !holder->far)
-        first = offered(holder, low / 64);
-    else if (starved || holder->state == SWARM_PARTIAL)
-        first = useful(swarm, holder, low / 64);
-    if ((first >> low % 64 & 1) != 0)
+    if (starved &&
+        ((holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64)) >> low % 64 & 1))
+        return true;
+    if (holder->state == SWARM_PARTIAL &&
+        pick_first(swarm, holder, low, end - low > DUE_CHUNKS ? low + DUE_CHUNKS : end, &ret_piece->index))
         return true;
     return pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &ret_piece->index);
 }

@@ -40,7 +40,7 @@ struct peer_collect {
 struct peer_recent {
     struct replica_content_id content;
     uint64_t came_ms; /* 0: it was asked for, and has not come yet */
-    bool spared;      /* it has not come then, but a new version of its file may be like it */
+    bool spared;      /* came_ms is when a new version of its file was asked for, which may be like it */
 };
 
 /* Letting go of cached contents. */

@@ -101,7 +101,6 @@ void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer)
         swarm_link_append(&swarm->dirty, &peer->dirty);
 }
 
-/* A dead one that speaks is not dead. */
 /* A node that ends in order goes on answering for a moment after it has said so. */
 static bool is_leaving(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
 {
@@ -110,6 +109,7 @@ static bool is_leaving(const struct gossip_swarm *swarm, const struct swarm_peer
            record.state == GOSSIP_MEMBER_LEFT;
 }
 
+/* A dead one that speaks is not dead. */
 void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, store);

@@ -1,8 +1,8 @@
 /* Which piece to ask of a holder next.
  *
  * The pages' and chunks' ids come first, as bytes cannot be verified without them; then what a reader waits
- * for and what he reads next, in order; then the chunks that fewest of the other receivers have. Of equally rare ones a complete holder
- * says which it has given least. */
+ * for and what he reads next, in order; then the chunks that fewest of the other receivers have. Of equally rare
+ * ones a complete holder says which it has given least. */
 #include "swarm/swarm.h"
 
 #include "replica/error.h"

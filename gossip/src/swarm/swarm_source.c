@@ -224,8 +224,8 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     uint8_t kind = (uint8_t)event->piece.kind;
     struct swarm_request *request = NULL;
     bool asked;
-    if (swarm_holder_is_alive(swarm,
-                              &event->source)) /* pieces may come for seconds after their sender has gone */
+    /* Pieces may go on arriving for seconds after their sender has gone. */
+    if (swarm_holder_is_alive(swarm, &event->source))
         swarm_peer_heard(swarm, &event->source);
     if (event->code == 0)
         swarm->received_bytes += event->bytes;

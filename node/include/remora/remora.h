@@ -31,7 +31,9 @@ bool remora_is_lost(const struct remora *remora);
 const char *remora_error(const struct remora *remora);
 const char *remora_error_symbol(const struct remora *remora);
 
-/* Without progress for so long a call fails with UNAVAILABLE; default 30000. Until this is called with more than 0, a call that needs a file's bytes fails sooner if the nodes that have them are found to be unreachable. */
+/* Without progress for so long a call fails with UNAVAILABLE; default 30000. Until this is called with more
+ * than 0, a call that needs a file's bytes fails sooner if the nodes that have them are found to be
+ * unreachable. */
 void remora_set_timeout(struct remora *remora, uint32_t timeout_ms);
 /* bytes done and total (0: unknown) of the call in course; return non-zero to give up (CANCELLED). Also
  * called when a signal interrupts the waiting, so that a handler which sets a flag for this callback ends the

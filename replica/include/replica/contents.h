@@ -98,8 +98,8 @@ int replica_contents_begin(struct replica_contents *contents, const struct repli
 
 /* Verifies and stores one piece (data borrowed; n must be the piece's exact size). A piece that is present is
  * left alone. When the last one arrives the content is FILLED.
- * Errors: MISMATCH (wrong bytes; nothing stored), ABSENT (not begun, or a piece above it is missing; or the content has to begin anew), INVALID
- * (no such piece), NOSPACE, IO. */
+ * Errors: MISMATCH (wrong bytes; nothing stored), ABSENT (not begun, or a piece above it is missing; or the
+ * content has to begin anew), INVALID (no such piece), NOSPACE, IO. */
 int replica_contents_write(struct replica_contents *contents, const struct replica_content_id *id,
                            struct replica_piece piece, const void *data, size_t n);
 

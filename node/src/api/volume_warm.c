@@ -49,7 +49,7 @@ struct warming {
     size_t missing_n, missing_capacity, next;
     uint64_t total_bytes, done_bytes; /* of these contents, and of those that have ended */
     uint64_t missing_bytes;           /* of total_bytes, those that were not here in the beginning … */
-    uint64_t needed_bytes;            /* … and those that had no space yet */
+    uint64_t claimed_bytes;           /* … and those that had their space already */
     uint64_t space_from_ms;
     size_t pinned; /* paths whose pins are made */
     struct slot slots[FETCHES_MAX];
@@ -294,9 +294,10 @@ static bool fits(const struct warming *warming, uint64_t evictable, uint64_t *re
 {
     const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
     const uint64_t limit = capacity.limit - capacity.limit / GOSSIP_PEER_SPARE;
-    const uint64_t stays = capacity.held > evictable ? capacity.held - evictable : 0;
+    const uint64_t usable = evictable + warming->claimed_bytes;
+    const uint64_t stays = capacity.held > usable ? capacity.held - usable : 0;
     *ret_space = limit > stays ? limit - stays : 0;
-    return warming->needed_bytes <= *ret_space;
+    return warming->total_bytes <= *ret_space;
 }
 
 static void look_for_space(struct api_call *call);
@@ -326,7 +327,7 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
             "%s: %llu MiB are to come, and this node has room for %llu MiB, beside a tenth of its cache that "
             "stays free: raise its --cache-size, make room on its disk, or let go of what is pinned (`remora "
             "pin` lists it)",
-            warming->name, (unsigned long long)((warming->needed_bytes + MIB - 1) / MIB),
+            warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
             (unsigned long long)(space / MIB));
 }
 
@@ -335,7 +336,7 @@ static void look_for_space(struct api_call *call)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
     struct warming *warming = call->state;
     uint64_t space;
-    if (warming->needed_bytes == 0 || fits(warming, 0, &space))
+    if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, &space))
         pin_next(warming);
     else
         api_request(call, &request, on_evictable, warming);
@@ -380,8 +381,7 @@ static void count_missing(struct warming *warming, const struct replica_content_
     const struct replica_contents_part part = replica_contents_part(api_contents(warming->call), content);
     warming->total_bytes += content->length;
     warming->missing_bytes += content->length - part.present;
-    if (part.claimed < content->length)
-        warming->needed_bytes += content->length - part.claimed;
+    warming->claimed_bytes += part.claimed < content->length ? part.claimed : content->length;
 }
 
 static void sort_missing(struct warming *warming)

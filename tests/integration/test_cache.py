@@ -231,7 +231,7 @@ class Cache(unittest.TestCase):
         node.cli("put", "v", "-", "/kept", input=random.randbytes(12 * MIB))
         place = os.path.join(node.directory, "mnt")
         node.cli("mount", "v", place)
-        for name, size in ("small", 1000), ("large", 20 * MIB):
+        for name, size in ("large", 20 * MIB), ("small", 1000):  # in the other order a commit could come between them
             with open(f"{place}/{name}", "wb") as file:
                 file.write(random.randbytes(size))
         self.assertRegex(node.cli("commit", place, check=5).stderr.decode(), "/large.*20 MiB.*remora pin.*--capacity")

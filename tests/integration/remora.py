@@ -398,6 +398,12 @@ class Node:
     def descriptors(self):
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 
+    def wait_descriptors(self, most, what):
+        """Until no more than these are open. A count that was taken earlier may include a connection that was just ending."""
+        def listing():
+            return subprocess.run(["ls", "-l", f"/proc/{self.process.pid}/fd"], capture_output=True, text=True, check=False).stdout
+        wait_for(lambda: f"{what}; there were {most}:\n{listing()}", lambda: self.descriptors() <= most)
+
     def free_descriptor(self):
         """The number that the next one gets."""
         taken = set(map(int, os.listdir(f"/proc/{self.process.pid}/fd")))

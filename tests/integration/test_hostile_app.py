@@ -59,7 +59,7 @@ class HostileApp(unittest.TestCase):
         """Nothing came of it, and nothing is left of it."""
         self.assertEqual(self.api.read(self.view, "kept"), KEPT)
         self.assertEqual([e["name"] for e in self.api.call("fs.list", view=self.view, path="")["entries"]], ["kept"])
-        remora.wait_for("descriptors are left open", lambda: self.node.descriptors() <= self.before)
+        self.node.wait_descriptors(self.before, "descriptors are left open")
         self.assertIsNone(self.node.process.poll())
 
     def fails(self, symbols, method, fds=(), **params):

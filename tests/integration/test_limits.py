@@ -1,7 +1,6 @@
 """At the limits of what others may take of a node, and beyond: descriptors, peers, apps. It says so, nobody who was served before is
 hurt, and it recovers."""
 import contextlib
-import glob
 import os
 import resource
 import select
@@ -18,6 +17,7 @@ MIB = 1 << 20
 PEERS = os.environ.get("REMORA_PEERS", os.path.join(os.path.dirname(remora.REMORA), "..", "tests", "peers"))
 APPS_MAX = 1200  # docs/limits.md
 MEMORY_MAX = 300 * MIB  # what a node takes by itself, whatever apps do (docs/limits.md)
+CUT_BUT_KEPT = 256 * MIB  # by LevelDB: its first three levels, of 48, 10 and 100 MiB, and what a compaction writes beside them
 VIEWS_OF_USER = 2048
 NOBODY = 65534
 SOON_S = 10 * remora.SLOW  # on a machine where two thousand others want something at the same time
@@ -253,8 +253,8 @@ class Limits(unittest.TestCase):
                     api.commit(view)
                 remora.wait_for("the log is cut", lambda: api.call("volume.info", name="v")["log_size"] <= limit)
             for node in cluster.nodes:
-                taken = sum(os.path.getsize(path) for path in glob.glob(os.path.join(node.data, "log", "*")))
-                self.assertLess(taken, 3 * limit, f"{node.name}: what was cut is still there")
+                remora.wait_for(lambda node=node: f"{node.name}: what was cut is still there: {node.taken('log')} bytes",
+                                lambda node=node: node.taken("log") < limit + CUT_BUT_KEPT)
             cluster.add("late").start().wait_cluster()
             self.assertEqual(len(cluster[4].cli("ls", "v").stdout.split()), 50 * files)
 

@@ -654,7 +654,7 @@ class Mounting(unittest.TestCase):
             mount_and_unmount(5)
             before = node.descriptors()
             mount_and_unmount(scale(20, 1000))
-            wait_for("all are closed", lambda: node.descriptors() <= before)
+            node.wait_descriptors(before, "descriptors are left open")
 
     def test_unmounting_works_while_files_are_open(self):
         with Alone() as node:

@@ -618,7 +618,7 @@ class Committing(unittest.TestCase):
                         wait_for("it begins anew", lambda: node.tail(1 << 20).count("begins anew") == turn)
                         node.cli("ls", "v", "--local")
                 node.cli("umount", place)
-            wait_for("nothing is left of the mount", lambda: node.descriptors() == before)
+            node.wait_descriptors(before, "descriptors are left of the mount")
 
     def test_what_was_not_committed_waits_for_the_next_mount(self):
         with Alone() as node:

@@ -35,7 +35,7 @@ def test_a_hundred_threads(volume, node):
     assert volume.commit().paths == 100
     before = node.descriptors()
     assert all(b"".join(volume.read_file(f"f{i}")) == b"%d" % i * 1000 for i in range(100))
-    nodes.wait_for("descriptors stay open", lambda: node.descriptors() <= before)
+    node.wait_descriptors(before, "descriptors are left open")
 
 
 def test_a_commit_has_all_that_was_written_before(volume):

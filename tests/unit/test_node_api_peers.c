@@ -3,39 +3,42 @@
 
 #include "credential/credential.h"
 
-#include <arpa/inet.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 
 #define MIB        ((size_t)1 << 20)
 #define LARGE_SIZE (9 * MIB + 77)
 #define SMALL      300 /* small files */
+#define NODE_PORTS 3   /* control, data and contents */
+#define GIVEN_MS   3000
 
 struct pair {
     struct fixture *holder, *reader;
     char key[96], first[64], second[64];
 };
 
-/* Two neighbouring ports that are free now. */
-static int free_pair(void)
+/* The first of a block of ports that no other test takes while this process runs. The blocks and their claims
+ * are those of tests/integration/remora.py. */
+static int claim_ports(void)
 {
-    for (int port = 20000 + (int)(getpid() % 9000) * 2; port < 60000; port += 2) {
-        int fds[2] = {socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0),
-                      socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)},
-            bound = 0;
-        for (int i = 0; i < 2; i++) {
-            struct sockaddr_in address = {.sin_family = AF_INET,
-                                          .sin_port = htons((uint16_t)(port + i)),
-                                          .sin_addr = {htonl(INADDR_LOOPBACK)}};
-            bound += bind(fds[i], (struct sockaddr *)&address, sizeof address) == 0;
-        }
-        close(fds[0]);
-        close(fds[1]);
-        if (bound == 2)
-            return port;
+    int claim = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    for (int first = 20000; first < 32000; first += 400) {
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        int n = snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "remora-test-ports-%d", first);
+        if (bind(claim, (struct sockaddr *)&address,
+                 (socklen_t)(sizeof address.sun_family + 1 + (size_t)n)) == 0)
+            return first;
     }
-    fail_msg("no free ports");
+    fail_msg("more than thirty tests run at once");
     return 0;
+}
+
+static void next_endpoint(char *ret_endpoint, size_t size)
+{
+    static int port;
+    port = port == 0 ? claim_ports() : port + NODE_PORTS;
+    snprintf(ret_endpoint, size, "tcp://127.0.0.1:%d", port);
 }
 
 static void make_key(struct pair *pair)
@@ -51,11 +54,10 @@ static int setup_pair(void **state)
     struct pair *pair = calloc(1, sizeof *pair);
     struct answer answer = {NULL, 0};
     struct replica_buffer params;
-    int port = free_pair();
     pair->holder = fixture_new();
     pair->reader = fixture_new();
     make_key(pair);
-    snprintf(pair->first, sizeof pair->first, "tcp://127.0.0.1:%d", port);
+    next_endpoint(pair->first, sizeof pair->first);
     pair->holder->settings[0][0] = pair->reader->settings[0][0] = "key";
     pair->holder->settings[0][1] = pair->reader->settings[0][1] = pair->key;
     pair->holder->settings[1][0] = "listen";
@@ -64,7 +66,7 @@ static int setup_pair(void **state)
     params_begin(&params, 0);
     OK(pair->holder, ask(pair->holder, "cluster.init", &params, &answer));
     free(answer.bytes);
-    snprintf(pair->second, sizeof pair->second, "tcp://127.0.0.1:%d", free_pair());
+    next_endpoint(pair->second, sizeof pair->second);
     pair->reader->settings[1][0] = "listen";
     pair->reader->settings[1][1] = pair->second;
     pair->reader->settings[2][0] = "join";
@@ -213,6 +215,20 @@ static void test_read_from_peer(void **state)
     free(got);
 }
 
+/* The time is given to the node alone. The library would give up a moment after it, and on a slow machine it
+ * could then only say that it does not know how the commit ended. */
+static int commit_within(struct fixture *fixture, const struct remora_view *view, uint32_t timeout_ms)
+{
+    struct answer answer = {NULL, 0};
+    struct replica_buffer params;
+    int code;
+    params_view(&params, view, 1);
+    params_number(&params, "timeout_ms", timeout_ms);
+    code = ask(fixture, "view.commit", &params, &answer);
+    free(answer.bytes);
+    return code;
+}
+
 /* With the holder gone: what is not here cannot be read, and is said so by name, within the time that was
  * given; and a commit or reload cannot be. */
 static void test_holder_gone(void **state)
@@ -220,7 +236,6 @@ static void test_holder_gone(void **state)
     struct pair *pair = *state;
     struct fixture *reader = pair->reader;
     uint8_t *bytes = fill(LARGE_SIZE + SMALL * 40), *got = malloc(LARGE_SIZE);
-    struct remora_commit done;
     struct remora_reload moved;
     struct remora_view view;
     size_t n;
@@ -228,16 +243,16 @@ static void test_holder_gone(void **state)
     put_all(pair->holder, bytes);
     view = wait_for_volume(reader, "v");
     fixture_end(pair->holder, SIGKILL);
-    remora_set_timeout(reader->remora, 3000);
-    code = remora_read(reader->remora, &view, "large", 0, got, 100, &n);
-    assert_true(code == REMORA_E_UNAVAILABLE || code == -10 /* ABSENT */);
     write_text(reader, &view, "mine", "draft");
+    remora_set_timeout(reader->remora, GIVEN_MS);
+    code = remora_read(reader->remora, &view, "large", 0, got, 100, &n);
+    assert_true(code == REMORA_E_UNAVAILABLE || code == REMORA_E_ABSENT);
     assert_int_equal(remora_reload(reader->remora, &view, REMORA_RELOAD_QUORUM, NULL, &moved),
                      REMORA_E_UNAVAILABLE);
-    assert_int_equal(remora_commit(reader->remora, &view, &done), REMORA_E_UNAVAILABLE);
+    remora_set_timeout(reader->remora, START_MS);
+    assert_int_equal(commit_within(reader, &view, GIVEN_MS), REMORA_E_UNAVAILABLE);
     expect_text(reader, &view, "mine", "draft");
     fixture_start(pair->holder);
-    remora_set_timeout(reader->remora, 30000);
     commit(reader, &view);
     OK(reader, remora_read(reader->remora, &view, "large", 0, got, 100, &n));
     assert_memory_equal(got, bytes, 100);

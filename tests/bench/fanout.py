@@ -27,6 +27,7 @@ from yardsticks import make_file
 
 MIB = 1 << 20
 PORT = 7410
+VISITORS = 9  # who glance at the file, one after the other: what one of them waits for is mostly chance
 PATIENCE = 30  # times T*: whoever has not got the file by then never will
 
 
@@ -47,7 +48,7 @@ class Swarm:
         tempfile.tempdir = self.directory
         make_switch()
         self.hosts = [Host(i + 1, options.rate) for i in range(options.n + 1)]
-        self.visitor = Host(options.n + 2, options.rate) if options.glance else None
+        self.visitors = [Host(options.n + 2 + i, options.rate) for i in range(VISITORS if options.glance else 0)]
         self.source = make_file(os.path.join(self.directory, "source"), self.size)
         self.times = []  # of the readers, in seconds; None: not through yet
 
@@ -93,9 +94,10 @@ class Nodes:
         remora.run("keygen", key, check=True)
         seed = f"tcp://{swarm.hosts[0].address}:{PORT}"
         self.swarm = swarm
-        self.glance_s = self.killed_at = self.killed_while = None
+        self.killed_at = self.killed_while = None
+        self.glances_s = []
         self.nodes = []
-        for i, host in enumerate([*swarm.hosts, swarm.visitor] if swarm.visitor else swarm.hosts):
+        for i, host in enumerate(swarm.hosts + swarm.visitors):
             role = ["--vote", "--expect", "1"] if i == 0 else []
             node = remora.Node(swarm.directory, host.name, PORT, ["--key", key, "--join", seed, *role, *swarm.options.node])
             node.endpoint = f"tcp://{host.address}:{PORT}"
@@ -154,18 +156,20 @@ class Nodes:
         self.nodes[0].kill()
 
     def glance(self):
-        """Somebody who has nothing of the file yet reads its first byte, while all others download it."""
+        """Nodes that have nothing of the file yet read its first byte, while the others download it."""
         self.wait_until_seed_sent(self.swarm.options.glance)
-        began = time.monotonic()
-        self.nodes[-1].cli("cat", "v", "/file", "--length", "1")
-        self.glance_s = time.monotonic() - began
+        for node in self.nodes[-VISITORS:]:
+            began = time.monotonic()
+            node.cli("cat", "v", "/file", "--length", "1")
+            self.glances_s.append(time.monotonic() - began)
+            node.stop()  # the next would get the chunk from here, over an idle link
 
     def run(self):
         options = self.swarm.options
         result = self.swarm.measure("remora", self.cat if options.in_order else self.fetch, self.processor_s,
                                     self.threads_s, self.kill_seed if options.kill_seed else self.glance if options.glance else lambda: None)
         if options.glance:
-            result["glance_chunks"] = self.glance_s / (MIB / (options.rate * 1e6 / 8 * PAYLOAD))
+            result["glance_chunks"] = [s / (MIB / (options.rate * 1e6 / 8 * PAYLOAD)) for s in self.glances_s]
         if options.kill_seed:
             result.update(killed_at=self.killed_at, killed_while=self.killed_while)
         for node in self.nodes:
@@ -207,7 +211,9 @@ def show(swarm, result):
           f"processor {result['processor_s_per_gib']:5.1f} s/GiB, packets {result['packets_s_per_gib']:.1f}"
           + (f"   complete {result['complete']} of {options.n}" if result["complete"] < options.n else ""), flush=True)
     if "glance_chunks" in result:
-        print(f"  the first byte came after {result['glance_chunks']:.1f} times what a chunk takes on an idle link", flush=True)
+        glances = result["glance_chunks"]
+        print(f"  the first byte came after {statistics.median(glances):.1f} times what a chunk takes on an idle link "
+              f"(the median of {len(glances)}; {min(glances):.1f} to {max(glances):.1f})", flush=True)
     if "killed_at" in result:
         print(f"  the seed was killed when it had sent {result['killed_at']:.2f} F, and {result['killed_while']} readers were not through", flush=True)
     if options.threads:
@@ -222,7 +228,7 @@ def main():
     parser.add_argument("rate", type=int, metavar="RATE", help="of each link, in Mbit/s, each way")
     parser.add_argument("--in-order", action="store_true", help="all read from the beginning as it arrives (remora cat)")
     parser.add_argument("--kill-seed", type=float, metavar="X", help="SIGKILL to the seed once it has sent X times the file, or the readers have each chunk of it between them")
-    parser.add_argument("--glance", type=float, metavar="X", help="one more reads the first byte, once the seed has sent X times the file")
+    parser.add_argument("--glance", type=float, metavar="X", help=f"{VISITORS} more read the first byte, one after the other, once the seed has sent X times the file")
     parser.add_argument("--alone", action="store_true", help="without aria2 beside it")
     parser.add_argument("--threads", action="store_true", help="processor time by thread, too; \"starved\": ready, and without a processor")
     parser.add_argument("--json", action="store_true")

@@ -158,8 +158,10 @@ struct swarm_holder {
     bool told;       /* … and was told that this node does */
     bool wished;     /* it knows that this node would take chunks */
     bool far;        /* it is in another zone */
+    bool gave_ids;   /* of a page, in this fetch */
     uint64_t zone;
     uint64_t wished_ms;
+    uint64_t heard_ms; /* when it last told what it has */
     /* When it was last told of news: how many of large->news it has heard of, and large->ids_low at that time */
     uint32_t news_told, ids_told;
     uint64_t news_ms;
@@ -227,6 +229,7 @@ struct swarm_large {
     uint32_t page_low; /* pages below are complete */
     uint32_t ids_low;  /* of pages below the ids of all chunks are here */
     bool root, root_asked;
+    uint32_t looks;                     /* one every SWARM_DRY_MS */
     uint64_t *have, *asked;             /* a bit per chunk */
     uint64_t *pages_have, *pages_asked; /* a bit per page */
     uint32_t scan;                      /* chunks looked up so far when resuming */
@@ -312,6 +315,14 @@ struct swarm_pace {
     uint32_t long_left;  /* chunks of short contents until no long one counts as being on its way */
 };
 
+/* A reader who comes late, and for whose first chunk the link is kept free (swarm_first.c). */
+struct swarm_welcome {
+    struct replica_id store;
+    bool asked;        /* for the chunk, after its ids */
+    uint64_t until_ms; /* then turns are given again in any case; 0: it is over */
+    uint64_t next_ms;  /* no other one begins before */
+};
+
 /* How long chunks take this node, beside what they take others (swarm_zone.c). */
 struct swarm_lag {
     uint32_t late_n;   /* chunks that came late, less those that came in time since; LATE_MAX at most */
@@ -357,7 +368,8 @@ struct gossip_swarm {
     uint64_t silent_ms;        /* when one of them is given a turn though others wait */
     struct swarm_link unheard; /* uploads that have left, and that their receivers have not told of */
     struct swarm_passing
-        giving[2];           /* chunks that may be asked for, or were, until their receivers tell of them */
+        giving[2]; /* chunks that may be asked for, or were, until their receivers tell of them */
+    struct swarm_welcome welcome;
     size_t giving_far_n;     /* those to other zones, with the slow ones */
     struct swarm_link turns; /* peers that wait for an upload */
     struct swarm_link uploading;
@@ -566,6 +578,15 @@ bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_ho
 bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 /* Chunks that one holder, of this zone or of another, may give in a turn. */
 uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far);
+
+/* swarm_first.c: the first chunk of a reader who comes while others fetch */
+/* Whether ids had better be asked of another holder; whether this one is asked for a chunk without a turn. */
+bool swarm_first_passes_over(const struct swarm_holder *holder);
+bool swarm_first_needs_no_turn(const struct swarm_holder *holder);
+/* An upload is queued, or has ended; that store says that it takes turns. */
+void swarm_first_on_asked(struct gossip_swarm *swarm, const struct swarm_upload *upload);
+void swarm_first_on_given(struct gossip_swarm *swarm, const struct swarm_upload *upload);
+void swarm_first_on_wish(struct gossip_swarm *swarm, const struct replica_id *store);
 
 /* Times what a transfer takes that it is waited for; then others go on beside it. */
 #define SWARM_PATIENCE 3

@@ -9,6 +9,7 @@
 
 #define PLACES_FAR 6     /* holders of other zones for which those of this one leave places */
 #define DEAD_MS    10000 /* then one that did not answer may be asked anew, if membership takes it for alive */
+#define QUIET_MS   SWARM_READER_MS /* without news; a reader who pauses for so long connects anew */
 
 bool swarm_holder_is_alive(const struct gossip_swarm *swarm, const struct replica_id *store)
 {
@@ -127,6 +128,15 @@ static uint32_t count_far(const struct swarm_fetch *fetch)
     return n;
 }
 
+/* A receiver that has gone; or one that has had no news for a while, and with which no turns are taken either way. Who
+ * has read only the beginning does not say that he has stopped. */
+static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
+{
+    return holder->state == SWARM_PARTIAL &&
+           (holder->peer->dead ||
+            (!holder->wished && holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS));
+}
+
 /* Whether there is a place for another one of this zone, or of others. If need be, one is dropped that is of
  * no use now, or one that was only named: for one of the other kind, or for one that is known to have or
  * fetch the content. A bad one stays, lest it come back. */
@@ -138,8 +148,8 @@ static bool make_place(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bo
         return true;
     for (struct swarm_holder **at = &fetch->holders; *at != NULL; at = &(*at)->next) {
         struct swarm_holder *holder = *at;
-        bool idle =
-            holder->state == SWARM_UNKNOWN && (holder->far == far ? known : !far || far_n < PLACES_FAR);
+        bool idle = holder->state == SWARM_UNKNOWN ? (holder->far == far ? known : !far || far_n < PLACES_FAR)
+                                                   : known && has_ceased(swarm, holder);
         if ((will_help(holder) && !idle) || (crowded && holder->far) || holder == fetch->current ||
             is_asked(holder))
             continue;
@@ -216,6 +226,7 @@ void swarm_holder_learn(struct gossip_swarm *swarm, struct swarm_holder *holder,
         return;
     holder->state = (uint8_t)state;
     holder->ids = ids;
+    holder->heard_ms = swarm->now_ms;
     if (state != SWARM_PARTIAL)
         return;
     if (holder->bits == NULL)
@@ -543,6 +554,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     bool asked = !swarm_link_alone(&fetch->requests);
     assert(large != NULL);
     swarm_link_remove(&fetch->timer);
+    large->looks++;
     if (swarm_fetch_destroy_unwanted(swarm, fetch, update))
         return;
     swarm_zone_tell(swarm, fetch, update);

@@ -172,6 +172,7 @@ static void take_news(struct gossip_swarm *swarm, struct swarm_holder *holder, b
     if (holder->state != SWARM_PARTIAL || holder->bits == NULL)
         swarm_holder_learn(swarm, holder, SWARM_PARTIAL, NULL, 0, ids);
     holder->ids = ids;
+    holder->heard_ms = swarm->now_ms;
     for (size_t i = 0; i < n && holder->bits != NULL; i++)
         swarm_holder_set_chunk(holder, chunks[i], true);
 }

@@ -84,6 +84,7 @@ static void free_upload(struct gossip_swarm *swarm, struct swarm_upload *upload)
     assert(!upload->far || swarm->giving_far_n > 0);
     swarm->giving[upload->far].n -= upload->turn && !upload->slow;
     swarm->giving_far_n -= upload->far;
+    swarm_first_on_given(swarm, upload);
     swarm_link_remove(&upload->link);
     swarm_peer_drop(swarm, upload->peer);
     free(upload);
@@ -126,6 +127,7 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     upload->far = item->turn && far;
     swarm->giving[upload->far].n += upload->turn;
     swarm->giving_far_n += upload->far;
+    swarm_first_on_asked(swarm, upload);
     swarm_peer_hold(peer);
     swarm_link_append(&peer->queue, &upload->link);
     if (peer->queue_n++ == 0)

@@ -57,6 +57,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
 {
     struct swarm_fetch *fetch = holder->fetch;
     struct replica_piece piece;
+    bool in_turn; /* it is asked for when it can leave at once, and has the time that chunks take */
     swarm_link_remove(&holder->ready);
     if (!fetch->begun) /* nothing can be taken now */
         return;
@@ -73,11 +74,12 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
     }
     /* Its answer says whether it gives turns. Chunks asked of it before would leave all at once: on a slow link for
      * seconds, in which they can't be taken back. */
-    if (holder->connecting && piece.kind == REPLICA_PIECE_CHUNK) {
+    if (piece.kind == REPLICA_PIECE_CHUNK ? holder->connecting : swarm_first_passes_over(holder)) {
         swarm_holder_look_later(swarm, fetch);
         return;
     }
-    if (holder->turns && piece.kind == REPLICA_PIECE_CHUNK) {
+    in_turn = holder->turns && piece.kind == REPLICA_PIECE_CHUNK;
+    if (in_turn && !swarm_first_needs_no_turn(holder)) {
         if (!holder->wished && holder->peer->wished_n >= SWARM_WISHES_MAX && !swarm_fetch_is_urgent(fetch)) {
             swarm_link_append(&holder->peer->waiting, &holder->ready);
             return;
@@ -86,7 +88,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
         swarm_holder_look_later(swarm, fetch); /* somebody has to look whether its turn comes */
         return;
     }
-    if (swarm_peer_request_add(swarm, holder, (uint8_t)piece.kind, piece.index, false) != NULL &&
+    if (swarm_peer_request_add(swarm, holder, (uint8_t)piece.kind, piece.index, in_turn) != NULL &&
         fetch->large != NULL)
         swarm_holder_ready(swarm, holder);
 }
@@ -256,6 +258,8 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
             /* Its giver waits for this word, before it gives another turn. */
             swarm_send_have(swarm, request->holder, false, &request->index, 1, update);
         }
+        request->holder->gave_ids =
+            request->holder->gave_ids || (event->code == 0 && kind == REPLICA_PIECE_PAGE);
         swarm_peer_request_release(swarm, request, false);
     }
     if (event->code == 0)

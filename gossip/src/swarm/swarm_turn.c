@@ -229,6 +229,7 @@ void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principa
     struct swarm_wish *wish = peer == NULL ? NULL : find_wish(peer, content);
     if (peer == NULL)
         return;
+    swarm_first_on_wish(swarm, &from->store);
     if (chunks == 0)
         hear_of(swarm, peer);
     if (chunks == 0 && wish != NULL)
@@ -382,9 +383,13 @@ void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update)
 {
     size_t max = swarm_pace_at_once(&swarm->giving_pace);
     end_unanswered(swarm);
-    give_silent(swarm, max, update);
-    give_some(swarm, false, max, update);
-    give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : max, update);
+    if (swarm->now_ms < swarm->welcome.until_ms) {
+        gossip_update_wake(update, swarm->welcome.until_ms);
+    } else {
+        give_silent(swarm, max, update);
+        give_some(swarm, false, max, update);
+        give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : max, update);
+    }
     for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
          link = link->next)
         gossip_update_wake(update, answer_due_ms(swarm, SWARM_ITEM(link, struct swarm_wish, in_turns)));

@@ -196,6 +196,22 @@ static void who_comes_later_gets_it_too(void **state)
     fanout_result_close(&result);
 }
 
+/* All but the first catch up with each other. They must not all ask him, or the seed, for the same chunk from then on: that
+ * took seven times as long. */
+static void readers_who_come_one_by_one_make_no_star(void **state)
+{
+    struct fanout_options options;
+    struct fanout_summary summary;
+    (void)state;
+    fanout_options_default(&options);
+    options.sequential = true;
+    options.join_over = 100;
+    summary = run_and_forget(&options);
+    assert_true(summary.last < 1.8);
+    assert_true(summary.median < 1.3);
+    assert_true(summary.seed < 2);
+}
+
 /* Many who begin at the same moment know each other at random, not only those who came just before and after: so
  * a chunk reaches all of them within a few steps. And few get the ids of chunks from the seed. */
 static void a_crowd_is_a_few_steps_wide(void **state)
@@ -302,6 +318,7 @@ int main(void)
         cmocka_unit_test(the_seed_ends_when_it_is_told_to),
         cmocka_unit_test(a_twentieth_more_than_the_content_is_enough),
         cmocka_unit_test(who_comes_later_gets_it_too),
+        cmocka_unit_test(readers_who_come_one_by_one_make_no_star),
         cmocka_unit_test(a_crowd_is_a_few_steps_wide),
         cmocka_unit_test(a_content_comes_into_each_zone_about_once),
         cmocka_unit_test(a_zone_gets_everything_whoever_ends),

@@ -486,6 +486,10 @@ bool swarm_narrow_tells(const struct swarm_large *large); /* so much went that o
 /* Whether another chunk may be asked for; one that nobody needs goes for it. */
 bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
+/* A receiver that has so many chunks more than another is far ahead of it; those that differ by less are abreast. Those
+ * who begin together stay within it: it is twice what may be on its way to one of them. */
+#define SWARM_LEAD_CHUNKS (2 * SWARM_PACE_MAX)
+
 /* swarm_pick.c: which piece next */
 #define SWARM_FROM_ANY UINT32_MAX
 /* from: of equally rare chunks the first from there on; SWARM_FROM_ANY: any. */

@@ -11,8 +11,6 @@
  * does its part. */
 #include "swarm/swarm.h"
 
-/* Whoever has so many chunks while another has none is far ahead, and the two are not of a crowd that begins. */
-#define AHEAD_CHUNKS 16
 /* Of SWARM_DRY_MS, for which the answers of other receivers are awaited: the first may come just when they were asked. */
 #define LOOKS 2
 /* Times what a chunk usually takes from one welcome to the next: whoever keeps saying that he has nothing leaves the
@@ -31,7 +29,7 @@ static bool would_welcome(const struct swarm_holder *holder)
 {
     const struct swarm_waiter *waiter =
         SWARM_ITEM(holder->fetch->waiters.next, struct swarm_waiter, in_fetch);
-    return holder->state == SWARM_PARTIAL && !holder->far && holder->present >= AHEAD_CHUNKS &&
+    return holder->state == SWARM_PARTIAL && !holder->far && holder->present >= SWARM_LEAD_CHUNKS &&
            swarm_holder_has(holder, waiter->cursor);
 }
 
@@ -66,12 +64,12 @@ static bool has_come_late(const struct gossip_swarm *swarm, const struct swarm_u
     const struct swarm_holder *receiver =
         fetch == NULL ? NULL : swarm_holder_find(fetch, &upload->peer->store);
     return receiver != NULL && receiver->state == SWARM_PARTIAL && receiver->present == 0 && !receiver->far &&
-           fetch->large->present >= AHEAD_CHUNKS;
+           fetch->large->present >= SWARM_LEAD_CHUNKS;
 }
 
 void swarm_first_on_asked(struct gossip_swarm *swarm, const struct swarm_upload *upload)
 {
-    const uint64_t usual_ms = swarm->giving[0].ms;
+    const uint64_t usual_ms = swarm->giving[0].ms > 0 ? swarm->giving[0].ms : swarm->taking[0].ms;
     if (upload->piece.kind == REPLICA_PIECE_CHUNK)
         swarm->welcome.asked = swarm->welcome.asked || is_welcomed(swarm, &upload->peer->store);
     else if (swarm->now_ms >= swarm->welcome.next_ms && has_come_late(swarm, upload))

@@ -128,13 +128,15 @@ static uint32_t count_far(const struct swarm_fetch *fetch)
     return n;
 }
 
-/* A receiver that has gone; or one that has had no news for a while, and with which no turns are taken either way. Who
- * has read only the beginning does not say that he has stopped. */
+/* A receiver that has gone; or one that is far behind, and yet has had no news for a while, and takes no turns. Who has
+ * read only the beginning does not say that he has stopped. */
 static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    return holder->state == SWARM_PARTIAL &&
-           (holder->peer->dead ||
-            (!holder->wished && holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS));
+    if (holder->state != SWARM_PARTIAL)
+        return false;
+    return holder->peer->dead ||
+           (holder->present + SWARM_LEAD_CHUNKS <= holder->fetch->large->present && !holder->wished &&
+            holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS);
 }
 
 /* Whether there is a place for another one of this zone, or of others. If need be, one is dropped that is of

@@ -14,6 +14,9 @@
  * for, 200 readers stand still for 0.15 of the time; with 9, 13 and 33, for 0.10, 0.08 and 0.11: too many leave
  * receivers with nothing to give each other. */
 #define DUE_CHUNKS 13
+/* Chunks for each receiver that is abreast, over which they spread what they ask of a holder that is ahead. With 2, 4
+ * and 8 the last of 31 readers who come one by one takes 1.54, 1.48 and 1.42 times his bound, in the mean of nine runs. */
+#define SPREAD_CHUNKS 8
 
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index)
 {
@@ -202,14 +205,33 @@ static bool pick_first(const struct gossip_swarm *swarm, const struct swarm_hold
     return false;
 }
 
+/* Readers who came later than others catch up with each other, and go on together behind those. The chunks that a complete
+ * holder names are then of no use to them, and a receiver that is ahead names none. If each asked for the one that he needs
+ * next, all would get the same, and have nothing to give each other: so each draws one of so many. 0: the first will do. */
+static uint32_t spread(const struct swarm_holder *holder, uint32_t low, uint32_t end, uint32_t named)
+{
+    const uint32_t present = holder->fetch->large->present;
+    uint32_t n = 0;
+    if (holder->far) /* importers have shares of their own */
+        return 0;
+    if (holder->state == SWARM_WHOLE ? named == SWARM_FROM_ANY || (named >= low && named < end)
+                                     : holder->present < present + SWARM_LEAD_CHUNKS)
+        return 0;
+    for (const struct swarm_holder *other = holder->fetch->holders; other != NULL; other = other->next)
+        if (other->state == SWARM_PARTIAL && !other->far && !other->peer->dead &&
+            other->present < present + SWARM_LEAD_CHUNKS && present < other->present + SWARM_LEAD_CHUNKS)
+            n += SPREAD_CHUNKS;
+    return n < end - low ? n : end - low;
+}
+
 /* Who reads alone gets his chunks in order. Many who read the same get each chunk once from a complete holder, and
  * what that one does not give them now from each other: so the front moves on as fast as a link, and not as
  * slowly as a star. */
-static bool pick_for_reader(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
-                            uint32_t from, struct replica_piece *ret_piece)
+static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t from,
+                            struct replica_piece *ret_piece)
 {
     const struct swarm_large *large = holder->fetch->large;
-    uint32_t low, end;
+    uint32_t low, end, among;
     bool starved;
     if (!find_reader(swarm, holder->fetch, &low, &end, &starved))
         return false;
@@ -221,8 +243,12 @@ static bool pick_for_reader(const struct gossip_swarm *swarm, const struct swarm
     if (starved &&
         ((holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64)) >> low % 64 & 1))
         return true;
-    if (holder->state == SWARM_PARTIAL &&
-        pick_first(swarm, holder, low, end - low > DUE_CHUNKS ? low + DUE_CHUNKS : end, &ret_piece->index))
+    among = spread(holder, low, end, from);
+    if (among > 0)
+        from = low + (uint32_t)gossip_random_below(&swarm->random, among);
+    else if (holder->state == SWARM_PARTIAL &&
+             pick_first(swarm, holder, low, end - low > DUE_CHUNKS ? low + DUE_CHUNKS : end,
+                        &ret_piece->index))
         return true;
     return pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &ret_piece->index);
 }

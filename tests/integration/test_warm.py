@@ -208,6 +208,18 @@ class Warm(unittest.TestCase):
         self.cache.cli("warm", "v", "--wait")
         self.assertEqual(self.cache.cli("cat", "v", "/a").stdout, content("a", 25 * MIB))
 
+    def test_what_is_partly_here_makes_no_room_for_itself(self):
+        self.begin()
+        self.put("a", content("a", 20 * MIB))
+        self.put("b", content("b", 12 * MIB))
+        self.put("c", content("c", 8 * MIB))
+        self.cache.cli("pin", "v", "/a", "--wait")
+        for chunk in range(10, 2, -1):
+            self.cache.cli("cat", "v", "/b", "--offset", str(chunk * MIB), "--length", "1")
+        self.cache.kill()  # so that nobody fetches it any more
+        self.cache.start()
+        self.assertIn(b"has room for 16 MiB", self.cache.cli("pin", "v", "/b", "/c", check=5).stderr)
+
     def test_a_pin_follows_a_file_of_which_one_version_fits(self):
         self.begin()
         for version in "first", "second":

@@ -14,6 +14,7 @@
 #define CHUNKS   96
 #define CHUNK_MS 200 /* on every link */
 #define NOBODY   SIZE_MAX
+#define TOKEN    7
 
 /* The seed gives to the first, and he to the second. Further nodes are played by hand. */
 enum { SEED, FIRST, SECOND, LATE, NODES = LATE + 1 + GOSSIP_SWARM_SOURCES_MAX };
@@ -117,7 +118,7 @@ static void ids_and_chunk_come_from_one_receiver_without_a_turn(void **state)
     const struct scene *scene = *state;
     const struct swarm_holder *giver = NULL;
     const struct swarm_fetch *fetch;
-    swarm_net_want_range(scene->net, LATE, &scene->id, NOBODY, 0, 1, 7);
+    swarm_net_want_range(scene->net, LATE, &scene->id, NOBODY, 0, 2 /* chunks */, TOKEN);
     fetch = fetch_of(scene, LATE);
     while (fetch->large->ids_low == 0)
         swarm_net_run(scene->net, 1);
@@ -126,7 +127,12 @@ static void ids_and_chunk_come_from_one_receiver_without_a_turn(void **state)
     assert_non_null(giver);
     assert_int_equal(giver->state, SWARM_PARTIAL);
     assert_int_equal(giver->peer->asked_bytes, MIB);
-    assert_true(swarm_net_run_until_answer(scene->net, LATE, 7, (uint64_t)4 * CHUNK_MS));
+    assert_true(swarm_bit(fetch->large->asked, 0));
+    swarm_net_run(scene->net, SWARM_LATENCY_MS + 1);
+    for (size_t node = FIRST; node <= SECOND; node++)
+        if (replica_id_equal(&giver->peer->store, &scene->net->nodes[node].principal.store))
+            assert_true(scene->net->now_ms < scene->net->nodes[node].swarm->welcome.until_ms);
+    assert_true(swarm_net_run_until_answer(scene->net, LATE, TOKEN, (uint64_t)8 * CHUNK_MS));
     assert_int_equal(scene->net->nodes[LATE].code, 0);
 }
 
@@ -183,7 +189,9 @@ static void who_has_stopped_reading_gives_up_his_place(void **state)
 {
     const struct scene *scene = *state;
     size_t next = take_all_places(scene);
-    swarm_net_run(scene->net, SWARM_READER_MS);
+    swarm_net_run(scene->net, SWARM_READER_MS - 1);
+    assert_false(connect_from(scene, next));
+    swarm_net_run(scene->net, 1);
     assert_true(connect_from(scene, next));
     assert_non_null(swarm_holder_find(fetch_of(scene, FIRST), &scene->net->nodes[SECOND].principal.store));
 }

@@ -229,7 +229,8 @@ struct swarm_large {
     uint32_t page_low; /* pages below are complete */
     uint32_t ids_low;  /* of pages below the ids of all chunks are here */
     bool root, root_asked;
-    uint32_t looks;                     /* one every SWARM_DRY_MS */
+    bool others_named;                  /* a holder has named receivers */
+    uint32_t looks;                     /* how often swarm_holder_look_due has looked at it */
     uint64_t *have, *asked;             /* a bit per chunk */
     uint64_t *pages_have, *pages_asked; /* a bit per page */
     uint32_t scan;                      /* chunks looked up so far when resuming */
@@ -446,7 +447,8 @@ void swarm_holder_free(struct gossip_swarm *swarm, struct swarm_holder *holder);
 bool swarm_holder_needs_connect(const struct swarm_holder *holder);
 bool swarm_holder_usable(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 void swarm_holder_set_wished(struct gossip_swarm *swarm, struct swarm_holder *holder, bool wished);
-bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch); /* a reader waits for it */
+bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch);       /* a reader waits for it */
+bool swarm_holder_is_neighbour(const struct swarm_holder *holder); /* a live receiver of this zone */
 bool swarm_holder_is_alive(const struct gossip_swarm *swarm, const struct replica_id *store);
 bool swarm_holder_has(const struct swarm_holder *holder, uint32_t chunk);
 void swarm_holder_set_chunk(struct swarm_holder *holder, uint32_t chunk, bool has); /* it has bits */
@@ -510,6 +512,8 @@ void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store); /* it answered */
+/* It has said something of its own accord: it is not dead, unless it has left. */
+void swarm_peer_revive(const struct gossip_swarm *swarm, struct swarm_peer *peer);
 struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct swarm_holder *holder,
                                              uint8_t kind, uint32_t index, bool turn);
 struct swarm_request *swarm_peer_request_find(const struct swarm_fetch *fetch, const struct replica_id *store,
@@ -585,8 +589,8 @@ uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_f
 
 /* swarm_first.c: the first chunk of a reader who comes while others fetch */
 /* Whether ids had better be asked of another holder; whether this one is asked for a chunk without a turn. */
-bool swarm_first_passes_over(const struct swarm_holder *holder);
-bool swarm_first_needs_no_turn(const struct swarm_holder *holder);
+bool swarm_first_passes_over(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+bool swarm_first_needs_no_turn(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 /* An upload is queued, or has ended; that store says that it takes turns. */
 void swarm_first_on_asked(struct gossip_swarm *swarm, const struct swarm_upload *upload);
 void swarm_first_on_given(struct gossip_swarm *swarm, const struct swarm_upload *upload);

@@ -4,17 +4,19 @@
  * over a connection that is new. So he asks one receiver that is far ahead for the ids, and then the same one for the
  * chunk, without a turn. That one gives no turns meanwhile, so that its link runs empty while the ids are on their way.
  *
- *   ids asked ──chunk asked──▶ asked ──it has left──▶ over
- *       └──WISH: nobody reads there──────────────────────▲
+ *   ids asked ──chunk asked──▶ asked ──it has left, or the time is up──▶ over
+ *       └──WISH (nobody reads there), or the time is up────────────────────▲
  *
- * No message says any of this: each end goes by what it sees, and it works with older nodes as far as the other end
- * does its part. */
+ * Invariant: a welcome lasts for WELCOME_MS_MAX at most, and all of them for one part in WELCOME_EVERY of the time.
+ * No message says any of this. Each end goes by what it sees, so that either may be of an older version. */
 #include "swarm/swarm.h"
 
-/* Of SWARM_DRY_MS, for which the answers of other receivers are awaited: the first may come just when they were asked. */
+/* A reader waits for the MAPs of other receivers until his fetch was looked at so often. The first look may come just
+ * after they were asked, and the second comes SWARM_DRY_MS later. */
 #define LOOKS 2
-/* Times what a chunk usually takes from one welcome to the next: whoever keeps saying that he has nothing leaves the
- * link underused for no more than this share of the time. */
+/* A welcome lasts as long as a chunk usually takes. Receivers can make that seem long, by telling of their chunks late. */
+#define WELCOME_MS_MAX 1000
+/* Times as long from one welcome to the next: whoever keeps saying that he has nothing slows the others down by no more. */
 #define WELCOME_EVERY 16
 
 /* Reading */
@@ -25,29 +27,30 @@ static bool waits_for_first(const struct swarm_fetch *fetch)
 }
 
 /* It is far ahead, and has the chunk that is waited for. */
-static bool would_welcome(const struct swarm_holder *holder)
+static bool would_welcome(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     const struct swarm_waiter *waiter =
         SWARM_ITEM(holder->fetch->waiters.next, struct swarm_waiter, in_fetch);
-    return holder->state == SWARM_PARTIAL && !holder->far && holder->present >= SWARM_LEAD_CHUNKS &&
-           swarm_holder_has(holder, waiter->cursor);
+    return swarm_holder_is_neighbour(holder) && swarm_holder_usable(swarm, holder) &&
+           holder->present >= SWARM_LEAD_CHUNKS && swarm_holder_has(holder, waiter->cursor);
 }
 
 /* A complete holder is passed over, too: its link is the fullest, and it does not know who has come late. */
-bool swarm_first_passes_over(const struct swarm_holder *holder)
+bool swarm_first_passes_over(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     const struct swarm_fetch *fetch = holder->fetch;
-    if (!waits_for_first(fetch) || fetch->large->looks >= LOOKS || would_welcome(holder))
+    if (!waits_for_first(fetch) || fetch->large->looks >= LOOKS || would_welcome(swarm, holder))
         return false;
     for (const struct swarm_holder *other = fetch->holders; other != NULL; other = other->next)
-        if (other != holder && !other->far && (other->connecting || would_welcome(other)))
+        if (other != holder && !other->far &&
+            ((other->connecting && fetch->large->others_named) || would_welcome(swarm, other)))
             return true;
     return false;
 }
 
-bool swarm_first_needs_no_turn(const struct swarm_holder *holder)
+bool swarm_first_needs_no_turn(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    return holder->gave_ids && waits_for_first(holder->fetch) && would_welcome(holder) &&
+    return holder->gave_ids && waits_for_first(holder->fetch) && would_welcome(swarm, holder) &&
            holder->peer->asked == 0;
 }
 
@@ -69,7 +72,8 @@ static bool has_come_late(const struct gossip_swarm *swarm, const struct swarm_u
 
 void swarm_first_on_asked(struct gossip_swarm *swarm, const struct swarm_upload *upload)
 {
-    const uint64_t usual_ms = swarm->giving[0].ms > 0 ? swarm->giving[0].ms : swarm->taking[0].ms;
+    const uint64_t known_ms = swarm->giving[0].ms > 0 ? swarm->giving[0].ms : swarm->taking[0].ms;
+    const uint64_t usual_ms = known_ms < WELCOME_MS_MAX ? known_ms : WELCOME_MS_MAX;
     if (upload->piece.kind == REPLICA_PIECE_CHUNK)
         swarm->welcome.asked = swarm->welcome.asked || is_welcomed(swarm, &upload->peer->store);
     else if (swarm->now_ms >= swarm->welcome.next_ms && has_come_late(swarm, upload))

@@ -34,6 +34,11 @@ bool swarm_holder_usable(const struct gossip_swarm *swarm, const struct swarm_ho
     return holder->state == SWARM_PARTIAL || holder->state == SWARM_WHOLE;
 }
 
+bool swarm_holder_is_neighbour(const struct swarm_holder *holder)
+{
+    return holder->state == SWARM_PARTIAL && !holder->far && !holder->peer->dead;
+}
+
 /* Whether it keeps others from its place. One of another zone that has stopped fetching does not. */
 static bool will_help(const struct swarm_holder *holder)
 {
@@ -128,15 +133,25 @@ static uint32_t count_far(const struct swarm_fetch *fetch)
     return n;
 }
 
-/* A receiver that has gone; or one that is far behind, and yet has had no news for a while, and takes no turns. Who has
- * read only the beginning does not say that he has stopped. */
+static bool has_what_lacks_here(const struct swarm_holder *holder)
+{
+    const struct swarm_large *large = holder->fetch->large;
+    for (size_t word = 0; holder->bits != NULL && word < swarm_bit_words(large->chunks); word++)
+        if ((holder->bits[word] & ~large->have[word]) != 0)
+            return true;
+    return false;
+}
+
+/* A receiver does not say that it has stopped, as one does where only the beginning was read. It shows in that it is far
+ * behind, and yet takes no turns and has had no news for a while. */
 static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     if (holder->state != SWARM_PARTIAL)
         return false;
     return holder->peer->dead ||
-           (holder->present + SWARM_LEAD_CHUNKS <= holder->fetch->large->present && !holder->wished &&
-            holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS);
+           (holder->present + SWARM_LEAD_CHUNKS <= holder->fetch->large->present &&
+            holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS &&
+            !has_what_lacks_here(holder));
 }
 
 /* Whether there is a place for another one of this zone, or of others. If need be, one is dropped that is of

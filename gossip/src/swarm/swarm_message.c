@@ -81,6 +81,8 @@ static void add_others(struct gossip_swarm *swarm, struct swarm_fetch *fetch, ui
             swarm_holder_is_alive(swarm, &others[i])) {
             swarm_holder_add(swarm, fetch, &others[i], volume, SWARM_UNKNOWN);
             swarm_zone_note(swarm, fetch, &others[i]);
+            if (fetch->large != NULL)
+                fetch->large->others_named = true;
         }
 }
 
@@ -207,7 +209,7 @@ static int on_have(struct gossip_swarm *swarm, const struct gossip_principal *fr
     holder = fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, &from->store);
     if (holder == NULL || holder->state == SWARM_BAD || holder->state == SWARM_WHOLE)
         return 0;
-    holder->peer->dead = false;
+    swarm_peer_revive(swarm, holder->peer);
     if (holder->connected || holder->state == SWARM_PARTIAL)
         take_news(swarm, holder, whole, chunks, n, (uint32_t)ids);
     else /* it has not said yet whether it gives turns, and what it had before */

@@ -44,18 +44,13 @@ uint32_t swarm_pace_at_once(const struct swarm_pace *pace)
     return pace->at_once < SWARM_PACE_MAX ? pace->at_once : SWARM_PACE_MAX;
 }
 
-static bool is_neighbour(const struct swarm_holder *holder)
-{
-    return holder->state == SWARM_PARTIAL && !holder->far && !holder->peer->dead;
-}
-
 /* The other receivers of this zone have more chunks on average, and not because this node's link is slow, or
  * because it wants only a part. */
 static bool is_behind(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint64_t neighbours = 0, chunks = 0;
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        if (is_neighbour(holder)) {
+        if (swarm_holder_is_neighbour(holder)) {
             neighbours++;
             chunks += holder->present;
         }
@@ -105,8 +100,8 @@ static bool has_wished_enough(const struct gossip_swarm *swarm, const struct swa
 {
     uint32_t expected = swarm->taking[0].n;
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        expected +=
-            holder->wished && is_neighbour(holder) && swarm->now_ms < holder->wished_ms + swarm->taking[0].ms;
+        expected += holder->wished && swarm_holder_is_neighbour(holder) &&
+                    swarm->now_ms < holder->wished_ms + swarm->taking[0].ms;
     return expected >= swarm_pace_at_once(&swarm->taking_pace) + WISHES_SPARE;
 }
 
@@ -116,6 +111,6 @@ bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_ho
     const struct swarm_fetch *fetch = holder->fetch;
     if (!swarm_pace_may_take(swarm, holder))
         return false;
-    return !is_neighbour(holder) || fetch->requests_n == 0 || swarm_fetch_is_read(swarm, fetch) ||
-           is_behind(swarm, fetch) || !has_wished_enough(swarm, fetch);
+    return !swarm_holder_is_neighbour(holder) || fetch->requests_n == 0 ||
+           swarm_fetch_is_read(swarm, fetch) || is_behind(swarm, fetch) || !has_wished_enough(swarm, fetch);
 }

@@ -109,6 +109,11 @@ static bool is_leaving(const struct gossip_swarm *swarm, const struct swarm_peer
            record.state == GOSSIP_MEMBER_LEFT;
 }
 
+void swarm_peer_revive(const struct gossip_swarm *swarm, struct swarm_peer *peer)
+{
+    peer->dead = is_leaving(swarm, peer);
+}
+
 /* A dead one that speaks is not dead. */
 void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store)
 {

@@ -205,23 +205,29 @@ static bool pick_first(const struct gossip_swarm *swarm, const struct swarm_hold
     return false;
 }
 
-/* Readers who came later than others catch up with each other, and go on together behind those. The chunks that a complete
- * holder names are then of no use to them, and a receiver that is ahead names none. If each asked for the one that he needs
- * next, all would get the same, and have nothing to give each other: so each draws one of so many. 0: the first will do. */
-static uint32_t spread(const struct swarm_holder *holder, uint32_t low, uint32_t end, uint32_t named)
+/* A complete holder names the chunks at the front, which are of no use to readers behind it; and a receiver that is far
+ * ahead names none. Importers, who ask other zones, have shares of their own. */
+static bool leaves_the_choice(const struct swarm_holder *holder, uint32_t low, uint32_t end, uint32_t named)
 {
-    const uint32_t present = holder->fetch->large->present;
+    if (holder->far)
+        return false;
+    if (holder->state == SWARM_WHOLE)
+        return named != SWARM_FROM_ANY && (named < low || named >= end);
+    return holder->present >= holder->fetch->large->present + SWARM_LEAD_CHUNKS;
+}
+
+/* Readers who came later than others catch up with each other, and go on together behind those. If each asked for the chunk
+ * that he needs next, all would get the same, and have nothing to give each other. So each draws where he begins to look for the
+ * rarest, among so many chunks. 0: he is alone, or waits for his very first. */
+static uint32_t count_spread(const struct swarm_fetch *fetch, uint32_t most)
+{
+    const uint32_t present = fetch->large->present;
     uint32_t n = 0;
-    if (holder->far) /* importers have shares of their own */
-        return 0;
-    if (holder->state == SWARM_WHOLE ? named == SWARM_FROM_ANY || (named >= low && named < end)
-                                     : holder->present < present + SWARM_LEAD_CHUNKS)
-        return 0;
-    for (const struct swarm_holder *other = holder->fetch->holders; other != NULL; other = other->next)
-        if (other->state == SWARM_PARTIAL && !other->far && !other->peer->dead &&
-            other->present < present + SWARM_LEAD_CHUNKS && present < other->present + SWARM_LEAD_CHUNKS)
+    for (const struct swarm_holder *other = fetch->holders; other != NULL && present > 0; other = other->next)
+        if (swarm_holder_is_neighbour(other) && other->present < present + SWARM_LEAD_CHUNKS &&
+            present < other->present + SWARM_LEAD_CHUNKS)
             n += SPREAD_CHUNKS;
-    return n < end - low ? n : end - low;
+    return n < most ? n : most;
 }
 
 /* Who reads alone gets his chunks in order. Many who read the same get each chunk once from a complete holder, and
@@ -243,7 +249,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
     if (starved &&
         ((holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64)) >> low % 64 & 1))
         return true;
-    among = spread(holder, low, end, from);
+    among = leaves_the_choice(holder, low, end, from) ? count_spread(holder->fetch, end - low) : 0;
     if (among > 0)
         from = low + (uint32_t)gossip_random_below(&swarm->random, among);
     else if (holder->state == SWARM_PARTIAL &&

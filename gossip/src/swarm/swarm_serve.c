@@ -40,7 +40,7 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     holder = swarm_holder_add(swarm, fetch, store, number, SWARM_PARTIAL);
     if (holder == NULL)
         return false;
-    holder->peer->dead = false;
+    swarm_peer_revive(swarm, holder->peer);
     holder->connected = true;
     holder->turns = swarm->options.turns && (features & SWARM_FEATURE_TURNS) != 0;
     holder->fetches = fetches;

@@ -57,7 +57,6 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
 {
     struct swarm_fetch *fetch = holder->fetch;
     struct replica_piece piece;
-    bool in_turn; /* it is asked for when it can leave at once, and has the time that chunks take */
     swarm_link_remove(&holder->ready);
     if (!fetch->begun) /* nothing can be taken now */
         return;
@@ -74,12 +73,17 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
     }
     /* Its answer says whether it gives turns. Chunks asked of it before would leave all at once: on a slow link for
      * seconds, in which they can't be taken back. */
-    if (piece.kind == REPLICA_PIECE_CHUNK ? holder->connecting : swarm_first_passes_over(holder)) {
+    if (piece.kind == REPLICA_PIECE_CHUNK ? holder->connecting : swarm_first_passes_over(swarm, holder)) {
         swarm_holder_look_later(swarm, fetch);
         return;
     }
-    in_turn = holder->turns && piece.kind == REPLICA_PIECE_CHUNK;
-    if (in_turn && !swarm_first_needs_no_turn(holder)) {
+    if (holder->turns && piece.kind == REPLICA_PIECE_CHUNK) {
+        /* It counts as asked in a turn, since it leaves at once. A WISH for further chunks must not overtake it. */
+        if (swarm_first_needs_no_turn(swarm, holder)) {
+            swarm_peer_request_add(swarm, holder, REPLICA_PIECE_CHUNK, piece.index, true);
+            swarm_holder_look_later(swarm, fetch);
+            return;
+        }
         if (!holder->wished && holder->peer->wished_n >= SWARM_WISHES_MAX && !swarm_fetch_is_urgent(fetch)) {
             swarm_link_append(&holder->peer->waiting, &holder->ready);
             return;
@@ -88,7 +92,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
         swarm_holder_look_later(swarm, fetch); /* somebody has to look whether its turn comes */
         return;
     }
-    if (swarm_peer_request_add(swarm, holder, (uint8_t)piece.kind, piece.index, in_turn) != NULL &&
+    if (swarm_peer_request_add(swarm, holder, (uint8_t)piece.kind, piece.index, false) != NULL &&
         fetch->large != NULL)
         swarm_holder_ready(swarm, holder);
 }

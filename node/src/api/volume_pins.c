@@ -56,7 +56,8 @@ static void on_unpinned(struct api_call *call, void *context, int code, const ui
     if (!api_call_enter_answer(call, code, result, n, 1, &reader, &items))
         return;
     replica_pack_read_uint(&reader, UINT64_MAX, &count);
-    api_pin_keeper_unpinned(call->api, &unpinning->volume);
+    if (count > 0)
+        api_pin_keeper_unpinned(call->api, &unpinning->volume);
     unpinning->count += count;
     unpinning->at++;
     unpin_next(call);

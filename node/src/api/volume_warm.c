@@ -289,7 +289,7 @@ static void pin_next(struct warming *warming)
 /* Free space */
 
 /* Whether what is missing fits, if so many bytes of what is here were let go of. What is cached may fill all
- * of the limit but a part, which is kept free. */
+ * of the limit but a part, which is kept free. The call holds its own files, so they are not among the evictable. */
 static bool fits(const struct warming *warming, uint64_t evictable, uint64_t *ret_space)
 {
     const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
@@ -324,9 +324,9 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     else
         api_call_fail(
             call, REPLICA_E_NOSPACE,
-            "%s: %llu MiB are to come, and this node has room for %llu MiB, beside a tenth of its cache that "
-            "stays free: raise its --cache-size, make room on its disk, or let go of what is pinned (`remora "
-            "pin` lists it)",
+            "%s: the files that are to come take %llu MiB, and this node has room for %llu MiB, beside a "
+            "tenth of its cache that stays free: raise its --cache-size, make room on its disk, or let go of "
+            "what is pinned (`remora pin` lists it)",
             warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
             (unsigned long long)(space / MIB));
 }

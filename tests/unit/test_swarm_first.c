@@ -58,8 +58,8 @@ static int teardown(void **state)
 }
 
 /* To the first receiver. Returns whether he answers with a message of that type. */
-static bool deliver(const struct scene *scene, size_t from, enum swarm_message type,
-                    struct replica_buffer *out, enum swarm_message answer)
+static bool deliver(const struct scene *scene, size_t from, uint8_t type, struct replica_buffer *out,
+                    uint8_t answer)
 {
     const struct gossip_update *update = &scene->net->nodes[FIRST].update;
     assert_int_equal(

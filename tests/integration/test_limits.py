@@ -252,7 +252,7 @@ class Limits(unittest.TestCase):
                                                            for k in range(files)])
                     api.commit(view)
                 remora.wait_for("the log is cut", lambda: api.call("volume.info", name="v")["log_size"] <= limit)
-            for node in cluster.nodes:
+            for node in cluster.nodes:  # only the long run writes enough for this to fail
                 remora.wait_for(lambda node=node: f"{node.name}: what was cut is still there: {node.taken('log')} bytes",
                                 lambda node=node: node.taken("log") < limit + CUT_BUT_KEPT)
             cluster.add("late").start().wait_cluster()

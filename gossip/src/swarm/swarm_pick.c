@@ -15,7 +15,8 @@
  * receivers with nothing to give each other. */
 #define DUE_CHUNKS 13
 /* Chunks for each receiver that is abreast, over which they spread what they ask of a holder that is ahead. With 2, 4
- * and 8 the last of 31 readers who come one by one takes 1.54, 1.48 and 1.42 times his bound, in the mean of nine runs. */
+ * and 8 the last of 31 readers who come one by one takes 1.54, 1.48 and 1.42 times his bound, in the mean of nine simulated runs
+ * in which those within 64 chunks counted as abreast. */
 #define SPREAD_CHUNKS 8
 
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index)

@@ -9,6 +9,7 @@
 #              unit tests, simulations, some of the integration tests, and each fuzz target for a while
 #   tsan       the thread sanitizer, over tests that pass through a node's threads
 #   arm64      everything is built by a cross compiler, and some of it run in an emulator
+#   kernel     the tests of the mount and of `remora run` on Debian's own kernel, in a virtual machine (kernel.sh). Needs root
 #   ecosystem  the Python package with current frameworks, containers, and Kubernetes' manifests. Needs root and micromamba
 #   full       all of these, for releases, with the sizes and times that the project promises; it takes two to four hours. What is long or loads
 #              the machine runs then, too, and what measures time runs by itself. A failure does not keep the rest from running: what failed is
@@ -33,7 +34,7 @@ full=no
 if [ "$1" = full ]; then
     full=yes
     shift
-    [ $# -gt 0 ] || set -- lint release asan tsan arm64 ecosystem
+    [ $# -gt 0 ] || set -- lint release asan tsan arm64 kernel ecosystem
 fi
 seed=1000
 [ $full = no ] || seed=$(date +%s)000
@@ -97,6 +98,10 @@ for stage; do
         sh tests/arm64.sh
         build arm64
         pass arm64 -R '^unit.test_(merkle|map|node_store|pack)$|^sim.seeds$'
+        ;;
+    kernel)
+        build release
+        attempt sh tests/kernel.sh build/release
         ;;
     ecosystem)
         build release

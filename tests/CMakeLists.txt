@@ -54,6 +54,7 @@ target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write
 target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
 target_link_options(test_node_request PRIVATE LINKER:--wrap=malloc)
+target_link_options(test_node_transport_heartbeat PRIVATE LINKER:--wrap=node_now_ms)
 target_link_options(test_node_transport_hostile PRIVATE LINKER:--wrap=node_wall_ms)
 if(FUSE_FOUND)
   target_link_options(test_node_mount_draft PRIVATE LINKER:--wrap=mount_session_pause LINKER:--wrap=node_file_begin)

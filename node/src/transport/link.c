@@ -9,6 +9,7 @@
  *   - it is refused, or who answers cannot prove who he is: the next try waits, twice as long each time;
  *   - no answer comes in time: the next try is made at once, with the next gate;
  *   - it has something to send, and nothing leaves it;
+ *   - it is a control link, and a heartbeat gets no reply in time;
  *   - nobody has used it for two minutes: then it is freed, too.
  *
  * A link has a socket in every state but CLOSED. Messages leave it in READY only, and wait in its queue until
@@ -221,6 +222,7 @@ static int check_answer(struct node_channel_actor *channel, struct node_link *li
     }
     link->peer = hello.store;
     link->peer_port = hello.bulk_port;
+    link->peer_features = hello.features;
     memcpy(link->peer_key, hello.curve_public, sizeof link->peer_key);
     link->expires_ms = hello.expires_ms;
     return 0;
@@ -242,7 +244,8 @@ static void on_answer(struct node_channel_actor *channel, struct node_link *link
     link->state = NODE_LINK_READY;
     atomic_store(&channel->transport->gate, link->gate);
     link->failures = link->unanswered = 0;
-    link->progress_ms = node_now_ms();
+    link->progress_ms = link->heartbeat_ms = node_now_ms();
+    link->awaits_pong = false;
     set_token(channel, link, header + 1 + NODE_PROOF_SIZE);
 }
 
@@ -309,6 +312,8 @@ static void on_frames(struct node_channel_actor *channel, struct node_link *link
         on_answer(channel, link, parts, n);
     else if (kind == NODE_FRAME_TICKET)
         on_ticket(channel, link, &parts[0]);
+    else if (kind == NODE_FRAME_PONG)
+        link->awaits_pong = false;
     else if (kind == NODE_FRAME_REFUSED && n == PARTS_MAX)
         on_refused(channel, link, &parts[1]);
 }
@@ -519,12 +524,33 @@ static void tick_ready(struct node_channel_actor *channel, struct node_link *lin
     }
 }
 
+/* Detects a connection that accepts bytes and delivers none, as one through a proxy can. No PING is sent
+ * behind a backlog, where it could time out on a link that is only slow; tick_ready and TCP's own timeout
+ * watch such a link. */
+static void tick_heartbeat(struct node_channel_actor *channel, struct node_link *link, uint64_t now_ms)
+{
+    const uint8_t ping = NODE_FRAME_PING;
+    if (channel->which != NODE_CHANNEL_CONTROL || (link->peer_features & NODE_FEATURE_HEARTBEAT) == 0)
+        return;
+    if (link->awaits_pong && now_ms > link->heartbeat_ms + NODE_HEARTBEAT_TIMEOUT_MS) {
+        node_transport_log(channel, 0, "%s did not reply to a heartbeat: reconnecting", link->endpoint);
+        close_socket(channel, link);
+    } else if (!link->awaits_pong && now_ms >= link->heartbeat_ms + NODE_HEARTBEAT_INTERVAL_MS &&
+               atomic_load(&link->account->bytes) == 0 &&
+               zmq_send(zsock_resolve(link->socket), &ping, 1, ZMQ_DONTWAIT) == 1) {
+        link->awaits_pong = true;
+        link->heartbeat_ms = now_ms;
+    }
+}
+
 void node_link_tick(struct node_channel_actor *channel, struct node_link *link, uint64_t now_ms)
 {
     if (link->state == NODE_LINK_READY)
         tick_ready(channel, link, now_ms);
     else
         tick_unanswered(channel, link, now_ms);
+    if (link->state == NODE_LINK_READY)
+        tick_heartbeat(channel, link, now_ms);
     if (now_ms > IDLE_MS && link->queue.head == NULL &&
         node_link_table_remove_idle(channel, link, now_ms - IDLE_MS))
         return;

@@ -267,6 +267,15 @@ static void on_ask_ticket(struct node_channel_actor *channel, struct inbound *in
     reply(channel, inbound, header, sizeof header, NULL);
 }
 
+static void on_ping(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    struct gossip_principal from;
+    if (find_sender(channel, inbound, &from) == 0)
+        reply_kind(channel, inbound, NODE_FRAME_PONG);
+    else
+        node_transport_count_dropped(channel->transport);
+}
+
 static void on_inbound(struct node_channel_actor *channel, struct inbound *inbound)
 {
     bool probe = inbound->n == 2 && zmq_msg_size(&inbound->parts[1]) == 0;
@@ -286,6 +295,8 @@ static void on_inbound(struct node_channel_actor *channel, struct inbound *inbou
         on_message(channel, inbound);
     else if (inbound->header[0] == NODE_FRAME_ASK_TICKET && channel->which == NODE_CHANNEL_CONTROL)
         on_ask_ticket(channel, inbound);
+    else if (inbound->header[0] == NODE_FRAME_PING && channel->which == NODE_CHANNEL_CONTROL)
+        on_ping(channel, inbound);
     else
         node_transport_count_dropped(channel->transport);
 }

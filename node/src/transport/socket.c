@@ -13,11 +13,9 @@
 
 /* silent connections end; in 5 s, of 1,000 at once few got in on a busy machine */
 #define HANDSHAKE_MS      20000
-#define CONNECT_MS        5000  /* an address that swallows packets */
-#define RECONNECT_MS      100   /* doubled … */
-#define RECONNECT_MAX_MS  5000  /* … up to this */
-#define HEARTBEAT_MS      5000  /* control only: on data a ping would wait behind megabytes */
-#define HEARTBEAT_DEAD_MS 15000 /* far below libzmq's limit of 65 s */
+#define CONNECT_MS        5000 /* an address that swallows packets */
+#define RECONNECT_MS      100  /* doubled … */
+#define RECONNECT_MAX_MS  5000 /* … up to this */
 #define KEEPALIVE_S       15
 #define KEEPALIVE_PROBE_S 5
 #define KEEPALIVE_PROBES  3
@@ -26,6 +24,17 @@
 #define CONTROL_QUEUE     256   /* messages inside libzmq per connection; our own queue holds the rest */
 #define DATA_QUEUE        8     /* of a MiB each: enough to keep a connection busy */
 #define CLOSE_DEADLINE_MS 300   /* for the port to be free again */
+
+/* ZMTP heartbeats are unsafe in libzmq 4.3.4 and 4.3.5 (its issue 4364). If a connection is reset while its
+ * receive queue is full, libzmq marks it as failed, and aborts the process when it next writes to it. Two
+ * things still write: the heartbeat timer, and the reply to a ZMTP PING that was read but not yet decoded.
+ *
+ * So links enable no ZMTP heartbeats and send their own (link.c). Nodes of earlier releases do send them, on
+ * control, so the receive queue of the control listener must not fill up when a frozen process resumes and
+ * reads its backlog. A socket buffer of 6 MiB, Linux's default maximum, holds fewer than 65,536 messages, and
+ * the limit is twice that because libzmq credits consumed messages in steps of half the limit. The queue is
+ * normally short: the actor only moves messages to the node's inbox, which is bounded in bytes. */
+#define CONTROL_RECEIVE_QUEUE (2 * 65536)
 
 #define MONITOR_EVENTS                                                                                       \
     (ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |                            \
@@ -107,7 +116,11 @@ static int open_monitor(struct node_channel_actor *channel)
 int node_socket_open_listener(struct node_channel_actor *channel, bool ipv6)
 {
     const struct option options[] = {
-        {ZMQ_BACKLOG, node_descriptors_backlog()}, {ZMQ_ROUTER_MANDATORY, 1}, {ZMQ_IPV6, ipv6}};
+        {ZMQ_BACKLOG, node_descriptors_backlog()},
+        {ZMQ_ROUTER_MANDATORY, 1},
+        {ZMQ_IPV6, ipv6},
+        {ZMQ_RCVHWM, channel->which == NODE_CHANNEL_DATA ? DATA_QUEUE : CONTROL_RECEIVE_QUEUE},
+    };
     void *socket;
     int code;
     assert(channel->router == NULL && channel->monitor == NULL);
@@ -227,8 +240,8 @@ zsock_t *node_socket_open_link(const struct node_channel_actor *channel, const c
         {ZMQ_RECONNECT_IVL, RECONNECT_MS},
         {ZMQ_RECONNECT_IVL_MAX, RECONNECT_MAX_MS},
         {ZMQ_IPV6, strchr(endpoint, '[') != NULL},
-        {ZMQ_HEARTBEAT_IVL, data ? 0 : HEARTBEAT_MS},
-        {ZMQ_HEARTBEAT_TIMEOUT, data ? 0 : HEARTBEAT_DEAD_MS},
+        /* Also detects a dead link to a peer that lacks NODE_FEATURE_HEARTBEAT. */
+        {ZMQ_TCP_MAXRT, data ? RETRANSMIT_MS : NODE_HEARTBEAT_TIMEOUT_MS},
     };
     zsock_t *zsock = zsock_new(ZMQ_DEALER);
     void *socket;

@@ -215,6 +215,7 @@ int node_transport_start(struct node_transport *transport, const struct node_tra
     assert(transport->channels[NODE_CHANNEL_CONTROL].actor == NULL); /* once */
     *ret_message = NULL;
     transport->hello = self->hello;
+    transport->hello.features |= NODE_FEATURE_HEARTBEAT;
     transport->hello.features &= ~NODE_FEATURE_DATA_PLAIN;
     if (transport->channels[NODE_CHANNEL_DATA].plain)
         transport->hello.features |= NODE_FEATURE_DATA_PLAIN;

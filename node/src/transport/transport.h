@@ -40,6 +40,8 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 
 /* Feature bits of hello. Set by the transport: its data channel is without CURVE. */
 #define NODE_FEATURE_DATA_PLAIN (UINT64_C(1) << 0)
+/* Set by the transport: its control listener replies to PING frames. */
+#define NODE_FEATURE_HEARTBEAT (UINT64_C(1) << 1)
 
 /* The right to have one more piece of a bulk connection in hand. Whoever was given a piece with it gives it
  * back once the piece has been dealt with, on any thread. A connection has few of them, and is not read any

@@ -22,6 +22,11 @@
 
 #define NODE_ZAP_DOMAIN "remora"
 
+/* A control link sends a heartbeat at this interval, and is closed if the reply takes longer than the timeout.
+ * Data links rely on TCP keepalive, because a heartbeat would wait behind megabytes. */
+#define NODE_HEARTBEAT_INTERVAL_MS 5000
+#define NODE_HEARTBEAT_TIMEOUT_MS  15000
+
 /* The first frame of every message between nodes; its first byte is the kind. docs/protocol.md,
  * "Links". */
 enum node_frame_kind {
@@ -33,6 +38,8 @@ enum node_frame_kind {
     NODE_FRAME_REFUSED = 6,    /* listener: second frame: MessagePack [code, reason, cluster or zero] */
     NODE_FRAME_ASK_TICKET = 7, /* control link: may I open a bulk connection? */
     NODE_FRAME_TICKET = 8,     /* listener: a ticket (48) for one */
+    NODE_FRAME_PING = 9,       /* control link: a heartbeat */
+    NODE_FRAME_PONG = 10,      /* listener: the reply to a heartbeat */
 };
 #define NODE_FRAME_MESSAGE_SIZE       (1 + REPLICA_ID_SIZE)
 #define NODE_FRAME_MESSAGE_PLAIN_SIZE (1 + REPLICA_ID_SIZE + NODE_TOKEN_SIZE)
@@ -147,7 +154,10 @@ struct node_link {
     struct replica_id peer; /* READY: who answered */
     uint16_t peer_port;     /* … its bulk port, and its CURVE key */
     uint8_t peer_key[NODE_CURVE_KEY_SIZE];
-    uint64_t expires_ms; /* of its credential, by the wall clock; 0: never */
+    uint64_t peer_features; /* READY: the feature bits of its hello */
+    uint64_t heartbeat_ms;  /* READY: when the last PING was sent, or the link became ready */
+    bool awaits_pong;       /* READY: the last PING has no reply yet */
+    uint64_t expires_ms;    /* of its credential, by the wall clock; 0: never */
     uint8_t nonce[NODE_NONCE_SIZE];
     uint8_t send_token[NODE_TOKEN_SIZE]; /* plain data channel */
     uint64_t opened_ms;                  /* since when an answer is waited for */

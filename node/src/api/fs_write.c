@@ -194,6 +194,8 @@ static void on_changed(struct api_call *call)
             (struct node_file_beginning){.file = writing->file,
                                          .path = writing->path.path,
                                          .keep = writing->truncates ? writing->new_size : UINT64_MAX,
+                                         .offset = writing->truncates ? writing->new_size : writing->offset,
+                                         .n = writing->n,
                                          .timeout_ms = call->timeout_ms,
                                          .progress = on_progress,
                                          .done = on_begun,

@@ -2,8 +2,8 @@
  * loop:
  *
  *   WAITING ──look: the draft that it has takes writes, or may go on──────▸ done
- *      ├──look: bytes are missing──▸ FETCHING ──▸ MAKING ──▸ NAMING ──▸ done
- *      └──look: all of the base is here──────────────┘
+ *      ├──look: the change needs parts of the base──▸ FETCHING (file_base.c) ──▸ look again
+ *      └──look: it needs a new draft──▸ MAKING ──▸ NAMING ──▸ done
  *
  * Of those who ask for one file only the first is past WAITING; the others then find the draft that he was
  * given. A worker makes the new draft. Nobody sees it before the edit of the view that names it, which also
@@ -12,7 +12,6 @@
 
 #include "replica/contents_files.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
 #include "shell/node.h"
 
 #include <assert.h>
@@ -25,7 +24,8 @@ enum begin_state { BEGIN_WAITING, BEGIN_FETCHING, BEGIN_MAKING, BEGIN_NAMING };
 
 struct file_begin {
     struct node_job job; /* MAKING */
-    struct node_file_fetching fetching;
+    struct file_base_fetch fetch;
+    bool is_fetched;                       /* the parts of the base that the change needs */
     struct node_file_beginning *beginning; /* NULL: it was cancelled */
     struct node_file *file;
     struct file_begin *next;          /* waits for this one */
@@ -219,7 +219,7 @@ static void made(struct node_job *job)
                                           .context = begin};
     assert(begin->state == BEGIN_MAKING);
     if (begin->code == REPLICA_E_ABSENT && begin->beginning != NULL && ++begin->attempts < ATTEMPTS_MAX) {
-        atomic_store(&begin->file->lacks, true);
+        begin->is_fetched = false;
         look(begin);
     } else if (begin->code != 0 || begin->beginning == NULL) {
         finish(begin, begin->code);
@@ -246,35 +246,15 @@ static void make_draft(struct file_begin *begin)
 
 /* FETCHING */
 
-static void fetched(struct node_file_fetching *fetching, int code)
+static void fetched(void *context, int code)
 {
-    struct file_begin *begin = fetching->context;
+    struct file_begin *begin = context;
     assert(begin->state == BEGIN_FETCHING);
-    if (code == 0 && atomic_exchange(&begin->file->lacks, false))
+    begin->is_fetched = code == 0;
+    if (code == 0)
         look(begin);
-    else if (code == 0)
-        make_draft(begin);
     else
         finish(begin, code);
-}
-
-static void tell_progress(struct node_file_fetching *fetching, uint64_t bytes, uint64_t total)
-{
-    struct node_file_beginning *beginning = ((struct file_begin *)fetching->context)->beginning;
-    if (beginning->progress != NULL)
-        beginning->progress(beginning, bytes, total);
-}
-
-static void fetch(struct file_begin *begin, uint64_t n)
-{
-    begin->state = BEGIN_FETCHING;
-    begin->fetching = (struct node_file_fetching){.file = begin->file,
-                                                  .n = n,
-                                                  .timeout_ms = begin->beginning->timeout_ms,
-                                                  .progress = tell_progress,
-                                                  .done = fetched,
-                                                  .context = begin};
-    node_file_fetch(&begin->fetching);
 }
 
 /* LOOKING */
@@ -293,8 +273,8 @@ static void look(struct file_begin *begin)
     struct replica_view *view = view_of(file);
     if (begin->beginning == NULL)
         finish(begin, REPLICA_E_CANCELLED);
-    else if (atomic_load(&file->lacks))
-        fetch(begin, REPLICA_CONTENT_SIZE_MAX);
+    else if (!begin->is_fetched && file_base_fetch(&begin->fetch, begin->beginning, fetched, begin))
+        begin->state = BEGIN_FETCHING;
     else if (atomic_load(&file->writing) && replica_draft_is_writable(file->version->draft))
         finish(begin, 0);
     else if (view == NULL)
@@ -306,10 +286,7 @@ static void look(struct file_begin *begin)
     else {
         files_version_release(begin->base);
         begin->base = files_version(file);
-        if (begin->base->source == FILE_CONTENT && begin->keep > 0)
-            fetch(begin, begin->keep <= REPLICA_CHUNK_SIZE ? begin->keep : REPLICA_CONTENT_SIZE_MAX);
-        else
-            make_draft(begin);
+        make_draft(begin);
     }
 }
 
@@ -363,7 +340,7 @@ void node_file_begin_cancel(struct node_file_beginning *beginning)
     beginning->begin = NULL;
     begin->beginning = NULL;
     if (begin->state == BEGIN_FETCHING) {
-        node_file_fetch_cancel(&begin->fetching);
+        file_base_cancel(&begin->fetch);
         finish(begin, REPLICA_E_CANCELLED);
     }
 }
@@ -382,7 +359,7 @@ void file_begin_close(struct node_files *files)
     while (files->begins != NULL) {
         struct file_begin *begin = files->begins;
         struct node_file_beginning *beginning = begin->beginning;
-        node_file_fetch_cancel(&begin->fetching);
+        file_base_cancel(&begin->fetch);
         begin->file->begins = NULL;
         free_begin(begin);
         if (beginning != NULL) {

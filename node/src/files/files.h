@@ -140,6 +140,7 @@ struct node_file_beginning {
     struct replica_path path; /* the file's name in the view now. Empty: it has none any more (it was unlinked
                                  while open): its writes are seen through the object, and go with it */
     uint64_t keep;            /* bytes of what it is now that are wanted: 0 for O_TRUNC, else UINT64_MAX */
+    uint64_t offset, n;       /* the range that is about to change; for a truncation, the new size and 0 */
     uint32_t timeout_ms;
     /* While bytes of what it is now are fetched; may be NULL */
     void (*progress)(struct node_file_beginning *beginning, uint64_t bytes, uint64_t total);

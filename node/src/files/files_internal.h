@@ -7,6 +7,7 @@
  *   file_ahead.c  fetching what a reader in order will want next
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
+ *   file_base.c   fetching the parts of a file that a change needs
  *   file_sync.c   what survives a loss of power */
 #ifndef NODE_FILES_INTERNAL_H
 #define NODE_FILES_INTERNAL_H
@@ -102,6 +103,19 @@ void file_fetch_close(struct node_files *files);
 int file_join(struct node_file *file, uint64_t generation);
 void file_unjoin(struct node_file *file);         /* any thread */
 void file_groups_close(struct node_files *files); /* nothing is open any more */
+
+/* file_base.c; loop only */
+struct file_base_fetch {
+    struct node_file_fetching fetching;
+    struct node_file_beginning *beginning;
+    void (*done)(void *context, int code);
+    void *context;
+};
+/* Fetches the parts of the file that the change in `beginning` (borrowed until done) needs. Returns false if it
+ * needs none; otherwise `done` is called later, with the errors of node_file_fetch. */
+bool file_base_fetch(struct file_base_fetch *fetch, struct node_file_beginning *beginning,
+                     void (*done)(void *context, int code), void *context);
+void file_base_cancel(struct file_base_fetch *fetch); /* done is not called any more */
 
 /* file_begin.c; loop only */
 void file_begin_close(struct node_files *files);

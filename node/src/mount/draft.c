@@ -103,8 +103,12 @@ static void on_begun(struct node_file_beginning *beginning, int code)
 static void ask(struct mount_change *change)
 {
     struct node_file_beginning *beginning = &change->beginning;
-    *beginning = (struct node_file_beginning){
-        .file = change->file, .keep = change->keep, .done = on_begun, .context = change};
+    *beginning = (struct node_file_beginning){.file = change->file,
+                                              .keep = change->keep,
+                                              .offset = change->offset,
+                                              .n = change->n,
+                                              .done = on_begun,
+                                              .context = change};
     assert(change->file != NULL);
     if (++change->attempts > ATTEMPTS_MAX) {
         end(change, REPLICA_E_BUSY);

@@ -97,7 +97,7 @@ static void look_at_cluster(struct api_call *call, struct doctor_report *report)
     struct gossip_control_status status;
     gossip_control_status(control, &status);
     if (waiting[0] != '\0')
-        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/operations.md, \"Beginning a cluster\"",
+        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/operations.md, \"Bootstrapping a cluster\"",
                    "this node is in none yet: %s", waiting);
     else if (replica_id_is_zero(&status.leader) || node_alarm_log_is_stopped(api_node(call->api)))
         doctor_say(report, "cluster", DOCTOR_WRONG,

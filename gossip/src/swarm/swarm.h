@@ -204,6 +204,7 @@ struct swarm_waiter {
     uint64_t token;
     uint32_t cursor, end; /* chunks of a range still to come; the whole content: 0, UINT32_MAX */
     uint64_t started_ms, due_ms;
+    uint64_t received_bytes; /* of chunks that arrived from peers while it waited */
     uint16_t volume;
     bool range;
     /* The content seems to be too large, and somebody wants all of it: once that was refused, there is space for

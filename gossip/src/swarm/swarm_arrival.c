@@ -120,13 +120,22 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
 
 /* Ends */
 
+static void answer_filled(struct gossip_swarm *swarm, const struct swarm_waiter *waiter,
+                          struct gossip_update *update)
+{
+    replica_buffer_clear(&swarm->payload);
+    replica_pack_array(&swarm->payload, 1);
+    replica_pack_uint(&swarm->payload, waiter->received_bytes);
+    gossip_update_answer(update, waiter->token, 0, &swarm->payload, false);
+}
+
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                     struct gossip_update *update)
 {
     if (replica_contents_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
         return false;
     for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
-        gossip_update_answer(update, SWARM_ITEM(link, struct swarm_waiter, in_fetch)->token, 0, NULL, false);
+        answer_filled(swarm, SWARM_ITEM(link, struct swarm_waiter, in_fetch), update);
     gossip_update_note(update, GOSSIP_NOTE_HAVE, &swarm->volumes[fetch->volume], NULL, &fetch->content);
     if (fetch->large != NULL)
         swarm_news_of_end(swarm, fetch, update);
@@ -206,6 +215,9 @@ void swarm_arrival_of_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetc
     struct swarm_large *large = fetch->large;
     fetch->progress_ms = swarm->now_ms;
     fetch->level = 0;
+    for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
+        SWARM_ITEM(link, struct swarm_waiter, in_fetch)->received_bytes +=
+            kind == REPLICA_PIECE_CHUNK ? bytes : 0;
     if (fetch->wants > 0)
         gossip_update_note_piece(update, &fetch->content, bytes);
     if (fetch->searching) {

@@ -446,9 +446,10 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
         if (waiter->due_ms > swarm->now_ms)
             return;
         replica_buffer_clear(&swarm->payload);
-        replica_pack_array(&swarm->payload, 2);
+        replica_pack_array(&swarm->payload, 3);
         replica_pack_uint(&swarm->payload, swarm_fetch_bytes(waiter->fetch));
         replica_pack_uint(&swarm->payload, waiter->fetch->content.length);
+        replica_pack_uint(&swarm->payload, waiter->received_bytes);
         gossip_update_progress(update, waiter->token, &swarm->payload);
         waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
         swarm_link_remove(&waiter->in_progress);

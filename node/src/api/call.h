@@ -88,8 +88,9 @@ struct api_call {
     struct node_job job;
     struct api_call *next_job; /* of those that wait for a worker */
     struct api_request *requests;
-    uint64_t fetched_ms; /* when it last asked for a content, or got something of one */
-    atomic_bool gone;    /* for jobs: the client has gone, stop early */
+    uint64_t fetched_ms;     /* when it last asked for a content, or got something of one */
+    uint64_t received_bytes; /* from peers, of the contents that it has asked for */
+    atomic_bool gone;        /* for jobs: the client has gone, stop early */
     atomic_bool progress_posted;
     _Atomic uint64_t progress_bytes, progress_total;
     struct node_post progress_post;

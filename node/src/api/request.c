@@ -17,8 +17,9 @@ struct awaited {
     struct replica_content_id content;
     uint32_t patience_ms; /* 0: the request is no such fetch */
     uint64_t asked_ms;
-    uint64_t present; /* bytes */
-    bool unreached;   /* the swarm has given up, and nothing has come since */
+    uint64_t present;  /* bytes */
+    uint64_t received; /* bytes of the current attempt that the call has counted */
+    bool unreached;    /* the swarm has given up, and nothing has come since */
 };
 
 struct api_request {
@@ -85,6 +86,16 @@ static bool has_waited_enough(const struct api_request *request)
            (request->awaited.unreached || (call->session != NULL && call->timeout_ms != 0));
 }
 
+/* The next item of reader says how many bytes the current attempt has received from peers. */
+static void count_received(struct api_request *request, struct replica_pack_reader *reader)
+{
+    uint64_t received;
+    if (request->awaited.content.length == 0 || replica_pack_read_uint(reader, UINT64_MAX, &received) != 0)
+        return;
+    request->call->received_bytes += received - request->awaited.received;
+    request->awaited.received = received;
+}
+
 static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
 {
     struct api_call *call = request->call;
@@ -96,6 +107,7 @@ static void on_progress(struct api_request *request, const uint8_t *result, size
     if (items >= 2) {
         replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
         replica_pack_read_uint(&reader, UINT64_MAX, &total);
+        count_received(request, &reader);
     }
     if (request->awaited.patience_ms > 0 && bytes > request->awaited.present) {
         request->awaited.present = bytes;
@@ -117,6 +129,8 @@ static void ask_for_content(struct api_request *request);
 static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct api_request *request = context;
+    struct replica_pack_reader reader;
+    size_t items;
     if (!final) {
         on_progress(request, result, n);
     } else if (code == REPLICA_E_UNAVAILABLE && is_patient(request) &&
@@ -126,6 +140,9 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
     } else {
         if (code == 0)
             request->call->fetched_ms = node_now_ms();
+        replica_pack_reader_init(&reader, result, n);
+        if (code == 0 && replica_pack_read_array(&reader, 1, &items) == 0)
+            count_received(request, &reader);
         finish(request, code, result, n);
     }
 }
@@ -135,6 +152,7 @@ static void ask_for_content(struct api_request *request)
     const struct gossip_peer_request fetch = {
         .kind = GOSSIP_PEER_FETCH, .volume = request->awaited.volume, .content = request->awaited.content};
     request->awaited.asked_ms = node_now_ms();
+    request->awaited.received = 0;
     request->token = node_request(api_node(request->call->api), &fetch, on_answer, request);
 }
 

@@ -10,6 +10,7 @@ import unittest
 import remora
 
 MIB = 1 << 20
+NO_LINKS = {"broken_links": 0, "warning": ""}
 
 
 def content(name, size=5 * MIB):
@@ -61,13 +62,23 @@ class Warm(unittest.TestCase):
 
     def test_what_is_warm_is_read_without_its_voters(self):
         self.begin("models/a", "models/b", "rest")
-        self.assertEqual(self.json("warm", "v", "/models", "--wait"), {"files": 2, "bytes": 10 * MIB, "missing": 10 * MIB})
+        self.assertEqual(self.json("warm", "v", "/models", "--wait"), {"files": 2, "bytes": 10 * MIB, "missing": 10 * MIB, "fetched": 10 * MIB, **NO_LINKS})
         self.assertEqual(self.json("warm", "v", "/models", "--wait")["missing"], 0)
         self.assertFalse(self.here("/rest"))
         self.cluster[1].kill()
         for name in ("models/a", "models/b"):
             self.assertEqual(self.cache.cli("cat", "v", f"/{name}", "--local").stdout, content(name))
         self.cluster[1].start()
+
+    def test_it_reports_only_the_bytes_that_were_transferred(self):
+        """Chunks that an earlier version shares are taken from the local disk."""
+        self.begin()
+        self.put("model", content("model", 12 * MIB))
+        self.cache.cli("warm", "v", "--wait")
+        self.put("model", content("model", 12 * MIB)[:10 * MIB] + content("tuned", 2 * MIB))
+        self.assertIn(b"12.0 MiB: all here; 2.0 MiB fetched", self.cache.cli("warm", "v", "--wait").stderr)
+        self.put("small", content("small", 100_000))
+        self.assertEqual(self.json("warm", "v", "--wait")["fetched"], 100_000)
 
     def test_it_goes_on_without_its_caller(self):
         self.begin("a", "b")
@@ -124,7 +135,7 @@ class Warm(unittest.TestCase):
         self.begin("a", size=12 * MIB)
         for i in range(4):
             self.cluster[1].cli("cp", "v", "/a", f"/copy{i}")
-        self.assertEqual(self.json("warm", "v", "--wait"), {"files": 5, "bytes": 25 * MIB, "missing": 5 * MIB})
+        self.assertEqual(self.json("warm", "v", "--wait"), {"files": 5, "bytes": 25 * MIB, "missing": 5 * MIB, "fetched": 5 * MIB, **NO_LINKS})
 
     def test_pins_right_behind_each_other_are_all_kept(self):
         self.begin("a", "b", "c")

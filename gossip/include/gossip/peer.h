@@ -8,6 +8,7 @@
 #include "gossip/quorum.h"
 #include "gossip/replication.h"
 #include "gossip/swarm.h"
+#include "replica/path_set.h"
 
 struct gossip_peer_options {
     struct gossip_member_options member;
@@ -41,7 +42,8 @@ void gossip_peer_set_principal(struct gossip_peer *peer, const struct gossip_pri
 
 enum gossip_peer_request_kind {
     GOSSIP_PEER_CONTROL, /* control: the volume registry and `cluster init`; its token is set from this one */
-    /* view_options (id may be zero: one is drawn; snapshot and vector are set here) → view id, apply_seq */
+    /* view_options (id may be zero: one is drawn; snapshot and vector are set here, and symbolic links in
+     * sub are resolved) → view id, apply_seq */
     GOSSIP_PEER_VIEW_OPEN,
     GOSSIP_PEER_VIEW_CLOSE, /* view */
     /* view, edit: called in a step until it does not return AGAIN; its result is the answer. Edits of one
@@ -56,7 +58,8 @@ enum gossip_peer_request_kind {
     /* volume, offered: contents above GOSSIP_CARRIED_MAX that a commit will name soon start their way to the
      * voters → nothing, at once */
     GOSSIP_PEER_OFFER,
-    /* volume, content, first, count (0: all) → nothing, when present; of a content that is larger than
+    /* volume, content, first, count (0: all) → when present: nothing, or for a whole content the bytes received
+     * meanwhile. Of a content that is larger than
      * contents_limit only ranges of a few chunks, and what was read of it goes first. BUSY: all the space is
      * taken by what others are reading; ask again */
     GOSSIP_PEER_FETCH,
@@ -70,7 +73,8 @@ enum gossip_peer_request_kind {
      * in `offered` only, if there are any; else of those that `volume` names, if it is given */
     GOSSIP_PEER_RELEASE,
     /* volume, path: what these names lead to stays, now and after later commits → nothing; NOSPACE: too many.
-     * With `held` only until CANCEL, and no answer before; BUSY: too many are held */
+     * With `held` only until CANCEL, and no answer before; BUSY: too many are held. `targets` stay as well, and
+     * replace those that the pin had. With `updates`, a path that is not pinned is left so */
     GOSSIP_PEER_PIN,
     /* volume, path: ends the pins of it and of what is below → how many; NOTFOUND: there are none */
     GOSSIP_PEER_UNPIN,
@@ -96,7 +100,9 @@ struct gossip_peer_request {
         *offered; /* OFFER, RELEASE (at most GOSSIP_RELEASE_MAX): borrowed for the step */
     size_t offered_n;
     struct replica_path path; /* PIN, UNPIN: borrowed for the step */
-    bool held;
+    /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
+    const struct replica_path_set *targets;
+    bool held, updates;
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context; /* borrowed until the final answer */
     /* EDIT: the answer waits until what was written is synced, contents that are filled included */

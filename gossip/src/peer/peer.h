@@ -73,7 +73,8 @@ struct peer_release {
 /* What an operator wants kept, though it is only cached. */
 struct peer_pin {
     struct replica_id volume;
-    uint64_t token; /* of who holds it for a while; 0: it lasts */
+    uint64_t token;                  /* of who holds it for a while; 0: it lasts */
+    struct replica_path_set targets; /* where the symbolic links in path and below it lead */
     size_t size;
     char path[];
 };

@@ -5,6 +5,9 @@
  * missing is the node's own work (node/src/api/pin_keeper.c). Held pins are the same for as long as somebody
  * waits: for what comes in must not push out what came before it.
  *
+ * A pin also keeps the targets of the symbolic links in its tree. Finding them takes a walk over the tree, so the node
+ * reports them with the request. They are stored with the pin, which protects them from the first step after a restart.
+ *
  * While a volume is deleted, its pins rest: nobody could read what they keep, or name the volume to end
  * them. */
 #include "peer/peer.h"
@@ -18,7 +21,7 @@
 
 #define NAMES_LOOKED_AT 1000 /* of one content; with more it counts as pinned, where its volume has pins */
 
-/* K volume path → empty */
+/* K volume path → the targets (replica_path_set_pack) */
 struct pin_key {
     uint8_t bytes[1 + REPLICA_ID_SIZE + REPLICA_PATH_MAX];
     size_t size;
@@ -51,9 +54,9 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 
 /* The array */
 
-/* Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
+/* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
 static int add(struct peer_pins *pins, const struct replica_id *volume, struct replica_path path,
-               uint64_t token)
+               uint64_t token, struct peer_pin **ret_pin)
 {
     struct peer_pin *pin;
     if (token == 0 && pins->lasting_n == GOSSIP_PINS_MAX)
@@ -65,6 +68,7 @@ static int add(struct peer_pins *pins, const struct replica_id *volume, struct r
         return REPLICA_E_NOMEM;
     pin->volume = *volume;
     pin->token = token;
+    pin->targets = (struct replica_path_set){0};
     pin->size = path.size;
     if (path.size > 0)
         memcpy(pin->path, path.text, path.size);
@@ -73,12 +77,14 @@ static int add(struct peer_pins *pins, const struct replica_id *volume, struct r
         pins->items[pins->n - 1] = pins->items[pins->lasting_n];
         pins->items[pins->lasting_n++] = pin;
     }
+    *ret_pin = pin;
     return 0;
 }
 
 static void drop(struct peer_pins *pins, size_t i)
 {
     assert(i < pins->n);
+    replica_path_set_close(&pins->items[i]->targets);
     free(pins->items[i]);
     if (i < pins->lasting_n) {
         pins->items[i] = pins->items[--pins->lasting_n];
@@ -94,6 +100,16 @@ void peer_pins_close(struct gossip_peer *peer)
     free(peer->pins.items);
 }
 
+static int load_targets(struct peer_pin *pin, const struct replica_kv_cursor *cursor)
+{
+    const uint8_t *value;
+    size_t n;
+    int rv;
+    replica_kv_cursor_value(cursor, &value, &n);
+    rv = replica_path_set_read(value, n, &pin->targets);
+    return rv == 0 || rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
+}
+
 int peer_pins_load(struct gossip_peer *peer)
 {
     struct replica_kv_cursor *cursor;
@@ -107,31 +123,63 @@ int peer_pins_load(struct gossip_peer *peer)
          replica_kv_cursor_next(cursor)) {
         struct replica_path path = {(const char *)key + 1 + REPLICA_ID_SIZE, n - 1 - REPLICA_ID_SIZE};
         struct replica_id volume;
+        struct peer_pin *pin;
         memcpy(volume.bytes, key + 1, sizeof volume.bytes);
         rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
                  ? REPLICA_E_CORRUPT
-                 : add(&peer->pins, &volume, path, 0);
+                 : add(&peer->pins, &volume, path, 0, &pin);
+        if (rv == 0)
+            rv = load_targets(pin, cursor);
     }
     return replica_kv_cursor_end(&cursor, rv);
 }
 
 /* Requests */
 
-static bool has(const struct peer_pins *pins, const struct replica_id *volume, struct replica_path path)
+static struct peer_pin *find_lasting(const struct peer_pins *pins, const struct replica_id *volume,
+                                     struct replica_path path)
 {
     for (size_t i = 0; i < pins->lasting_n; i++)
         if (replica_id_equal(&pins->items[i]->volume, volume) && is_same(path_of(pins->items[i]), path))
-            return true;
-    return false;
+            return pins->items[i];
+    return NULL;
+}
+
+/* Gives the pin a copy of the request's targets, and writes its record if that is new or has changed. Errors: NOMEM. */
+static int set_targets(struct peer_pin *pin, const struct gossip_peer_request *request,
+                       struct gossip_update *update)
+{
+    const struct pin_key key = key_of(&request->volume, request->path);
+    struct replica_buffer before, after;
+    struct replica_path_set targets;
+    int rv;
+    replica_buffer_init(&before);
+    replica_buffer_init(&after);
+    replica_path_set_pack(&before, &pin->targets);
+    if (request->targets != NULL)
+        replica_path_set_pack(&after, request->targets);
+    rv = before.failed || after.failed ? REPLICA_E_NOMEM
+                                       : replica_path_set_read(after.data, after.size, &targets);
+    if (rv == 0) {
+        replica_path_set_close(&pin->targets);
+        pin->targets = targets;
+    }
+    if (rv == 0 && !request->held &&
+        (!request->updates || replica_bytes_compare(before.data, before.size, after.data, after.size) != 0))
+        replica_kv_batch_put(&update->log, key.bytes, key.size, after.size > 0 ? after.data : key.bytes,
+                             after.size);
+    replica_buffer_close(&before);
+    replica_buffer_close(&after);
+    return rv;
 }
 
 int peer_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *request,
                   struct gossip_update *update)
 {
-    const struct pin_key key = key_of(&request->volume, request->path);
+    struct peer_pin *pin = request->held ? NULL : find_lasting(&peer->pins, &request->volume, request->path);
     int rv = 0;
-    if (request->held || !has(&peer->pins, &request->volume, request->path))
-        rv = add(&peer->pins, &request->volume, request->path, request->held ? request->token : 0);
+    if (pin == NULL && !request->updates)
+        rv = add(&peer->pins, &request->volume, request->path, request->held ? request->token : 0, &pin);
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
         quorum_answer_code(
             update, request->token, rv,
@@ -142,10 +190,11 @@ int peer_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *re
             false);
         return 0;
     }
+    if (rv == 0 && pin != NULL)
+        rv = set_targets(pin, request, update);
     if (rv != 0 || request->held)
         return rv;
-    replica_kv_batch_put(&update->log, key.bytes, key.size, "", 0);
-    gossip_update_answer(update, request->token, 0, NULL, true);
+    gossip_update_answer(update, request->token, 0, NULL, !request->updates);
     return 0;
 }
 
@@ -234,7 +283,8 @@ static int is_name_pinned(void *context, struct replica_path name)
         return 1;
     for (size_t i = 0; i < pins->n; i++)
         if (replica_id_equal(&pins->items[i]->volume, look->volume) &&
-            is_at_or_below(name, path_of(pins->items[i])))
+            (is_at_or_below(name, path_of(pins->items[i])) ||
+             replica_path_set_covers(&pins->items[i]->targets, pins->items[i]->targets.n, name)))
             return 1;
     return 0;
 }

@@ -3,6 +3,7 @@
 #include "quorum/quorum.h"
 
 #include "replica/error.h"
+#include "replica/resolve.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -131,6 +132,24 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
     return true;
 }
 
+/* Replaces the sub-path by the path that its symbolic links lead to. The view keeps that root if a link moves later.
+ * Errors: those of replica_resolve_sub; the reload has then failed. */
+static int resolve_sub(struct gossip_quorum *quorum, struct reload *reload,
+                       const struct attached_volume *attached, struct gossip_update *update)
+{
+    struct replica_resolved resolved;
+    int rv = replica_resolve_sub(replica_volume_map(attached->volume), reload->options.snapshot,
+                                 reload->options.sub, &resolved);
+    if (rv != 0) {
+        quorum_reader_end_fail(quorum, reload, rv,
+                               resolved.reason[0] != '\0' ? resolved.reason : replica_error_text(rv), update);
+        return rv;
+    }
+    memcpy(reload->sub, resolved.text, resolved.path.size);
+    reload->options.sub.size = resolved.path.size;
+    return 0;
+}
+
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                            const struct attached_volume *attached, struct gossip_update *update)
 {
@@ -142,6 +161,14 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
     assert(reload->open);
     reload->options.snapshot = state->applied_seq;
     reload->options.vector = state->applied;
+    if (reload->options.sub.size > 0 &&
+        update->map.count > 0) { /* Lookups do not see what this step writes. */
+        update->again = true;
+        return 0;
+    }
+    rv = reload->options.sub.size > 0 ? resolve_sub(quorum, reload, attached, update) : 0;
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? rv : 0;
     rv = replica_view_open(quorum->views, &reload->options, &update->log, &view);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,

@@ -179,6 +179,76 @@ void api_fs_fail_look_up(struct api_call *call, struct replica_path path, const 
         path.size > 200 ? 200 : (int)path.size, path.size > 0 ? path.text : "", text);
 }
 
+/* Symbolic links */
+
+void api_fs_fail_resolve(struct api_call *call, struct replica_path path,
+                         const struct replica_resolved *resolved, int code)
+{
+    char text[SHOWN_TEXT], real[SHOWN_TEXT];
+    show(path, text);
+    show(resolved->path, real);
+    if (resolved->reason[0] != '\0')
+        api_call_fail(call, code, "%s: %s", text, resolved->reason);
+    else if (resolved->links > 0)
+        api_call_fail(call, code, "%s: %s (a symbolic link leads to %s)", text, advice(code), real);
+    else
+        api_fs_fail_path(call, path, code, NULL, 0);
+}
+
+void api_fs_fail_unfollowed(struct api_call *call, struct replica_view *view, struct replica_path path,
+                            int code)
+{
+    char text[SHOWN_TEXT], real[SHOWN_TEXT];
+    struct replica_resolved resolved;
+    struct replica_version version;
+    replica_version_init(&version);
+    if (code == REPLICA_E_NOTDIR && replica_resolve_in_view(view, path, &resolved, &version) == 0 &&
+        resolved.links > 0) {
+        show(path, text);
+        show(resolved.path, real);
+        api_call_fail(call, code, "%s: a part of the path is not a directory but a symbolic link; use %s",
+                      text, real);
+    } else {
+        api_fs_fail_path(call, path, code, NULL, 0);
+    }
+    replica_version_close(&version);
+}
+
+static int look_up_earlier(struct api_call *call, struct replica_view *view, struct replica_path path,
+                           const struct api_at *at, struct replica_version *ret_version)
+{
+    const struct replica_entry *entry = &ret_version->entry;
+    char text[SHOWN_TEXT];
+    int code = api_fs_look_up(view, path, at, ret_version);
+    if (code != 0) {
+        api_fs_fail_look_up(call, path, at, code);
+    } else if (entry->kind == REPLICA_KIND_SYMLINK) {
+        code = REPLICA_E_INVALID;
+        show(path, text);
+        api_call_fail(call, code,
+                      "%s: that version is a symbolic link to %.*s, and earlier versions of links are not "
+                      "followed; read the target instead",
+                      text, entry->target_size > SHOWN_MAX ? SHOWN_MAX : (int)entry->target_size,
+                      entry->target);
+    }
+    return code;
+}
+
+int api_fs_follow(struct api_call *call, struct replica_view *view, struct api_path *path,
+                  const struct api_at *at, struct replica_version *ret_version)
+{
+    struct replica_resolved resolved;
+    int code;
+    if (at->given)
+        return look_up_earlier(call, view, path->path, at, ret_version);
+    code = replica_resolve_in_view(view, path->path, &resolved, ret_version);
+    if (code == 0)
+        api_fs_path_set(path, resolved.text, resolved.path.size);
+    else
+        api_fs_fail_resolve(call, path->path, &resolved, code);
+    return code;
+}
+
 int64_t api_fs_now_ns(void)
 {
     struct timespec now;

@@ -6,6 +6,7 @@
 #define NODE_API_FS_H
 
 #include "api/methods.h"
+#include "replica/resolve.h"
 
 #define EDIT_ENTRIES_MAX 50 /* entries looked at or changed in one step: a few milliseconds of the loop */
 #define EDIT_BYTES_MAX   (1u << 20) /* of a step's batch */
@@ -38,6 +39,16 @@ int api_fs_get_at(struct api_call *call, struct api_at *ret_at);
 int api_fs_look_up(struct replica_view *view, struct replica_path path, const struct api_at *at,
                    struct replica_version *ret_version);
 void api_fs_fail_look_up(struct api_call *call, struct replica_path path, const struct api_at *at, int code);
+/* Looks up what a reader of path gets: symbolic links are followed, and path is replaced by where they lead. An earlier
+ * version (`at`) is taken as it is, and refused if it is a link. 0, or the call is answered. */
+int api_fs_follow(struct api_call *call, struct replica_view *view, struct api_path *path,
+                  const struct api_at *at, struct replica_version *ret_version);
+/* Answers the call with the reason why path could not be resolved. */
+void api_fs_fail_resolve(struct api_call *call, struct replica_path path,
+                         const struct replica_resolved *resolved, int code);
+/* Answers a call that does not follow links. If path leads through one, the message says so. */
+void api_fs_fail_unfollowed(struct api_call *call, struct replica_view *view, struct replica_path path,
+                            int code);
 /* NUL-terminated copies. */
 void api_fs_path_set(struct api_path *target, const char *text, size_t n);
 

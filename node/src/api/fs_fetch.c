@@ -6,10 +6,11 @@
  *   all was walked, and no slot is busy ──▸ synced ──▸ answered
  *
  * So a tree of any size has at most FETCHES_MAX contents on their way, and its walk never runs far ahead of
- * them. */
+ * them. With `follow`, the targets of the symbolic links in the tree are collected, and walked after it. */
 #include "api/fs.h"
 
 #include "replica/contents_files.h"
+#include "replica/path_set.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -34,7 +35,9 @@ struct fetching {
     struct replica_id view, volume;
     struct api_path path;
     struct api_walk walk;
-    bool recursive, walked, turning;
+    struct replica_path_set trees; /* with `follow`: path, then the targets of links */
+    size_t tree;                   /* the position in `trees` that is being walked */
+    bool recursive, follow, is_in_tree, walked, turning;
     /* All that contents may take on this node, and what has been asked for. If a tree needs more, its last
      * files would push out the first ones before anybody has read them: so it is refused. */
     uint64_t limit_bytes, asked_bytes;
@@ -47,6 +50,12 @@ struct fetching {
         last;      /* that was seen filled, and not synced: a sync that covers it covers all before it */
     bool unsynced; /* there is one */
 };
+
+static void free_fetching(void *state)
+{
+    replica_path_set_close(&((struct fetching *)state)->trees);
+    free(state);
+}
 
 static void go_on(struct api_call *call);
 
@@ -123,12 +132,30 @@ static struct slot *free_slot(struct fetching *fetching)
     return NULL;
 }
 
+/* A link that cannot be followed has nothing to fetch. Reading it reports the reason. */
+static int add_target(struct fetching *fetching, struct replica_path link)
+{
+    struct replica_resolved resolved;
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = replica_resolve_in_view(api_view(fetching->call, &fetching->view), link, &resolved, &version);
+    replica_version_close(&version);
+    if (rv == 0)
+        return replica_path_set_add(&fetching->trees, resolved.path);
+    return resolved.reason[0] != '\0' ? 0 : rv;
+}
+
 static int fetch_file(void *context, struct replica_path path, const struct replica_version *version)
 {
     struct fetching *fetching = context;
     const struct replica_entry *entry = &version->entry;
     struct slot *slot = free_slot(fetching);
     bool missing;
+    if (replica_path_set_covers(&fetching->trees, fetching->tree, path))
+        return 0; /* An earlier tree included it. */
+    if (entry->kind == REPLICA_KIND_SYMLINK && fetching->follow)
+        return add_target(fetching, path);
     if (entry->kind != REPLICA_KIND_FILE)
         return 0;
     if (entry->blob.kind ==
@@ -185,6 +212,44 @@ static void on_turn(struct api_call *call)
     go_on(call);
 }
 
+/* Starts on the next target of a link. AGAIN, or 0 if there is none. */
+static int next_tree(struct fetching *fetching, struct replica_view *view)
+{
+    struct replica_version version;
+    struct api_path root;
+    int rv = 0;
+    replica_version_init(&version);
+    for (size_t i = 0; rv == 0 && fetching->tree + 1 < fetching->trees.n; i++) {
+        const struct replica_path path = replica_path_set_at(&fetching->trees, fetching->tree + 1);
+        if (i == EDIT_ENTRIES_MAX || fetching->busy == FETCHES_MAX) {
+            rv = REPLICA_E_AGAIN;
+            break;
+        }
+        fetching->tree++;
+        rv = replica_view_lookup(view, path, &version);
+        if (rv == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY) {
+            api_fs_path_set(&root, path.text, path.size);
+            api_fs_walk_init(&fetching->walk, &root);
+            fetching->is_in_tree = true;
+            rv = REPLICA_E_AGAIN;
+        } else if (rv == 0) {
+            rv = fetch_file(fetching, path, &version);
+        }
+    }
+    replica_version_close(&version);
+    return rv;
+}
+
+/* One page. AGAIN until all trees are done. */
+static int walk_some(struct fetching *fetching, struct replica_view *view)
+{
+    int rv = fetching->is_in_tree ? api_fs_walk_step(&fetching->walk, view) : 0;
+    if (rv != 0)
+        return rv;
+    fetching->is_in_tree = false;
+    return next_tree(fetching, view);
+}
+
 /* Walks as far as there are slots, a few pages a turn. */
 static void go_on(struct api_call *call)
 {
@@ -199,7 +264,7 @@ static void go_on(struct api_call *call)
     }
     for (int i = 0;
          i < PAGES_A_TURN && !fetching->walked && rv == REPLICA_E_AGAIN && fetching->busy < FETCHES_MAX; i++)
-        rv = api_fs_walk_step(&fetching->walk, view);
+        rv = walk_some(fetching, view);
     if (!api_call_goes_on(call))
         return; /* there was no memory for a request */
     if (rv == 0)
@@ -226,9 +291,16 @@ static void begin_fetching(struct api_call *call, struct fetching *fetching, str
     if (code != 0)
         return;
     replica_version_init(&version);
-    code = api_fs_look_up(view, fetching->path.path, &at, &version);
-    directory = code == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY;
+    if (api_fs_follow(call, view, &fetching->path, &at, &version) != 0) {
+        replica_version_close(&version);
+        return;
+    }
+    api_fs_walk_init(&fetching->walk, &fetching->path);
+    fetching->is_in_tree = true;
+    directory = version.entry.kind == REPLICA_KIND_DIRECTORY;
     fetching->recursive = fetching->recursive && directory;
+    if (fetching->follow)
+        code = replica_path_set_add(&fetching->trees, fetching->path.path);
     if (code == 0 && directory && (!fetching->recursive || at.given))
         code = REPLICA_E_ISDIR;
     if (code == 0 && !directory) {
@@ -253,7 +325,7 @@ void api_fs_fetch(struct api_call *call)
     struct fetching *fetching;
     if (api_params_get_view(call, &view) != 0)
         return;
-    fetching = api_call_new_state(call, sizeof *fetching, free);
+    fetching = api_call_new_state(call, sizeof *fetching, free_fetching);
     if (fetching == NULL)
         return;
     fetching->call = call;
@@ -262,9 +334,9 @@ void api_fs_fetch(struct api_call *call)
     fetching->limit_bytes = node_space_measure(api_node(call->api)).limit;
     call->on_progress = on_slot_progress;
     if (api_params_get_path(call, "path", true, &fetching->path) != 0 ||
-        api_params_get_bool(call, "recursive", &fetching->recursive) != 0)
+        api_params_get_bool(call, "recursive", &fetching->recursive) != 0 ||
+        api_params_get_bool(call, "follow", &fetching->follow) != 0)
         return;
-    api_fs_walk_init(&fetching->walk, &fetching->path);
     fetching->walk.context = fetching;
     fetching->walk.enter = fetch_file;
     begin_fetching(call, fetching, view);

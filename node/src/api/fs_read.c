@@ -15,15 +15,22 @@ static int look_up(struct api_call *call, struct api_path *ret_path, struct repl
 {
     struct replica_view *view;
     struct api_at at;
+    bool follow = false;
     int code = api_params_get_view(call, &view);
     if (code == 0)
         code = api_params_get_path(call, "path", true, ret_path);
     if (code == 0)
         code = api_fs_get_at(call, &at);
+    if (code == 0)
+        code = api_params_get_bool(call, "follow", &follow);
     if (code != 0)
         return code;
+    if (follow)
+        return api_fs_follow(call, view, ret_path, &at, ret_version);
     code = api_fs_look_up(view, ret_path->path, &at, ret_version);
-    if (code != 0)
+    if (code == REPLICA_E_NOTDIR)
+        api_fs_fail_unfollowed(call, view, ret_path->path, code);
+    else if (code != 0)
         api_fs_fail_look_up(call, ret_path->path, &at, code);
     return code;
 }
@@ -66,6 +73,23 @@ static int list_child(void *context, struct replica_path name, const struct repl
     return listing->full ? WALK_STOP : 0;
 }
 
+/* The parameter `path`; with `follow`, where its symbolic links lead. 0, or the call is answered. */
+static int get_directory(struct api_call *call, struct replica_view *view, struct api_path *ret_path)
+{
+    const struct api_at now = {.given = false};
+    struct replica_version version;
+    bool follow = false;
+    int code = api_params_get_path(call, "path", true, ret_path);
+    if (code == 0)
+        code = api_params_get_bool(call, "follow", &follow);
+    if (code != 0 || !follow)
+        return code;
+    replica_version_init(&version);
+    code = api_fs_follow(call, view, ret_path, &now, &version);
+    replica_version_close(&version);
+    return code;
+}
+
 void api_fs_read_list(struct api_call *call)
 {
     struct listing listing = {.files = node_get_files(api_node(call->api)), .contents = api_contents(call)};
@@ -77,7 +101,7 @@ void api_fs_read_list(struct api_call *call)
     size_t after_n = 0, reads = 0;
     bool more = false;
     int code;
-    if (api_params_get_view(call, &view) != 0 || api_params_get_path(call, "path", true, &path) != 0 ||
+    if (api_params_get_view(call, &view) != 0 || get_directory(call, view, &path) != 0 ||
         api_params_get_text(call, "after", false, &after, &after_n) != 0 ||
         api_params_get_uint(call, "limit", false, UINT32_MAX, &limit) != 0)
         return;
@@ -91,7 +115,7 @@ void api_fs_read_list(struct api_call *call)
                              list_child, &listing);
     if (code < 0) {
         replica_buffer_close(&listing.items);
-        api_fs_fail_path(call, path.path, code, NULL, 0);
+        api_fs_fail_unfollowed(call, view, path.path, code);
         return;
     }
     api_call_reply_begin(call, &reply);
@@ -337,15 +361,18 @@ static void begin_reading(struct api_call *call)
     struct replica_view *view = api_view(call, &reading->view);
     struct replica_version version;
     int code;
+    if (view == NULL) {
+        fail_reading(call, REPLICA_E_NOTFOUND);
+        return;
+    }
     replica_version_init(&version);
-    code =
-        view == NULL ? REPLICA_E_NOTFOUND : api_fs_look_up(view, reading->path.path, &reading->at, &version);
-    if (code != 0)
-        api_fs_fail_look_up(call, reading->path.path, &reading->at, code);
-    else if ((code = open_file(call, view, &version.entry)) == 0)
-        use_file(call);
-    else
-        fail_reading(call, code);
+    if (api_fs_follow(call, view, &reading->path, &reading->at, &version) == 0) {
+        code = open_file(call, view, &version.entry);
+        if (code == 0)
+            use_file(call);
+        else
+            fail_reading(call, code);
+    }
     replica_version_close(&version);
 }
 

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct replica_map *map_of(const struct api_call *call, const struct replica_id *volume)
 {
@@ -44,22 +45,32 @@ static int begin_selection(struct api_selection *selection, const struct replica
     *selection = (struct api_selection){.volume = *volume};
     replica_buffer_init(&selection->position);
     selection->paths = calloc(paths, sizeof *selection->paths);
-    return selection->paths == NULL ? REPLICA_E_NOMEM : 0;
+    selection->targets = calloc(paths, sizeof *selection->targets);
+    return selection->paths == NULL || selection->targets == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+static int resolve_now(const struct replica_map *map, struct replica_path path,
+                       struct replica_resolved *ret_resolved)
+{
+    struct replica_version version;
+    int code;
+    replica_version_init(&version);
+    code = replica_resolve_in_map(map, UINT64_MAX, path, ret_resolved, &version);
+    replica_version_close(&version);
+    return code;
 }
 
 static int check_exists(struct api_call *call, const struct api_selection *selection,
                         struct replica_path path)
 {
     const struct replica_map *map = map_of(call, &selection->volume);
-    struct replica_version version;
-    int code = REPLICA_E_NOTFOUND;
-    replica_version_init(&version);
-    if (map != NULL && path.size > 0)
-        code = replica_map_lookup(map, path, UINT64_MAX, &version);
-    replica_version_close(&version);
-    if (code == 0 || path.size == 0)
+    struct replica_resolved resolved = {.links = 0};
+    int code;
+    if (path.size == 0)
         return 0;
-    api_fs_fail_path(call, path, code, NULL, 0);
+    code = map == NULL ? REPLICA_E_NOTFOUND : resolve_now(map, path, &resolved);
+    if (code != 0)
+        api_fs_fail_resolve(call, path, &resolved, code);
     return code;
 }
 
@@ -149,34 +160,117 @@ int api_selection_of_pins(const struct api_call *call, const struct replica_id *
     for (size_t i = 0; i < n; i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
         if (replica_id_equal(&pin.volume, volume))
-            add(ret_selection, pin.path.text, pin.path.size);
+            api_fs_path_set(&ret_selection->paths[ret_selection->n++], pin.path.text, pin.path.size);
     }
     return 0;
 }
 
 void api_selection_close(struct api_selection *selection)
 {
+    for (size_t i = 0; i < selection->n; i++)
+        replica_path_set_close(&selection->targets[i]);
+    free(selection->targets);
     free(selection->paths);
     replica_buffer_close(&selection->position);
     *selection = (struct api_selection){.n = 0};
 }
 
+/* Walking */
+
+struct visiting {
+    struct api_selection *selection;
+    const struct replica_map *map;
+    replica_map_file_fn visit;
+    void *context;
+};
+
+/* Adds what path leads to to the targets of the path in hand. */
+static int add_target(const struct visiting *visiting, struct replica_path path)
+{
+    struct api_selection *selection = visiting->selection;
+    struct replica_path_set *targets = &selection->targets[selection->at];
+    const size_t bytes_before = targets->bytes;
+    struct replica_resolved resolved;
+    int rv = resolve_now(visiting->map, path, &resolved);
+    if (resolved.reason[0] != '\0') {
+        if (selection->broken_links++ == 0)
+            memcpy(selection->first_broken, resolved.reason, sizeof resolved.reason);
+        return 0;
+    }
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR || rv == REPLICA_E_TOOBIG)
+        return 0; /* A pinned path need not exist. */
+    if (rv != 0 || lies_in(resolved.path, selection->paths[selection->at].path))
+        return rv;
+    rv = replica_path_set_add(targets, resolved.path);
+    selection->targets_bytes += targets->bytes - bytes_before;
+    return selection->targets_bytes > REPLICA_PATH_SET_BYTES_MAX ? REPLICA_E_LIMIT : rv;
+}
+
+static int visit_entry(void *context, struct replica_path path, const struct replica_entry *entry)
+{
+    const struct visiting *visiting = context;
+    const struct api_selection *selection = visiting->selection;
+    const struct replica_path root = selection->paths[selection->at].path;
+    if (selection->tree > 0 &&
+        (lies_in(path, root) ||
+         replica_path_set_covers(&selection->targets[selection->at], selection->tree - 1, path)))
+        return 0; /* An earlier tree included it. */
+    if (entry->kind != REPLICA_KIND_SYMLINK)
+        return visiting->visit(visiting->context, path, entry);
+    return path.size == root.size && selection->tree == 0 ? 0 /* walk_tree has followed it. */
+                                                          : add_target(visiting, path);
+}
+
+/* Visits up to max entries of the tree in hand. AGAIN until that tree is done. */
+static int walk_tree(struct visiting *visiting, size_t max, size_t *reads)
+{
+    struct api_selection *selection = visiting->selection;
+    const struct replica_path root =
+        selection->tree == 0 ? selection->paths[selection->at].path
+                             : replica_path_set_at(&selection->targets[selection->at], selection->tree - 1);
+    int rv = selection->tree == 0 && selection->position.size == 0 ? add_target(visiting, root) : 0;
+    return rv != 0 ? rv
+                   : replica_map_files(visiting->map, root, &selection->position, max, reads, visit_entry,
+                                       visiting);
+}
+
+void api_selection_rewind(struct api_selection *selection)
+{
+    assert(selection->at == selection->n);
+    selection->at = 0;
+    selection->broken_links = 0;
+}
+
 int api_selection_step(const struct api_call *call, struct api_selection *selection,
                        replica_map_file_fn visit, void *context)
 {
-    const struct replica_map *map = map_of(call, &selection->volume);
-    size_t reads = 0;
-    int rv;
+    struct visiting visiting = {selection, map_of(call, &selection->volume), visit, context};
+    size_t entries = 0;
     assert(selection->at <= selection->n);
-    if (selection->at == selection->n)
-        return 0;
-    if (map == NULL)
-        return REPLICA_E_NOTFOUND;
-    rv = replica_map_files(map, selection->paths[selection->at].path, &selection->position,
-                           API_SELECTION_PAGE, &reads, visit, context);
-    if (rv != 0)
-        return rv;
-    selection->at++;
-    replica_buffer_clear(&selection->position);
+    while (selection->at < selection->n && entries < API_SELECTION_PAGE) {
+        size_t reads = 0;
+        int rv = visiting.map == NULL ? REPLICA_E_NOTFOUND
+                                      : walk_tree(&visiting, API_SELECTION_PAGE - entries, &reads);
+        if (rv != 0)
+            return rv;
+        entries += 1 + reads / 2; /* An entry takes two reads. */
+        replica_buffer_clear(&selection->position);
+        if (selection->tree++ == selection->targets[selection->at].n) {
+            selection->tree = 0;
+            selection->at++;
+        }
+    }
     return selection->at == selection->n ? 0 : REPLICA_E_AGAIN;
+}
+
+void api_selection_fail(struct api_call *call, int code)
+{
+    if (code == REPLICA_E_LIMIT)
+        api_call_fail(
+            call, REPLICA_E_TOOBIG,
+            "the symbolic links below these paths have too many different targets (more than %zu MiB of "
+            "paths); name a directory that contains both the links and their targets",
+            REPLICA_PATH_SET_BYTES_MAX >> 20);
+    else
+        api_call_fail(call, code, NULL);
 }

@@ -1,6 +1,7 @@
 /* view.open */
 #include "api/api_internal.h"
 #include "api/methods.h"
+#include "replica/resolve.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -76,14 +77,15 @@ static int check_attached(struct api_call *call, const struct replica_view *view
                           const struct opening *opening, uint32_t flags)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &opening->volume);
     const char *other = NULL;
     if (!api_view_owner_allows(call, view)) {
         api_call_fail(call, REPLICA_E_DENIED, "the view \"%s\" belongs to user %u; choose another label",
                       opening->label, (unsigned)options->uid);
         return REPLICA_E_DENIED;
     }
-    if (options->sub.size != opening->sub.path.size ||
-        memcmp(options->sub.text, opening->sub.text, options->sub.size) != 0)
+    if (!replica_resolve_is_sub(volume != NULL ? replica_volume_map(volume) : NULL, options,
+                                opening->sub.path))
         other = "with another `sub`";
     else if ((options->flags ^ flags) & REPLICA_VIEW_READ_ONLY)
         other = "with another `read_only`";

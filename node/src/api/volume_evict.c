@@ -81,7 +81,7 @@ static void evict_some(struct api_call *call)
     int rv = api_selection_step(call, &evicting->selection, visit, evicting);
     assert(!evicting->walked);
     if (rv != 0 && rv != REPLICA_E_AGAIN) {
-        api_call_fail(call, rv, NULL);
+        api_selection_fail(call, rv);
         return;
     }
     evicting->walked = rv == 0;

@@ -184,7 +184,7 @@ static void list_next(struct api_call *call)
         int rv = shown ? count_some(call) : 0;
         if (rv == REPLICA_E_AGAIN)
             continue;
-        if (rv != 0 && rv != REPLICA_E_NOTFOUND) {
+        if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_LIMIT) {
             api_call_fail(call, rv, NULL);
             return;
         }

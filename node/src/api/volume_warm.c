@@ -4,7 +4,10 @@
  *
  * Until it ends the paths are held like pins, so that what comes in does not push out what came before. Each
  * content is fetched once, however many names it has. Without `wait` the caller is answered before FETCHING:
- * a warm goes on without him, and what is pinned is brought here by pin_keeper.c, which calls this for it. */
+ * a warm goes on without him, and what is pinned is brought here by pin_keeper.c, which calls this for it.
+ *
+ * The targets of symbolic links are only known after FINDING, and could have been evicted during it. So if there are
+ * any, they are held as well, and FINDING runs a second time. */
 #include "api/api_internal.h"
 #include "api/fs.h"
 #include "api/pin_keeper.h"
@@ -41,9 +44,10 @@ struct warming {
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
     struct api_selection selection;
     bool pins, waits;
-    bool is_strangers; /* it was asked for by somebody else than the node's own users */
-    size_t found;      /* contents that it has among STRANGERS_MAX */
-    uint64_t seq;      /* how far the volume's map was when the search began */
+    bool holds_targets; /* FINDING has run once, and the targets of links are protected */
+    bool is_strangers;  /* it was asked for by somebody else than the node's own users */
+    size_t found;       /* its share of STRANGERS_MAX: contents, and targets of links by their memory */
+    uint64_t seq;       /* how far the volume's map was when the search began */
     uint64_t files, bytes;
     struct replica_content_id *missing; /* sorted, each once, when all are found */
     size_t missing_n, missing_capacity, next;
@@ -77,10 +81,14 @@ static void free_warming(void *state)
 static void pack_result(const struct warming *warming, struct replica_buffer *reply)
 {
     api_call_reply_begin(warming->call, reply);
-    replica_pack_map(reply, 3);
+    replica_pack_map(reply, 6);
     api_pack_uint(reply, "files", warming->files);
     api_pack_uint(reply, "bytes", warming->bytes);
     api_pack_uint(reply, "missing", warming->missing_bytes);
+    api_pack_uint(reply, "fetched", warming->call->received_bytes);
+    api_pack_uint(reply, "broken_links", warming->selection.broken_links);
+    api_pack_cstr(reply, "warning",
+                  warming->selection.broken_links > 0 ? warming->selection.first_broken : "");
 }
 
 static void succeed(struct warming *warming)
@@ -97,7 +105,7 @@ static void succeed(struct warming *warming)
     }
     if (warming->missing_bytes > 0)
         node_log(NODE_LOG_INFO, "warmed", "volume=%s files=%llu fetched=%llu", warming->name,
-                 (unsigned long long)warming->files, (unsigned long long)warming->missing_bytes);
+                 (unsigned long long)warming->files, (unsigned long long)call->received_bytes);
     api_call_end(call);
 }
 
@@ -278,6 +286,7 @@ static void pin_next(struct warming *warming)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN, .volume = selection->volume};
     if (warming->pins && warming->pinned < selection->n) {
         request.path = selection->paths[warming->pinned].path;
+        request.targets = &selection->targets[warming->pinned];
         api_request(warming->call, &request, on_pinned, warming);
         return;
     }
@@ -356,14 +365,10 @@ static int visit(void *context, struct replica_path path, const struct replica_e
         if (content->length > 0 && replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED) {
             if (warming->missing_n == MISSING_MAX)
                 return REPLICA_E_TOOBIG;
-            if (warming->is_strangers && warming->call->api->warm_contents == STRANGERS_MAX)
-                return REPLICA_E_BUSY;
             if (replica_grow(&warming->missing, warming->missing_n, &warming->missing_capacity,
                              sizeof *warming->missing) != 0)
                 return REPLICA_E_NOMEM;
             warming->missing[warming->missing_n++] = *content;
-            warming->found += warming->is_strangers;
-            warming->call->api->warm_contents += warming->is_strangers;
         }
     }
     warming->files++;
@@ -398,12 +403,84 @@ static void sort_missing(struct warming *warming)
     warming->missing_n = n;
 }
 
+/* Brings the call's share of STRANGERS_MAX up to date. False: all calls together exceed that limit. */
+static bool update_share(struct warming *warming)
+{
+    struct node_api *api = warming->call->api;
+    if (!warming->is_strangers)
+        return true;
+    api->warm_contents -= warming->found;
+    warming->found = warming->missing_n + warming->selection.targets_bytes / sizeof *warming->missing;
+    api->warm_contents += warming->found;
+    return api->warm_contents <= STRANGERS_MAX;
+}
+
+static void on_not_held(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct warming *warming = context;
+    /* What is to be pinned is held for safety only, and who may not pin must not keep others from it. */
+    if (code != 0 && (code != REPLICA_E_BUSY || !warming->pins))
+        api_call_fail_answer(call, warming->name, code, result, n);
+}
+
+/* Protects one path and its targets from eviction until the call ends. The keeper's paths are pinned already: their
+ * pins get the targets that the links have now. */
+static void hold(struct warming *warming, size_t index)
+{
+    const struct api_selection *selection = &warming->selection;
+    const bool is_keeper = !replica_id_is_zero(&warming->call->kept);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
+                                                .volume = selection->volume,
+                                                .path = selection->paths[index].path,
+                                                .targets = &selection->targets[index],
+                                                .held = !is_keeper,
+                                                .updates = is_keeper};
+    api_request(warming->call, &request, on_not_held, warming);
+}
+
+/* True: FINDING runs again. */
+static bool hold_targets(struct warming *warming)
+{
+    struct api_selection *selection = &warming->selection;
+    warming->holds_targets = true;
+    for (size_t i = 0; i < selection->n; i++)
+        if (selection->targets[i].n > 0 || !replica_id_is_zero(&warming->call->kept))
+            hold(warming, i);
+    if (selection->targets_bytes == 0)
+        return false;
+    warming->files = warming->bytes = warming->missing_n = 0;
+    api_selection_rewind(selection);
+    return true;
+}
+
+static void on_found(struct warming *warming)
+{
+    struct api_call *call = warming->call;
+    const bool is_keeper = !replica_id_is_zero(&call->kept);
+    if (!is_keeper && warming->files == 0 && warming->selection.broken_links > 0) {
+        api_call_fail(call, REPLICA_E_NOTFOUND, "%s: there are no files to fetch: %s", warming->name,
+                      warming->selection.first_broken);
+        return;
+    }
+    sort_missing(warming);
+    if (is_keeper)
+        api_pin_keeper_searched(call->api, &call->kept);
+    warming->space_from_ms = node_now_ms();
+    look_for_space(call);
+}
+
 static void find(struct api_call *call)
 {
     struct warming *warming = call->state;
     int rv = REPLICA_E_AGAIN;
     for (int i = 0; i < API_SELECTION_TURN && rv == REPLICA_E_AGAIN; i++)
         rv = api_selection_step(call, &warming->selection, visit, warming);
+    if (!update_share(warming))
+        rv = REPLICA_E_BUSY;
+    if (rv == 0 && !warming->holds_targets && hold_targets(warming))
+        rv = REPLICA_E_AGAIN;
+    if (!api_call_goes_on(call))
+        return; /* There was no memory for a request. */
     if (rv == REPLICA_E_AGAIN) {
         if (node_now_ms() >= warming->report_at_ms)
             api_call_progress_steps(call, warming->files);
@@ -417,37 +494,13 @@ static void find(struct api_call *call)
                       "%s: the node looks for as many files of other calls as it may; try again later",
                       warming->name);
     } else if (rv != 0) {
-        api_call_fail(call, rv, NULL);
+        api_selection_fail(call, rv);
     } else {
-        sort_missing(warming);
-        if (!replica_id_is_zero(&call->kept))
-            api_pin_keeper_searched(call->api, &call->kept);
-        warming->space_from_ms = node_now_ms();
-        look_for_space(call);
+        on_found(warming);
     }
 }
 
 /* Beginning */
-
-static void on_not_held(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    const struct warming *warming = context;
-    /* What is to be pinned is held for safety only, and who may not pin must not keep others from it. */
-    if (code != REPLICA_E_BUSY || !warming->pins)
-        api_call_fail_answer(call, warming->name, code, result, n);
-}
-
-static void hold(struct warming *warming)
-{
-    const struct api_selection *selection = &warming->selection;
-    for (size_t i = 0; i < selection->n; i++) {
-        struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
-                                              .volume = selection->volume,
-                                              .path = selection->paths[i].path,
-                                              .held = true};
-        api_request(warming->call, &request, on_not_held, warming);
-    }
-}
 
 static int read_params(struct warming *warming)
 {
@@ -491,7 +544,8 @@ static void on_refreshed(struct api_call *call, int code)
     if (read_params(warming) != 0)
         return;
     if (replica_id_is_zero(&call->kept)) /* what is pinned need not be held */
-        hold(warming);
+        for (size_t i = 0; i < warming->selection.n; i++)
+            hold(warming, i);
     if (api_call_goes_on(call)) /* there was memory for all of it */
         find(call);
 }

@@ -31,9 +31,11 @@ static void ask(struct download *download, const char *method, uint64_t offset, 
 {
     struct replica_buffer params;
     replica_buffer_init(&params);
-    replica_pack_map(&params, (size_t)2 + (download->at != NULL) + (length > 0 ? 2 : 0));
+    replica_pack_map(&params, (size_t)3 + (download->at != NULL) + (length > 0 ? 2 : 0));
     replica_pack_cstr(&params, "view");
     replica_pack_id(&params, &download->view);
+    replica_pack_cstr(&params, "follow"); /* fs.stat then describes the file that fs.read reads. */
+    replica_pack_bool(&params, true);
     replica_pack_cstr(&params, "path");
     replica_pack_str(&params, download->path, download->path_n);
     if (download->at != NULL) {

@@ -12,6 +12,7 @@
 #include "config/config.h"
 #include "process/log.h"
 #include "replica/error.h"
+#include "replica/resolve.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -165,6 +166,23 @@ static int check_sub(struct node_mount *mount, struct replica_view *view)
     return rv;
 }
 
+/* The view's sub-path is the one that was asked for, with its symbolic links resolved. */
+static void take_sub(struct node_mount *mount, struct replica_path sub)
+{
+    if (sub.size > 0)
+        memcpy(mount->sub, sub.text, sub.size);
+    mount->options.sub.size = sub.size;
+}
+
+/* Whether asking for sub gives the root of that view. */
+static bool has_sub(const struct node_mount *mount, const struct replica_view_info *info,
+                    struct replica_path sub)
+{
+    const struct replica_volume *volume =
+        gossip_peer_volume(node_get_peer(mount->node), &info->options.volume);
+    return replica_resolve_is_sub(volume != NULL ? replica_volume_map(volume) : NULL, &info->options, sub);
+}
+
 static void begin_session(struct node_mount *mount)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
@@ -175,6 +193,7 @@ static void begin_session(struct node_mount *mount)
         fail(mount, rv);
         return;
     }
+    take_sub(mount, replica_view_info(view)->options.sub);
     rv = mount_picture_publish(mount);
     if (rv != 0) {
         mounts_take_reason(mount, rv, NULL, 0);
@@ -251,10 +270,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 /* Whether the changes in that view can be shown by the mount. */
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
-    const struct replica_path *sub = &mount->options.sub;
     return (info->options.flags & ~(uint32_t)REPLICA_VIEW_HELD) == flags_of(&mount->options) &&
-           info->options.sub.size == sub->size &&
-           (sub->size == 0 || memcmp(info->options.sub.text, sub->text, sub->size) == 0);
+           has_sub(mount, info, mount->options.sub);
 }
 
 /* NULL: no earlier mount there has left one. */
@@ -332,15 +349,15 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                                     const struct node_mount_options *options)
 {
     struct node_mount *mount = mounts_find(mounts, options->path, false);
+    const struct replica_view *view =
+        mount == NULL ? NULL : replica_view_find(mounts_views(mounts), &mount->origin.view);
     struct node_mount_options own = *options;
     mounts_show_as_own(&own);
-    return mount != NULL && mount->is_again &&
-                   (mount->state == MOUNT_OPENING || mount->state == MOUNT_LIVE) && options->fd < 0 &&
-                   replica_id_equal(&mount->origin.volume, &own.volume) &&
+    return view != NULL && mount->is_again && (mount->state == MOUNT_OPENING || mount->state == MOUNT_LIVE) &&
+                   options->fd < 0 && replica_id_equal(&mount->origin.volume, &own.volume) &&
                    flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
                    mount->options.gid == own.gid && mount->options.user == own.user &&
-                   mount->options.sub.size == own.sub.size &&
-                   (own.sub.size == 0 || memcmp(mount->sub, own.sub.text, own.sub.size) == 0)
+                   has_sub(mount, replica_view_info(view), own.sub)
                ? mount
                : NULL;
 }

@@ -148,7 +148,8 @@ typedef int (*replica_map_walk_fn)(void *context, const struct replica_content_i
 int replica_map_walk(const struct replica_map *map, struct replica_buffer *position, size_t max,
                      size_t *reads, replica_map_walk_fn visit, void *context);
 
-/* The files at path and below it, as they are now, name by name: one with several names comes with each.
+/* The files and symbolic links at path and below it, as they are now, name by name: one with several names
+ * comes with each.
  * position and reads as above; visit is called at most max (> 0) times, path's own included. It borrows, and
  * its first non-zero result ends it there and is returned: that name comes again. AGAIN until 0. */
 typedef int (*replica_map_file_fn)(void *context, struct replica_path path,

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* What a name leads to: of a link its object's version. *ret_is: it is a file, and there. */
+/* What a name leads to: of a link its object's version. *ret_is: it exists, and is a file or a symbolic link. */
 static int follow_to_file(const struct replica_map *map, struct replica_kv_cursor *cursor,
                           struct replica_version *version, bool *ret_is)
 {
@@ -16,7 +16,8 @@ static int follow_to_file(const struct replica_map *map, struct replica_kv_curso
         struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = version->entry.object};
         rv = map_get_at(map, cursor, &name, MAP_NOW, version); /* a removed one is shown by this name still */
     }
-    *ret_is = *ret_is && rv == 0 && version->entry.kind == REPLICA_KIND_FILE;
+    *ret_is = *ret_is && rv == 0 &&
+              (version->entry.kind == REPLICA_KIND_FILE || version->entry.kind == REPLICA_KIND_SYMLINK);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 

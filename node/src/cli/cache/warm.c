@@ -3,6 +3,8 @@
 #include "cli/output/json.h"
 #include "replica/plural.h"
 
+#define WARNING_TEXT 1024
+
 int cli_warm_call(struct cli *cli, const char *method, const char *option, bool value,
                   struct cli_result *ret_result)
 {
@@ -48,22 +50,40 @@ void cli_warm_print_json(const struct cli_result *result)
     cli_json_close(&json);
 }
 
-static void tell_warm(struct cli *cli, const struct cli_result *result, bool pins, bool waits)
+static void warn_of_links(const struct cli_result *result)
 {
     struct replica_pack_reader map;
-    char all[CLI_SIZE_TEXT], missing[CLI_SIZE_TEXT];
+    char reason[WARNING_TEXT];
+    uint64_t links;
+    cli_result_reader(result, &map);
+    links = cli_result_number(&map, "broken_links");
+    cli_result_label(&map, "warning", reason, sizeof reason);
+    if (links == 1)
+        cli_warn("1 link was skipped: %s", reason);
+    else if (links > 1)
+        cli_warn("%llu links were skipped; the first: %s", (unsigned long long)links, reason);
+}
+
+static void tell_warm(struct cli *cli, const struct cli_result *result, bool pins, bool waits)
+{
+    struct replica_pack_reader map, value;
+    char all[CLI_SIZE_TEXT], missing[CLI_SIZE_TEXT], fetched[CLI_SIZE_TEXT];
     uint64_t files, missing_bytes;
     cli_result_reader(result, &map);
     files = cli_result_number(&map, "files");
     missing_bytes = cli_result_number(&map, "missing");
     cli_format_size(cli_result_number(&map, "bytes"), all);
     cli_format_size(missing_bytes, missing);
+    /* Older nodes do not count the bytes that they receive. */
+    cli_format_size(cli_result_find(&map, "fetched", &value) ? cli_result_number(&map, "fetched")
+                                                             : missing_bytes,
+                    fetched);
     if (missing_bytes == 0)
         cli_say(cli, "%llu %s, %s: all here already%s", (unsigned long long)files,
                 replica_plural(files, "file", "files"), all, pins ? ", and pinned" : "");
     else if (waits)
         cli_say(cli, "%llu %s, %s: all here%s; %s fetched", (unsigned long long)files,
-                replica_plural(files, "file", "files"), all, pins ? ", and pinned" : "", missing);
+                replica_plural(files, "file", "files"), all, pins ? ", and pinned" : "", fetched);
     else
         cli_say(cli, "%llu %s, %s%s: the node fetches the %s that it lacks; --wait waits for them",
                 (unsigned long long)files, replica_plural(files, "file", "files"), all,
@@ -80,6 +100,8 @@ int cli_warm_run(struct cli *cli, const char *method, bool pins)
     cli_progress_begin(&cli->progress, pins ? "pin" : "warm", 0, waits && cli->terminal && !cli->quiet);
     code = cli_warm_call(cli, method, "wait", waits, &result);
     cli_progress_hide(&cli->progress);
+    if (code == 0)
+        warn_of_links(&result);
     if (code == 0 && cli->json)
         cli_warm_print_json(&result);
     else if (code == 0)

@@ -1,0 +1,243 @@
+"""Whatever reads data follows symbolic links within the volume, and names the link if it cannot."""
+
+import ctypes
+import errno
+import itertools
+import json
+import os
+import random
+import unittest
+
+import remora
+from disks import REFUSED
+
+MIB = 1 << 20
+FUSE = os.environ.get("REMORA_FUSE", "1") == "1" and not REFUSED and os.access("/dev/fuse", os.R_OK | os.W_OK)
+
+
+def content(name, size=MIB):
+    return random.Random(name).randbytes(size)
+
+
+def publish(node, files=(), **links):
+    """One commit in volume v. files: path -> bytes, or path -> str for a symbolic link."""
+    entries = [{"path": path, "kind": "symlink", "mode": 0o777, "target": value} if isinstance(value, str) else
+               {"path": path, "kind": "file", "mode": 0o644, "data": value} for path, value in {**dict(files), **links}.items()]
+    with node.api() as api:
+        api.call("volume.create", name="v", if_missing=True)
+        view = api.view("v")
+        for entry in entries:
+            api.call("fs.put", view=view, entries=[entry], parents=True)
+        return api.commit(view)
+
+
+TREE = {"checkpoint-10/model": b"ten", "checkpoint-11/model": b"eleven", "latest": "checkpoint-10",
+        "hub/blobs/aa": b"weights", "hub/blobs/bb": b"{}", "hub/snapshots/s/model": "../../blobs/aa",
+        "hub/snapshots/s/d/config": "../../../blobs/bb",
+        "bad/dangling": "nothing", "bad/up": "../../x", "bad/absolute": "/checkpoint-10", "bad/loop": "loop"}
+BROKEN = {"bad/dangling": ("NOTFOUND", "/bad/dangling -> nothing is dangling: /bad/nothing does not exist"),
+          "bad/up": ("INVALID", "/bad/up -> ../../x leads out of the volume"),
+          "bad/absolute": ("INVALID", "/bad/absolute -> /checkpoint-10 leads out of the volume"),
+          "bad/loop": ("INVALID", "/bad/loop -> loop cannot be followed: too many levels")}
+
+
+class OnOneNode(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        self.commit = publish(self.node, TREE)["commit"]
+        self.api = self.enterContext(self.node.api())
+
+    def assert_fails(self, symbol, text, method, **params):
+        with self.assertRaises(remora.ApiError) as caught:
+            self.api.call(method, **params)
+        self.assertEqual(caught.exception.symbol, symbol, caught.exception)
+        self.assertIn(text, str(caught.exception))
+
+    def assert_refused(self, text, *words):
+        result = self.node.cli(*words, check=None)
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn(text, result.stderr.decode())
+
+
+class Api(OnOneNode):
+    def test_reads_follow_links_and_stat_does_so_on_request(self):
+        view = self.api.view("v")
+        self.assertEqual(self.api.read(view, "latest/model"), b"ten")
+        self.assertEqual(self.api.call("fs.read", view=view, path="hub/snapshots/s/model", offset=1, length=3)["data"], b"eig")
+        self.assertEqual(self.api.call("fs.verify", view=view, path="latest/model"), {"damaged": False})
+        self.assertEqual(self.api.call("fs.stat", view=view, path="latest")["kind"], "symlink")
+        self.assert_fails("NOTDIR", "symbolic link; use /checkpoint-10/model", "fs.stat", view=view, path="latest/model")
+        self.assert_fails("NOTDIR", "symbolic link", "fs.list", view=view, path="latest")
+        entry = self.api.call("fs.stat", view=view, path="latest/model", follow=True)
+        self.assertEqual((entry["path"], entry["size"]), ("checkpoint-10/model", 3))
+        self.assertEqual([e["name"] for e in self.api.call("fs.list", view=view, path="latest", follow=True)["entries"]], ["model"])
+        self.assert_fails("NOTFOUND", "leads to /checkpoint-10/other", "fs.open", view=view, path="latest/other")
+        self.assert_fails("INVALID", "is a symbolic link to checkpoint-10", "fs.open", view=view, path="latest", at=self.commit)
+
+    def test_fetch_follows_the_links_in_a_tree_on_request(self):
+        view = self.api.view("v")
+        self.assertEqual(self.api.call("fs.fetch", view=view, path="latest", recursive=True)["bytes"], 3)
+        for path, plain, followed in [("hub/snapshots", 0, 2), ("hub", 2, 2), ("", 4, 4)]:
+            for follow, files in [(False, plain), (True, followed)]:
+                self.assertEqual(self.api.call("fs.fetch", view=view, path=path, recursive=True, follow=follow)["files"], files)
+
+    def test_a_link_that_cannot_be_followed_is_named(self):
+        view = self.api.view("v")
+        for path, (symbol, text) in BROKEN.items():
+            with self.subTest(path):
+                self.assert_fails(symbol, text, "fs.open", view=view, path=path)
+                self.assert_fails(symbol, text, "fs.fetch", view=view, path=path + "/below")
+                self.assert_fails(symbol, text, "view.open", volume="v", sub=path)
+                self.assert_fails(symbol, text, "volume.warm", name="v", paths=[path])
+                self.assert_fails(symbol, text, "volume.pin", name="v", paths=[path])
+                self.assert_refused(text, "cat", "v", path)
+
+    def test_forty_links_are_followed_and_no_more(self):
+        publish(self.node, {f"chain/{i}": str(i - 1) if i > 0 else b"end" for i in range(42)})
+        view = self.api.view("v")
+        self.assertEqual(self.api.read(view, "chain/40"), b"end")
+        self.assert_fails("INVALID", "too many levels", "fs.open", view=view, path="chain/41")
+
+    def test_a_view_keeps_the_sub_path_that_its_link_led_to(self):
+        view = self.api.view("v", sub="latest", label="serving")
+        self.assertEqual(self.api.view("v", sub="latest", label="serving"), view)
+        publish(self.node, latest="checkpoint-11")
+        self.api.reload(view)
+        self.assertEqual(self.api.read(view, "model"), b"ten")
+        new = self.api.view("v", sub="latest/logs")
+        self.api.write(new, "log", b"line")
+        self.api.commit(new)
+        self.assertEqual(self.node.cli("cat", "v", "checkpoint-11/logs/log").stdout, b"line")
+
+    def test_no_link_leads_out_of_a_sub_path(self):
+        view = self.api.view("v", sub="hub/snapshots/s")
+        self.api.call("fs.put", view=view, entries=[{"path": path, "kind": "symlink", "mode": 0o777, "target": target} for path, target in
+                                                    {"d/root": "..", "parent": "d/root/..", "back": "../s/d"}.items()])
+        self.assertEqual(self.api.call("fs.stat", view=view, path="d/root", follow=True)["path"], "")
+        for path in ["model", "d/config", "parent", "back", "d/root/model"]:
+            for method in ["fs.open", "fs.stat", "fs.list", "fs.fetch"]:
+                self.assert_fails("INVALID", "leads out of the sub-path", method, view=view, path=path, follow=True)
+        self.assertEqual(self.api.call("fs.fetch", view=view, path="", recursive=True, follow=True)["files"], 0)
+
+    def test_a_sub_path_that_becomes_a_link_shows_nothing(self):
+        view = self.api.view("v", sub="checkpoint-10", read_only=True)
+        self.node.cli("rm", "-r", "v", "checkpoint-10")
+        publish(self.node, {"checkpoint-10": "checkpoint-11"})
+        self.api.reload(view)
+        for path in ["", "model"]:
+            self.assert_fails("NOTDIR", "", "fs.stat", view=view, path=path, follow=True)
+
+    def test_random_links_resolve_as_in_the_kernel(self):
+        """The same tree in a view, before and after its commit, and on the local file system."""
+        dice = random.Random(14)
+        names = ["a", "b", "f", "k", "l", "m"]
+        entries = []
+        for directory in ["", "a", "b", "a/a", "a/b", "b/a"]:
+            os.makedirs(os.path.join(self.at, directory), exist_ok=True)
+            entries.append({"path": os.path.join(directory, "f"), "kind": "file", "mode": 0o644, "data": b""})
+            open(os.path.join(self.at, directory, "f"), "x").close()
+            for name in "klm":
+                target = "/".join(dice.choices(names + ["a", "..", "..", "."], k=dice.randint(1, 3))) + dice.choice(["", "", "/"])
+                entries.append({"path": os.path.join(directory, name), "kind": "symlink", "mode": 0o777, "target": target})
+                os.symlink(target, os.path.join(self.at, directory, name))
+        view = self.api.view("v", sub="random")
+        self.api.call("fs.put", view=view, entries=entries, parents=True)
+        paths = ["/".join(path) for n in (1, 2, 3) for path in itertools.product(names, repeat=n)]
+        expected = {path: resolve_beneath(self.at, path) for path in paths}
+        self.assertLessEqual({"NOTFOUND", "NOTDIR", "INVALID"}, set(expected.values()))
+        for _ in range(2):
+            for path in paths:
+                try:
+                    found = "/" + self.api.call("fs.stat", view=view, path=path, follow=True)["path"]
+                except remora.ApiError as error:
+                    found = error.symbol
+                self.assertEqual(found, expected[path], path)
+            self.api.commit(view)
+            self.api.reload(view)
+
+
+def resolve_beneath(root, path):
+    """Where openat2(2) with RESOLVE_BENEATH arrives, or the API's symbol for its error."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    how = (ctypes.c_uint64 * 3)(os.O_PATH, 0, 0x08)  # flags, mode, RESOLVE_BENEATH
+    directory = os.open(root, os.O_PATH)
+    while (fd := libc.syscall(437, directory, path.encode(), how, ctypes.c_size_t(24))) < 0 and ctypes.get_errno() == errno.EAGAIN:
+        pass  # A rename or mount anywhere on the machine makes the kernel distrust "..".
+    error = ctypes.get_errno()
+    os.close(directory)
+    if fd < 0 and error in (errno.ENOSYS, errno.EPERM):
+        raise unittest.SkipTest("openat2 is not available")
+    if fd < 0:
+        return {errno.ENOENT: "NOTFOUND", errno.ENOTDIR: "NOTDIR", errno.ELOOP: "INVALID", errno.EXDEV: "INVALID"}[error]
+    real = os.readlink(f"/proc/self/fd/{fd}")
+    os.close(fd)
+    return real.removeprefix(os.path.realpath(root)) or "/"
+
+
+class Commands(OnOneNode):
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_mount_and_run_take_a_link_as_their_sub_path(self):
+        self.node.cli("mount", "v:latest", self.at)
+        try:
+            with open(os.path.join(self.at, "model"), "rb") as file:
+                self.assertEqual(file.read(), b"ten")
+        finally:
+            self.node.cli("umount", self.at)
+        self.assertEqual(self.node.cli("run", "-v", f"v:{self.at}:sub=latest", "--", "cat", f"{self.at}/model").stdout, b"ten")
+        self.assert_refused(BROKEN["bad/dangling"][1], "mount", "v:bad/dangling", self.at)
+        self.assert_refused(BROKEN["bad/up"][1], "run", "-v", f"v:{self.at}:sub=bad/up", "--", "true")
+
+
+class OnACache(unittest.TestCase):
+    def setUp(self):
+        cluster = self.enterContext(remora.Cluster(1))
+        self.voter = cluster[1]
+        publish(self.voter, {path: value if isinstance(value, str) else content(path) for path, value in TREE.items()})
+        self.cache = cluster.add("cache").start()
+        self.cache.wait_cluster()
+
+    def json(self, *words):
+        return json.loads(self.cache.cli(*words, "--json").stdout)
+
+    def here(self):
+        return {path for path, value in TREE.items() if isinstance(value, bytes) and self.json("stat", "v", path)["complete"]}
+
+    def test_warm_and_evict_reach_the_targets(self):
+        self.assertEqual(self.json("warm", "v", "latest", "--wait")["files"], 1)
+        self.assertEqual(self.here(), {"checkpoint-10/model"})
+        self.assertEqual(self.json("warm", "v", "hub/snapshots/s", "--wait")["bytes"], 2 * MIB)
+        self.assertEqual(self.here(), {"checkpoint-10/model", "hub/blobs/aa", "hub/blobs/bb"})
+        self.cache.cli("evict", "v", "latest/model", "hub/snapshots/s/d")
+        self.assertEqual(self.here(), {"hub/blobs/aa"})
+
+    def test_each_file_counts_once_whatever_leads_to_it(self):
+        publish(self.voter, {"web/1": "../hub/blobs/aa", "web/2": "../hub", "web/3": "..", "web/4": "."})
+        self.assertEqual(self.json("warm", "v", "web", "--wait")["files"], 4)
+
+    def test_many_targets_take_several_pages(self):
+        publish(self.voter, {f"blobs/{i}": b"x" for i in range(130)} | {f"set/{i}": f"../blobs/{i}" for i in range(120)})
+        self.assertEqual(self.json("pin", "v", "set", "--wait")["files"], 120)
+        self.assertEqual(self.json("pin")["pins"][0]["files"], 120)
+
+    def test_broken_links_in_a_tree_are_reported(self):
+        self.assertIn(b"4 links were skipped; the first: the symbolic link /bad/absolute", self.cache.cli("warm", "v", "--wait").stderr)
+        self.assertIn(b"no files to fetch: the symbolic link", self.cache.cli("warm", "v", "bad", "--wait", check=1).stderr)
+
+    def test_a_pin_keeps_its_targets_and_follows_a_link_that_moves(self):
+        self.cache.cli("pin", "v", "latest", "hub/snapshots", "--wait")
+        pinned = {"checkpoint-10/model", "hub/blobs/aa", "hub/blobs/bb"}
+        self.cache.stop()
+        self.cache.start().wait_cluster()
+        remora.wait_for("eviction", lambda: self.cache.cli("evict", "v", check=None).returncode == 0)
+        self.assertEqual(self.here(), pinned)
+        publish(self.voter, latest="checkpoint-11")
+        remora.wait_for("the new target", lambda: "checkpoint-11/model" in self.here())
+        self.cache.cli("evict", "v")
+        self.assertEqual(self.here(), {"checkpoint-11/model", "hub/blobs/aa", "hub/blobs/bb"})
+        self.cache.cli("unpin", "v", "hub/snapshots")
+        self.cache.cli("evict", "v")
+        self.assertEqual(self.here(), {"checkpoint-11/model"})
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,16 +1,56 @@
 """A link between nodes that a test holds in its hand: a node advertises the door's address, and what others send to it passes here."""
 import contextlib
+import ctypes
+import errno
 import os
 import socket
+import struct
 import threading
+import unittest
 
 import remora
+
+SYS_PIDFD_GETFD = 438  # on every architecture
+SO_ATTACH_FILTER = 26
+BPF_DROP = struct.pack("HBBI", 6, 0, 0, 0)  # one instruction: accept 0 bytes of the packet
 
 
 def sends_through_doors(node):
     """Contents that it sends go over the data channel: it has no bulk channel, which leads past every door."""
     node.program = os.environ["REMORA_FAULTY"]
     node.environment = {"REMORA_FAULT": "none"}
+
+
+def tcp_sockets(node, stack):
+    """Duplicates of the node's TCP sockets; the stack closes them."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    process = os.pidfd_open(node.process.pid)
+    stack.callback(os.close, process)
+    for number in os.listdir(f"/proc/{node.process.pid}/fd"):
+        fd = libc.syscall(SYS_PIDFD_GETFD, process, int(number), 0)
+        if fd < 0:
+            if ctypes.get_errno() == errno.EBADF:  # closed meanwhile
+                continue
+            raise unittest.SkipTest(f"pidfd_getfd: {os.strerror(ctypes.get_errno())}")
+        try:
+            duplicate = stack.enter_context(socket.socket(fileno=fd))
+        except OSError:
+            os.close(fd)
+            continue
+        if duplicate.family == socket.AF_INET:
+            yield duplicate
+
+
+def block_bulk_port(node):
+    """Drops all packets to the node's bulk port from now on, as a new firewall rule would, but without privileges."""
+    program = ctypes.create_string_buffer(BPF_DROP)
+    with contextlib.ExitStack() as stack:
+        sockets = list(tcp_sockets(node, stack))
+        listening = {s.getsockname()[1] for s in sockets if s.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN)}
+        (port,) = listening - {node.port, node.port + 1}
+        for s in sockets:
+            if s.getsockname()[1] == port:
+                s.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
 
 
 class Door:

@@ -3,6 +3,7 @@ import json
 import os
 import unittest
 
+import links
 import metrics
 import remora
 
@@ -87,6 +88,19 @@ class Bulk(unittest.TestCase):
             told = [finding for finding in json.loads(node.cli("doctor", "--json").stdout)["findings"] if finding["check"] == check]
             self.assertEqual([finding["state"] for finding in told], ["warning"], told)
             self.assertRegex(told[0]["text"], r"port \d+ of .*, for contents: Connection refused")
+
+    def test_a_put_falls_back_when_the_port_is_blocked_in_mid_run(self):
+        """The writer has open bulk connections when the voter's port begins to drop packets."""
+        voter = self.cluster.start()[1]
+        writer = self.add("writer")
+        writer.cli("volume", "create", "v")
+        writer.cli("put", "v", "-", "/before", input=os.urandom(SIZE))
+        self.assertGreaterEqual(self.figure(writer, "bulk_sent_bytes_total"), SIZE)
+        links.block_bulk_port(voter)
+        with remora.within(20, "the first put"):
+            writer.cli("put", "v", "-", "/f", input=self.data)
+        writer.kill()
+        self.read(voter)
 
     def test_what_is_changed_on_the_way_is_sent_again(self):
         self.begin("corrupt")

@@ -7,7 +7,11 @@
 #include "trials.h"
 
 #include <arpa/inet.h>
+#include <linux/filter.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 
@@ -211,6 +215,65 @@ static void a_restarted_receiver_misses_no_piece(void **state)
     close_pair(&a, &b);
 }
 
+/* Counts undelivered pieces as control messages, which the sender in these tests never receives. */
+static void on_undelivered(void *context, const struct replica_id *to,
+                           const uint8_t head[NODE_PIECE_HEAD_SIZE])
+{
+    const struct gossip_principal receiver = {.store = *to};
+    on_message(context, CONTROL, &receiver, head, sizeof(uint32_t));
+}
+
+/* The descriptor of an end's only bulk connection. */
+static int stream_fd(struct end *end)
+{
+    struct node_bulk *bulk = end->transport->bulk;
+    int fd;
+    pthread_mutex_lock(&bulk->lock);
+    assert_null(bulk->streams->next);
+    fd = bulk->streams->fd;
+    pthread_mutex_unlock(&bulk->lock);
+    return fd;
+}
+
+/* A firewall begins to drop packets. The kernel still accepts small pieces, so only TCP's timeout can tell. */
+static void pieces_lost_on_a_blocked_connection_are_reported(void **state)
+{
+    struct sock_filter nothing = {.code = BPF_RET | BPF_K, .k = 0};
+    const struct sock_fprog drop = {.len = 1, .filter = &nothing};
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    struct parcels all = {0};
+    struct end a, b;
+    int timeout_ms = 0, unacknowledged = 0;
+    socklen_t size = sizeof timeout_ms;
+    (void)state;
+    prepare(&a, key_file("key"));
+    prepare(&b, key_file("key"));
+    a.options.handler.on_piece = b.options.handler.on_piece = on_piece;
+    a.options.handler.on_undelivered = on_undelivered;
+    open_end(&a);
+    open_end(&b);
+    post_surely(&a, &b, &all, 1, 1000);
+    wait_received(&b, DATA, 1);
+    while (ioctl(stream_fd(&a), SIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0 &&
+           node_now_ms() < deadline)
+        usleep(500);
+
+    assert_int_equal(getsockopt(stream_fd(&a), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, &size), 0);
+    assert_int_equal(timeout_ms, 10000);
+    timeout_ms = 1000; /* Shortens the test. */
+    assert_int_equal(setsockopt(stream_fd(&a), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, size), 0);
+    assert_int_equal(setsockopt(stream_fd(&b), SOL_SOCKET, SO_ATTACH_FILTER, &drop, sizeof drop), 0);
+    post_surely(&a, &b, &all, 2, 1000);
+    wait_received(&a, CONTROL, 1);
+    assert_from(&a, &b.self.hello.store);
+    node_transport_destroy(&a.transport);
+    assert_int_equal(received(&a, CONTROL), 1); /* The first piece had arrived. */
+    assert_int_equal(a.last[CONTROL], 2);
+    assert_int_equal(atomic_load(&all.sent), 2);
+    assert_int_equal(received(&b, DATA), 1);
+    close_pair(&a, &b);
+}
+
 /* Limits */
 
 #define RECORD ((size_t)64 << 10)
@@ -391,6 +454,7 @@ int main(void)
         cmocka_unit_test(a_closed_port_gives_parcels_back),
         cmocka_unit_test(an_end_in_the_middle_loses_no_parcel),
         cmocka_unit_test(a_restarted_receiver_misses_no_piece),
+        cmocka_unit_test(pieces_lost_on_a_blocked_connection_are_reported),
         cmocka_unit_test(a_limit_holds_back_no_whole_record),
         cmocka_unit_test(strangers_are_closed),
         cmocka_unit_test(a_flood_keeps_nobody_out),

@@ -312,6 +312,9 @@ int node_pieces_receive(void *context, const struct gossip_principal *from, stru
                         const uint8_t header[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
                         size_t n);                                                   /* any thread; blocks */
 void node_pieces_recheck(void *context, const uint8_t header[NODE_PIECE_HEAD_SIZE]); /* any thread; blocks */
+/* Sends a piece that a bulk connection lost again, over the data channel. Any thread. */
+void node_pieces_resend(void *context, const struct replica_id *to,
+                        const uint8_t header[NODE_PIECE_HEAD_SIZE]);
 void node_pieces_upload(struct node *node, const struct gossip_upload *upload);
 /* node_settle.c */
 void node_settle(struct node *node, const struct gossip_settle *order);

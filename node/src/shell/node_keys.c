@@ -66,6 +66,7 @@ static int listen_at(struct node *node, const char *listen, size_t gate, char **
                     .on_message = node_wire_on_message,
                     .on_piece = node_pieces_receive,
                     .on_complaint = node_pieces_recheck,
+                    .on_undelivered = node_pieces_resend,
                     .on_log = on_transport_log},
         .upload = node->upload_limit.bucket,
         .download = node->download_limit.bucket,

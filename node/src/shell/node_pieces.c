@@ -214,6 +214,7 @@ struct upload {
     uint8_t *frame; /* read, not sent yet */
     uint64_t size;
     int code;
+    bool resent; /* The swarm has already been told that this upload ended. */
 };
 
 static void write_header(const struct gossip_upload *order, uint8_t header[DATA_HEADER_SIZE])
@@ -297,7 +298,8 @@ static void end_upload(void *context)
                  (unsigned long long)upload->order.content.length, replica_error_symbol(upload->code),
                  node->config->data);
     node->uploading--;
-    node_step(node, &event);
+    if (!upload->resent)
+        node_step(node, &event);
     free(upload->frame);
     free(upload);
 }
@@ -392,6 +394,28 @@ static void parcel_sent(struct node_parcel *parcel, int code)
     upload->code = code;
     upload->job.post = (struct node_post){.call = parcel_ended, .context = upload};
     node_loop_post(upload->node->loop, &upload->job.post);
+}
+
+static void begin_resend(void *context)
+{
+    struct upload *upload = context;
+    upload->code = upload->node->uploading++ < UPLOADS_MAX ? REPLICA_E_UNAVAILABLE : REPLICA_E_BUSY;
+    parcel_ended(upload);
+}
+
+/* The receiver would request the piece again, but its timeout can be longer than a commit waits. */
+void node_pieces_resend(void *context, const struct replica_id *to,
+                        const uint8_t header[NODE_PIECE_HEAD_SIZE])
+{
+    struct node *node = context;
+    struct gossip_upload order = {.to = *to};
+    struct upload *upload;
+    if (read_header(header, &order.content, &order.piece) != 0 || (upload = malloc(sizeof *upload)) == NULL)
+        return;
+    *upload = (struct upload){
+        .job = {.run = read_upload, .done = uploaded}, .node = node, .order = order, .resent = true};
+    upload->job.post = (struct node_post){.call = begin_resend, .context = upload};
+    node_loop_post(node->loop, &upload->job.post);
 }
 
 static bool post_parcel(struct upload *upload)

@@ -76,6 +76,15 @@ struct node_turn {
 };
 void node_turn_release(struct node_turn *turn); /* NULL: nothing */
 
+/* How many of its latest pieces a sending stream remembers, so that it can report them if its connection
+ * fails. The receiver requests an older piece again after its own timeout. */
+#define NODE_BULK_RECENT_MAX 64
+struct node_bulk_recent {
+    struct replica_id to;
+    uint8_t head[NODE_PIECE_HEAD_SIZE];
+    uint64_t end; /* The stream's `written` after the piece's last byte. */
+};
+
 struct node_bulk_stream {
     struct node_bulk *bulk;
     struct node_bulk_stream *next;
@@ -88,6 +97,9 @@ struct node_bulk_stream {
     struct node_turn *turn;
     uint8_t *bytes, *scratch; /* the latter only where it sends */
     int waits_for;            /* bytes that the kernel gathers before it wakes the thread */
+    uint64_t written;         /* Bytes that the kernel has accepted. */
+    uint64_t pieces;          /* Pieces written completely; piece i is in recent[i % NODE_BULK_RECENT_MAX]. */
+    struct node_bulk_recent recent[NODE_BULK_RECENT_MAX];
 };
 
 struct node_bulk_ticket {

@@ -4,7 +4,10 @@
  *
  * A failure ends a stream in either state, and no other is opened for some time: until then parcels go over
  * the data channel. While a fast peer has more parcels waiting than streams that are idle, one more stream is
- * opened for him. */
+ * opened for him.
+ *
+ * A firewall may begin to block the port at any time. So when an established connection fails, the peer's
+ * other connections are ended too, and pieces that TCP had not delivered are reported to the handler. */
 #include "transport/bulk.h"
 
 #include "process/lock.h"
@@ -12,6 +15,8 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -143,6 +148,14 @@ static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parc
     return code == REPLICA_E_INVALID ? carry_bytes(stream, parcel, plain, ret_n, ret_failed) : code;
 }
 
+static void remember_piece(struct node_bulk_stream *stream, const struct node_parcel *parcel)
+{
+    struct node_bulk_recent *recent = &stream->recent[stream->pieces++ % NODE_BULK_RECENT_MAX];
+    recent->to = parcel->to;
+    recent->end = stream->written;
+    memcpy(recent->head, parcel->head, sizeof recent->head);
+}
+
 /* Complaints come first: this may be the very piece, asked for once more. */
 static int carry(struct node_bulk_stream *stream, struct node_parcel *parcel)
 {
@@ -151,10 +164,39 @@ static int carry(struct node_bulk_stream *stream, struct node_parcel *parcel)
     size_t n = 0;
     if (code == 0)
         code = carry_piece(stream, parcel, &n, &failed);
-    if (code == 0 && failed == 0)
+    if (code == 0 && failed == 0) {
+        remember_piece(stream, parcel);
         carried(stream, n, node_now_us() - began_us);
+    }
     parcel->sent(parcel, code == 0 ? failed : REPLICA_E_UNAVAILABLE);
     return code;
+}
+
+/* SIOCOUTQ counts the written bytes that the receiver has not acknowledged, even after a reset or a timeout. */
+static void report_undelivered(const struct node_bulk_stream *stream)
+{
+    const struct node_transport_handler *handler = &stream->bulk->transport->handler;
+    const uint64_t first = stream->pieces > NODE_BULK_RECENT_MAX ? stream->pieces - NODE_BULK_RECENT_MAX : 0;
+    int unacknowledged;
+    if (handler->on_undelivered == NULL || atomic_load(&stream->bulk->stopping) ||
+        ioctl(stream->fd, SIOCOUTQ, &unacknowledged) != 0)
+        return;
+    for (uint64_t i = first; i < stream->pieces; i++) {
+        const struct node_bulk_recent *recent = &stream->recent[i % NODE_BULK_RECENT_MAX];
+        if (recent->end + (uint64_t)unacknowledged > stream->written)
+            handler->on_undelivered(handler->context, &recent->to, recent->head);
+    }
+}
+
+/* Otherwise each of the peer's other streams would take a parcel and wait for a timeout of its own. */
+static void end_sibling_streams(const struct node_bulk_stream *failed)
+{
+    struct node_bulk *bulk = failed->bulk;
+    pthread_mutex_lock(&bulk->lock);
+    for (const struct node_bulk_stream *stream = bulk->streams; stream != NULL; stream = stream->next)
+        if (stream != failed && stream->peer == failed->peer && stream->fd >= 0)
+            shutdown(stream->fd, SHUT_RDWR);
+    pthread_mutex_unlock(&bulk->lock);
 }
 
 static void leave(struct node_bulk_stream *stream, int code)
@@ -181,8 +223,13 @@ static void *run(void *context)
     struct node_bulk_stream *stream = context;
     struct node_parcel *parcel;
     int code = node_bulk_connect(stream);
+    const bool connected = code == 0;
     while (code == 0 && (code = next_parcel(stream, &parcel)) == 0 && parcel != NULL)
         code = carry(stream, parcel);
+    if (connected && code != 0) {
+        end_sibling_streams(stream);
+        report_undelivered(stream);
+    }
     leave(stream, code);
     node_bulk_stream_end(stream);
     return NULL;
@@ -245,6 +292,7 @@ int node_transport_post(struct node_transport *transport, const struct replica_i
     if (code == 0) {
         peer->port = port;
         memcpy(peer->key, key, sizeof peer->key);
+        parcel->to = *to;
         code = push(bulk, peer, parcel);
     }
     pthread_mutex_unlock(&bulk->lock);

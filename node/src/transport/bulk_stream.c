@@ -115,10 +115,12 @@ void node_bulk_stream_reap(struct node_bulk *bulk, bool all)
 int node_bulk_stream_ready(struct node_bulk_stream *stream)
 {
     const struct timeval stall = {.tv_sec = STALL_S};
-    const int on = 1, unsent = UNSENT_MAX;
+    const int on = 1, unsent = UNSENT_MAX, stall_ms = STALL_S * 1000;
     const bool sends = stream->peer != NULL;
     assert(stream->fd >= 0 && stream->bytes == NULL);
     setsockopt(stream->fd, SOL_SOCKET, SO_SNDTIMEO, &stall, sizeof stall);
+    /* SO_SNDTIMEO restarts with each call, and does not cover bytes that the kernel has already accepted. */
+    setsockopt(stream->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof stall_ms);
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
     stream->bytes = malloc(NODE_BULK_PIECE_SPACE);
@@ -193,8 +195,10 @@ static int read_all(void *context, void *bytes, size_t n)
     return code;
 }
 
-static void count_sent(struct node_transport *transport, ssize_t sent)
+static void count_sent(struct node_bulk_stream *stream, ssize_t sent)
 {
+    struct node_transport *transport = stream->bulk->transport;
+    stream->written += (uint64_t)sent;
     atomic_fetch_add(&transport->sent_bytes, (uint64_t)sent);
     atomic_fetch_add(&transport->bulk_sent_bytes, (uint64_t)sent);
 }
@@ -207,7 +211,7 @@ static int write_share(struct node_bulk_stream *stream, const uint8_t *at, size_
             continue;
         if (sent <= 0)
             return REPLICA_E_UNAVAILABLE;
-        count_sent(stream->bulk->transport, sent);
+        count_sent(stream, sent);
         at += sent;
         n -= (size_t)sent;
     }
@@ -236,7 +240,7 @@ static int send_file_share(struct node_bulk_stream *stream, int fd, off_t *at, s
             continue;
         if (sent <= 0)
             return REPLICA_E_UNAVAILABLE;
-        count_sent(stream->bulk->transport, sent);
+        count_sent(stream, sent);
         n -= (size_t)sent;
     }
     return 0;

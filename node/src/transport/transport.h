@@ -63,6 +63,10 @@ struct node_transport_handler {
     /* Whoever was sent that piece says that its bytes were wrong: perhaps the disk has lost them, perhaps he
      * lies. On a thread of the connection. No more often than pieces were sent. */
     void (*on_complaint)(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE]);
+    /* A piece was reported as sent to that store, but its connection failed before the receiver's kernel
+     * acknowledged all of it. Called on a thread of the connection. May be NULL. */
+    void (*on_undelivered)(void *context, const struct replica_id *to,
+                           const uint8_t head[NODE_PIECE_HEAD_SIZE]);
     /* Something an operator should read: level 0 debug … 3 error. */
     void (*on_log)(void *context, int level, const char *text);
 };
@@ -119,6 +123,7 @@ struct node_parcel {
      * has not; the data channel is left. */
     void (*sent)(struct node_parcel *parcel, int code);
     struct node_parcel *next; /* private */
+    struct replica_id to;     /* private */
 };
 /* Errors: UNAVAILABLE (the bulk channel does not reach that store, for the moment or at all; nothing is
  * lent). */

@@ -14,12 +14,12 @@
 #define SECONDS_MAX 1e6 /* a timeout of more than this is a slip; in milliseconds it fits everywhere */
 
 const struct cli_option CLI_GLOBAL_OPTIONS[] = {
-    {0, "socket", CLI_FILE, "PATH", "the node to speak to (REMORA_SOCKET; else this user's default)"},
+    {0, "socket", CLI_FILE, "PATH", "the node's API socket (default: REMORA_SOCKET, or this user's default)"},
     {0, "timeout", CLI_SECONDS, "S",
-     "give up after so long without progress (default 30; less if a file's holders are unreachable)"},
-    {0, "json", CLI_FLAG, NULL, "print JSON, with the keys of docs/cli.md"},
-    {'q', "quiet", CLI_FLAG, NULL, "no progress, no words about success"},
-    {'h', "help", CLI_FLAG, NULL, "this help"},
+     "fail after S seconds without progress (default 30; less if a file is unreachable)"},
+    {0, "json", CLI_FLAG, NULL, "print JSON; docs/cli.md lists the keys"},
+    {'q', "quiet", CLI_FLAG, NULL, "do not print progress or success messages"},
+    {'h', "help", CLI_FLAG, NULL, "show this help"},
     {0, NULL, CLI_FLAG, NULL, NULL},
 };
 

@@ -1,13 +1,15 @@
 /* The help that is printed from the table of verbs. */
 #include "cli/verbs.h"
 
-const char CLI_ABOUT[] = "Volumes that one container commits and every other reloads.";
-const char CLI_SECOND_NAMES[] = "A verb whose first argument is VOL may stand after `volume`, too: `remora "
-                                "volume ls VOL` is `remora ls VOL`.\n";
-const char CLI_EXITS[] = "Exit codes: 0 done, 1 failed, 2 usage or refused (exists), 3 unavailable (no "
-                         "majority, no node), 4 indeterminate (the node\n"
-                         "keeps trying), 5 no space or over a limit, 6 busy file or conflict, 7 not "
-                         "authorised, 130 interrupted.\n";
+const char CLI_ABOUT[] =
+    "Replicated volumes: commit files on one machine, then reload and read them on any other.";
+const char CLI_SECOND_NAMES[] =
+    "A command whose first argument is VOL can also follow `volume`: `remora volume ls VOL` is the same\n"
+    "as `remora ls VOL`.\n";
+const char CLI_EXITS[] =
+    "Exit codes: 0 success, 1 failure, 2 invalid usage or refused (already exists), 3 unavailable (no\n"
+    "quorum or no node), 4 indeterminate (the node keeps trying), 5 out of space or over a limit, 6 busy\n"
+    "file or conflict, 7 not authorised, 130 interrupted.\n";
 
 /* verb: NULL: of all. */
 static void print_options(FILE *out, const struct cli_verb *verb, const struct cli_option *options)
@@ -60,12 +62,12 @@ static void print_summary(FILE *out, const char *group, const struct cli_verb *v
 
 static void print_overview(FILE *out)
 {
-    fprintf(out, "usage: remora VERB [OPTION...] [ARGUMENT...]\n\n%s\n\n", CLI_ABOUT);
+    fprintf(out, "usage: remora COMMAND [OPTION...] [ARGUMENT...]\n\n%s\n\n", CLI_ABOUT);
     for (size_t i = 0; i < CLI_VERBS_N; i++)
         print_summary(out, "", &CLI_VERBS[i]);
-    fprintf(out, "\n%s\nVerbs that speak to a node take\n", CLI_SECOND_NAMES);
+    fprintf(out, "\n%s\nOptions for commands that talk to a node:\n", CLI_SECOND_NAMES);
     print_options(out, NULL, CLI_GLOBAL_OPTIONS);
-    fprintf(out, "\n%s`remora VERB --help` tells more.\n", CLI_EXITS);
+    fprintf(out, "\n%sRun `remora COMMAND --help` for details.\n", CLI_EXITS);
 }
 
 /* False: there is none of that name. */

@@ -91,21 +91,22 @@ void manual_page(void)
 {
     printf(".TH REMORA 1 \"\" \"Remora %s\" \"User Commands\"\n.ad l\n.SH NAME\nremora \\- peer\\-to\\-peer "
            "replicated volumes\n"
-           ".SH SYNOPSIS\n\\fBremora\\fR \\fIVERB\\fR [\\fIOPTION\\fR...] [\\fIARGUMENT\\fR...]\n.SH "
+           ".SH SYNOPSIS\n\\fBremora\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...] [\\fIARGUMENT\\fR...]\n.SH "
            "DESCRIPTION\n",
            REMORA_VERSION);
     put_text(CLI_ABOUT);
-    fputs(".SH OPTIONS\nVerbs that speak to a node take\n", stdout);
+    fputs(".SH OPTIONS\nOptions for commands that talk to a node:\n", stdout);
     put_options(NULL, CLI_GLOBAL_OPTIONS);
-    fputs(".SH VERBS\n", stdout);
+    fputs(".SH COMMANDS\n", stdout);
     put_text(CLI_SECOND_NAMES);
     for (size_t i = 0; i < CLI_VERBS_N; i++)
         put_verb(&CLI_VERBS[i]);
     fputs(".SH EXIT STATUS\n", stdout);
     put_text(CLI_EXITS);
-    fputs(".SH FILES\n.TP\n.I /etc/remora/node.conf\nsettings of the node that systemd runs, as "
+    fputs(".SH FILES\n.TP\n.I /etc/remora/node.conf\nThe configuration file of the systemd unit "
           "\\fBremora.service\\fR\n"
-          ".TP\n.I /usr/share/doc/remora/\noperations.md and troubleshooting.md for whoever runs nodes, "
-          "cli.md and api.md for who writes scripts and programs\n",
+          ".TP\n.I /usr/share/doc/remora/\nThe manual: concepts.md for the terms, operations.md and "
+          "troubleshooting.md for running nodes, "
+          "cli.md and api.md for scripts and programs\n",
           stdout);
 }

@@ -32,15 +32,15 @@ static void print_setting(void *context, const char *name, const char *variable,
     printf("  %-28s %s\n  %-28s   %s\n", flag, help, "", variable);
 }
 
-const char NODE_ABOUT[] = "Runs a node in the foreground until SIGTERM or SIGINT. Without any flag it is a "
-                          "cluster of its own on this machine.\n"
-                          "Each flag can also be given by the variable named below it, or in a file; flags "
-                          "win over variables, those over the file.\n";
-const char NODE_EXITS[] = "A SIZE is in bytes, or with K, M, G, T or P (powers of 1024). Exit codes: 0 "
-                          "stopped in order, 1 failed, or drafts\n"
-                          "of `auto` views could not be committed (they are kept), 2 a flag or setting is "
-                          "wrong, 5 no space, 6 the port or the\n"
-                          "data directory is in use, 7 the key or the directory may not be read.\n";
+const char NODE_ABOUT[] =
+    "Runs a node in the foreground until SIGTERM or SIGINT. With no flags, it runs a single-node cluster\n"
+    "on this machine. Each flag can also be set by the environment variable shown below it, or in a\n"
+    "configuration file. Flags override variables, and variables override the file.\n";
+const char NODE_EXITS[] =
+    "A SIZE is a number of bytes, with an optional suffix K, M, G, T or P (powers of 1024). Exit codes: 0\n"
+    "stopped gracefully, 1 failure, or changes in `auto` views could not be committed (they are kept), 2\n"
+    "invalid flag or setting, 5 out of space, 6 the port or the data directory is in use, 7 permission\n"
+    "denied for the key or the directory.\n";
 
 static int print_help(void)
 {

@@ -26,6 +26,14 @@
 #define NAMES_OLD_KERNEL_S 0.0
 #define READ_AHEAD_KB      1024 /* measured best for files that come through a session */
 
+/* Background requests (read-ahead, writeback, release) that the kernel may have outstanding. A read that waits for
+ * another node occupies a slot, and while none is free, reads of cached files wait too. For a node without
+ * CAP_SYS_ADMIN the kernel lowers both limits to fuse.max_user_bgreq and fuse.max_user_congthresh, by default 334
+ * per GiB of RAM (process_init_limits in fs/fuse/inode.c). */
+#define BACKGROUND_MAX 2048
+/* Above this number the kernel skips read-ahead that no program waits for yet. */
+#define CONGESTION_THRESHOLD (BACKGROUND_MAX / 4 * 3)
+
 /* How long the node's own calls into the kernel are waited for: before a mount is left to the next node, while its programs
  * are answered; and at its end, while they are refused. */
 #define VISITS_MS 5000
@@ -136,6 +144,8 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     (void)userdata;
     connection->max_write = MOUNT_DATA_MAX;
     connection->max_readahead = MOUNT_DATA_MAX;
+    connection->max_background = BACKGROUND_MAX;
+    connection->congestion_threshold = CONGESTION_THRESHOLD;
     want(connection, FUSE_CAP_AUTO_INVAL_DATA, false); /* it drops a file's pages after each write */
     want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA, true);
     want(connection, FUSE_CAP_CACHE_SYMLINKS, true);

@@ -62,6 +62,7 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     if (inode->next_writable != NULL)
         inode->next_writable->at_writable = inode->at_writable;
     inodes->writable_n--;
+    atomic_store(&inode->written_ms, 0);
 }
 
 int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
@@ -178,6 +179,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     if (rv == 0)
         rv = mount_file_open(mount, inode, mount_file_may_write(info));
     if (rv == 0) {
+        mount_defer_on_open(inode, info);
         info->fh = (uintptr_t)inode;
         info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
         info->noflush = mount->options.read_only;

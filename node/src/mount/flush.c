@@ -20,10 +20,6 @@
 
 /* Files open at once for that; more come in further rounds */
 #define ROUND_MAX 256
-/* A file that is written in pieces is published once its writer rests or closes it … */
-#define QUIET_MS 5000
-/* … but one that is written all the time holds the others up no longer than this */
-#define DEFERRED_MAX_MS 60000
 
 /* Those that may be mapped for writing; held. */
 struct writable {
@@ -165,24 +161,6 @@ bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view
     mounts_keep(mount);
     node_workers_submit(node_get_app_workers(mount->node), &flush->job);
     return true;
-}
-
-bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view)
-{
-    struct node_mount *mount = mounts_find_view(mounts, view);
-    uint64_t now_ms = node_now_ms();
-    if (mount == NULL)
-        return false;
-    if (!mount_inodes_are_written(&mount->inodes, now_ms, QUIET_MS)) {
-        mount->deferred_ms = 0;
-        return false;
-    }
-    if (mount->deferred_ms == 0)
-        mount->deferred_ms = now_ms;
-    if (now_ms - mount->deferred_ms < DEFERRED_MAX_MS)
-        return true;
-    mount->deferred_ms = 0;
-    return false;
 }
 
 /* fsync(2) of the root */

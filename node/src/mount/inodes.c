@@ -172,15 +172,3 @@ void mount_inodes_each_open(struct mount_inodes *inodes,
             if (inode->opens > 0)
                 visit(context, inode);
 }
-
-/* Other threads write meanwhile, so that the last time may be later than now_ms: hence the sum, and no difference. */
-bool mount_inodes_are_written(struct mount_inodes *inodes, uint64_t now_ms, uint64_t within_ms)
-{
-    bool written = false;
-    pthread_mutex_lock(&inodes->lock);
-    for (struct mount_inode *inode = inodes->writable; inode != NULL && !written;
-         inode = inode->next_writable)
-        written = atomic_load(&inode->written_ms) + within_ms > now_ms;
-    pthread_mutex_unlock(&inodes->lock);
-    return written;
-}

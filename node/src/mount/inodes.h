@@ -79,8 +79,9 @@ struct mount_inode {
     bool is_being_told; /* a job tells who has it open (edited.c); loop only */
     bool is_told_again; /* … and once more, because it has changed since; loop only */
     int32_t copy;       /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
-    uint64_t opens, writers;                          /* writers: those that may write to it */
-    _Atomic uint64_t written_ms;                      /* when one of them last did */
+    uint64_t opens, writers;     /* writers: those that may write to it */
+    _Atomic uint64_t written_ms; /* when one of them last did */
+    _Atomic bool is_published;   /* by a background commit, while it was open (defer.c) */
     struct mount_inode *next_writable, **at_writable; /* of those that have any */
 };
 
@@ -151,9 +152,6 @@ int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *fro
 /* Calls visit for each that anybody has open, without the lock: nobody else may use inodes meanwhile. */
 void mount_inodes_each_open(struct mount_inodes *inodes,
                             void (*visit)(void *context, struct mount_inode *inode), void *context);
-
-/* Whether a program that has a file open for writing has written to it within that time. */
-bool mount_inodes_are_written(struct mount_inodes *inodes, uint64_t now_ms, uint64_t within_ms);
 
 /* The same bytes have another name from now on. */
 void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes);

@@ -126,7 +126,8 @@ void node_mounts_written(struct node_mounts *mounts, const struct replica_id *vi
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
                          const struct replica_blob *blob);
 
-/* Whether the background commit of a view is to wait, because a program is in the midst of writing a file there. */
+/* Returns true if the background commit of a view must wait for a program that is writing a file. After false, the
+ * caller starts that commit. */
 bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view);
 
 /* Before a view is committed: has the kernel send what programs wrote into mapped files, then calls done. False:

@@ -20,6 +20,10 @@ void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struc
 /* directory.c */
 void mount_directory_close_all(struct node_mount *mount); /* nobody uses the mount any more */
 
+/* defer.c: which writers the background commit waits for. Any thread. */
+void mount_defer_on_open(struct mount_inode *inode, const struct fuse_file_info *info);
+void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info *info);
+
 /* flush.c */
 /* Has the kernel send what was written into mapped files. Not on the loop, and on no thread that answers the kernel. */
 void mount_flush_pages(struct node_mount *mount);

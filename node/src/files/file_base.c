@@ -16,6 +16,12 @@ static void report_progress(struct node_file_fetching *fetching, uint64_t bytes,
         beginning->progress(beginning, bytes, total);
 }
 
+static bool is_abandoned(struct node_file_fetching *fetching)
+{
+    struct node_file_beginning *beginning = ((struct file_base_fetch *)fetching->context)->beginning;
+    return beginning->is_abandoned != NULL && beginning->is_abandoned(beginning);
+}
+
 bool file_base_fetch(struct file_base_fetch *fetch, struct node_file_beginning *beginning,
                      void (*done)(void *context, int code), void *context)
 {
@@ -30,6 +36,7 @@ bool file_base_fetch(struct file_base_fetch *fetch, struct node_file_beginning *
         .timeout_ms = beginning->timeout_ms,
         .progress = report_progress,
         .done = fetched,
+        .is_abandoned = is_abandoned,
         .context = fetch};
     node_file_fetch(&fetch->fetching);
     return true;

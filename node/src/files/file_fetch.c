@@ -415,9 +415,13 @@ static void go_on(struct node_file_fetch *fetch)
 
 static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
 {
-    if (fetch->state == FETCH_VERIFYING) {
-        if (fetch->fetching != NULL && fetch->fetching->progress != NULL)
-            fetch->fetching->progress(fetch->fetching, atomic_load(&fetch->verified), fetch->content.length);
+    struct node_file_fetching *fetching = fetch->fetching;
+    if (fetching != NULL && fetching->is_abandoned != NULL && fetching->is_abandoned(fetching)) {
+        node_file_fetch_cancel(fetching);
+        fetching->done(fetching, REPLICA_E_CANCELLED);
+    } else if (fetch->state == FETCH_VERIFYING) {
+        if (fetching != NULL && fetching->progress != NULL)
+            fetching->progress(fetching, atomic_load(&fetch->verified), fetch->content.length);
     } else if (fetch->state == FETCH_WAITING || fetch->state == FETCH_SYNCING) {
         if (now_ms >= fetch->at_ms)
             go_on(fetch);

@@ -62,6 +62,12 @@ static void fetched(struct node_file_fetching *fetching, int code)
     read_done(&later->job);
 }
 
+static bool is_abandoned(struct node_file_fetching *fetching)
+{
+    struct node_file_reading *reading = ((struct later *)fetching->context)->reading;
+    return reading->is_abandoned != NULL && reading->is_abandoned(reading);
+}
+
 static void read_on_loop(void *context)
 {
     struct node_file_reading *reading = context;
@@ -79,6 +85,7 @@ static void read_on_loop(void *context)
                                                   .keeps = true,
                                                   .timeout_ms = reading->timeout_ms,
                                                   .done = fetched,
+                                                  .is_abandoned = is_abandoned,
                                                   .context = later};
     node_file_fetch(&later->fetching);
     file_ahead_fetch(file, reading->offset, reading->offset + reading->n);

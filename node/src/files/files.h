@@ -79,6 +79,7 @@ struct node_file_reading {
     /* Called once, on a worker or the loop: it may take a moment, but not wait. Errors: those of
      * node_file_fetch. */
     void (*done)(struct node_file_reading *reading, int code, size_t n);
+    bool (*is_abandoned)(struct node_file_reading *reading); /* as of node_file_fetching */
     void *context;
     /* private */
     struct node_post post;
@@ -98,6 +99,8 @@ struct node_file_fetching {
      * UNAVAILABLE (those that have them cannot be reached, or nothing came for so long), NOSPACE (there is no
      * space for them here), IO, NOMEM. */
     void (*done)(struct node_file_fetching *fetching, int code);
+    /* Polled on the loop a few times a second; may be NULL. True ends the fetch with CANCELLED. */
+    bool (*is_abandoned)(struct node_file_fetching *fetching);
     void *context;
     bool keeps; /* they stay here until node_file_fetch_end, also of a file that is larger than the cache */
     /* private */
@@ -148,6 +151,8 @@ struct node_file_beginning {
      * file, or of what somebody else has made of this one), READONLY, those of reading (bytes of its base are
      * missing), NOSPACE, IO. */
     void (*done)(struct node_file_beginning *beginning, int code);
+    /* As of node_file_fetching. It is polled only while bytes are fetched, before the file has changed. */
+    bool (*is_abandoned)(struct node_file_beginning *beginning);
     void *context;
     /* private */
     struct node_post post;

@@ -22,6 +22,8 @@ int mount_attributes_errno(int code)
     switch (code) {
     case 0:
         return 0;
+    case EINTR: /* interrupt.h; the library has no code for it */
+        return EINTR;
     case REPLICA_E_NOMEM:
         return ENOMEM;
     case REPLICA_E_NOTFOUND:

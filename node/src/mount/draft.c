@@ -79,6 +79,8 @@ static void begin_act(struct mount_change *change)
 static void on_begun(struct node_file_beginning *beginning, int code)
 {
     struct mount_change *change = beginning->context;
+    if (change->interrupt.is_due)
+        code = EINTR;
     if (is_carried(change))
         code = REPLICA_E_CANCELLED;
     if (code == 0)
@@ -100,6 +102,12 @@ static void on_begun(struct node_file_beginning *beginning, int code)
     }
 }
 
+static bool is_interrupted(struct node_file_beginning *beginning)
+{
+    struct mount_change *change = beginning->context;
+    return mount_interrupt_poll(&change->interrupt, change->req);
+}
+
 static void ask(struct mount_change *change)
 {
     struct node_file_beginning *beginning = &change->beginning;
@@ -108,6 +116,7 @@ static void ask(struct mount_change *change)
                                               .offset = change->offset,
                                               .n = change->n,
                                               .done = on_begun,
+                                              .is_abandoned = is_interrupted,
                                               .context = change};
     assert(change->file != NULL);
     if (++change->attempts > ATTEMPTS_MAX) {

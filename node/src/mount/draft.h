@@ -4,6 +4,7 @@
 #define NODE_MOUNT_DRAFT_H
 
 #include "mount/inside.h"
+#include "mount/interrupt.h"
 
 struct mount_change {
     struct node_mount *mount;
@@ -27,6 +28,7 @@ struct mount_change {
 
     /* private */
     struct node_file_beginning beginning;
+    struct mount_interrupt interrupt;
     struct node_job job;
     int attempts, missing, code;
     bool copied, is_nameless;

@@ -1,5 +1,6 @@
 /* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
  * reloaded, removed or renamed. */
+#include "mount/interrupt.h"
 #include "mount/opened.h"
 #include "mount/operations.h"
 #include "mount/passthrough.h"
@@ -211,6 +212,7 @@ struct reading {
     struct node_file_reading reading;
     struct node_mount *mount;
     fuse_req_t req;
+    struct mount_interrupt interrupt;
     char data[];
 };
 
@@ -220,9 +222,15 @@ static void on_read(struct node_file_reading *done, int code, size_t n)
     if (code == 0)
         fuse_reply_buf(reading->req, reading->data, n);
     else
-        fuse_reply_err(reading->req, mount_attributes_errno(code));
+        fuse_reply_err(reading->req, reading->interrupt.is_due ? EINTR : mount_attributes_errno(code));
     mounts_let_go(reading->mount);
     free(reading);
+}
+
+static bool is_interrupted(struct node_file_reading *waiting)
+{
+    struct reading *reading = (struct reading *)waiting;
+    return mount_interrupt_poll(&reading->interrupt, reading->req);
 }
 
 /* What has to come from other nodes is answered when it is here; this thread goes on. */
@@ -234,10 +242,15 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
         return;
     }
     reading->req = req;
+    reading->interrupt = (struct mount_interrupt){.is_read = true};
     reading->mount = fuse_req_userdata(req);
     mounts_keep(reading->mount);
-    reading->reading = (struct node_file_reading){
-        .file = file, .data = reading->data, .n = size, .offset = offset, .done = on_read};
+    reading->reading = (struct node_file_reading){.file = file,
+                                                  .data = reading->data,
+                                                  .n = size,
+                                                  .offset = offset,
+                                                  .done = on_read,
+                                                  .is_abandoned = is_interrupted};
     node_file_read_later(&reading->reading);
 }
 

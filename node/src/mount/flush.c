@@ -3,6 +3,7 @@
  *
  * Files are opened by their numbers, and not by name: whoever syncs a directory keeps others from looking names up
  * in it, until the commit that he asked for is done. */
+#include "mount/interrupt.h"
 #include "mount/opened.h"
 #include "mount/session.h"
 #include "mount/shown.h"
@@ -163,12 +164,12 @@ bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view
     return true;
 }
 
-/* fsync(2) of the root */
+/* fsync(2) of a directory. A signal ends the wait but not the commit, which other callers may share and which the next
+ * background commit would repeat anyway. */
 
 struct commit {
-    struct node_post post;
-    struct node_mount *mount;
-    fuse_req_t req;
+    struct mount_wait wait;
+    bool is_root;
 };
 
 /* fsync(2) can say no more than an errno. */
@@ -186,9 +187,13 @@ static void committed(void *context, int code, const uint8_t *result, size_t n, 
     if (!final)
         return;
     if (code != 0 && code != REPLICA_E_CANCELLED)
-        log_refusal(commit->mount, code, result, n);
-    fuse_reply_err(commit->req, code == GOSSIP_COMMIT_NO_SPACE_YET ? ENOSPC : mount_attributes_errno(code));
-    mounts_let_go(commit->mount);
+        log_refusal(commit->wait.mount, code, result, n);
+    if (code == 0 && commit->is_root && commit->wait.req == NULL)
+        node_log(NODE_LOG_INFO, "sync_interrupted",
+                 "path=\"%s\" text=\"a signal interrupted the program's fsync of the mount; the node has "
+                 "completed it\"",
+                 commit->wait.mount->path);
+    mount_wait_end(&commit->wait, code == GOSSIP_COMMIT_NO_SPACE_YET ? ENOSPC : mount_attributes_errno(code));
     free(commit);
 }
 
@@ -202,18 +207,19 @@ static int change_nothing(void *context, struct replica_view *view, struct repli
 
 /* Databases sync the directory that they lie in. So this publishes only where commits need not be asked for, and never
  * while a set of files is held together; else what is there becomes durable here. */
-static void begin_commit(void *context)
+static void begin_commit(struct mount_wait *wait)
 {
-    struct commit *commit = context;
-    struct node_mount *mount = commit->mount;
+    struct commit *commit = (struct commit *)wait;
+    struct node_mount *mount = wait->mount;
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view};
     if (mount->options.read_only) {
         committed(commit, 0, NULL, 0, true);
         return;
     }
-    if (view != NULL && (replica_view_info(view)->options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) !=
-                            REPLICA_VIEW_AUTO) {
+    if (!commit->is_root ||
+        (view != NULL && (replica_view_info(view)->options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) !=
+                             REPLICA_VIEW_AUTO)) {
         request.kind = GOSSIP_PEER_VIEW_EDIT;
         request.edit = change_nothing;
         request.durable = true;
@@ -221,14 +227,13 @@ static void begin_commit(void *context)
     node_request(mount->node, &request, committed, commit);
 }
 
-void mount_flush_view(struct node_mount *mount, fuse_req_t req)
+void mount_flush_directory(fuse_req_t req, bool is_root)
 {
     struct commit *commit = malloc(sizeof *commit);
     if (commit == NULL) {
         fuse_reply_err(req, ENOMEM);
         return;
     }
-    *commit = (struct commit){.post = {.call = begin_commit, .context = commit}, .mount = mount, .req = req};
-    mounts_keep(mount);
-    node_loop_post(node_get_loop(mount->node), &commit->post);
+    commit->is_root = is_root;
+    mount_wait_begin(&commit->wait, req, begin_commit);
 }

@@ -29,7 +29,7 @@ void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info
 void mount_flush_pages(struct node_mount *mount);
 /* After a reload: the files that are open for writing, as mount_lookup_at. Loop only. */
 void mount_look_at_writable(struct node_mount *mount);
-/* Commits the view, then answers the request. */
-void mount_flush_view(struct node_mount *mount, fuse_req_t req);
+/* fsync(2) of a directory: makes all names durable, or commits the view if it is the root. Then replies. */
+void mount_flush_directory(fuse_req_t req, bool is_root);
 
 #endif

@@ -108,17 +108,23 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
 /* fsync(2) */
 
 struct syncing {
+    struct mount_wait wait;
     struct node_file_syncing syncing;
-    struct node_mount *mount;
-    fuse_req_t req;
 };
 
 static void synced(struct node_file_syncing *done, int code)
 {
-    struct syncing *syncing = (struct syncing *)done;
-    fuse_reply_err(syncing->req, mount_attributes_errno(code));
-    mounts_let_go(syncing->mount);
+    struct syncing *syncing = done->context;
+    mount_wait_end(&syncing->wait, mount_attributes_errno(code));
     free(syncing);
+}
+
+static void start_sync(struct mount_wait *wait)
+{
+    struct syncing *syncing = (struct syncing *)wait;
+    struct node_file *file = syncing->syncing.file;
+    node_file_sync(&syncing->syncing);
+    node_files_release(&file);
 }
 
 void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
@@ -131,41 +137,15 @@ void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, stru
         fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
         return;
     }
-    *syncing = (struct syncing){
-        .syncing = {.file = file, .done = synced}, .mount = fuse_req_userdata(req), .req = req};
-    mounts_keep(syncing->mount);
-    node_file_sync(&syncing->syncing);
+    node_files_keep(file); /* until start_sync: the mount may be left to the next node before */
+    syncing->syncing = (struct node_file_syncing){.file = file, .done = synced, .context = syncing};
+    mount_wait_begin(&syncing->wait, req, start_sync);
 }
 
 /* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. */
-
-static int nothing(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
-{
-    (void)edit;
-    (void)view;
-    (void)log;
-    return 0;
-}
-
-static void is_durable(struct mount_edit *edit, int code)
-{
-    fuse_reply_err(edit->req, mount_edit_errno(code));
-}
-
 void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
 {
-    struct mount_edit *edit;
     (void)data_only;
     (void)info;
-    if (number == MOUNT_ROOT) {
-        mount_flush_view(fuse_req_userdata(req), req);
-        return;
-    }
-    edit = mount_edit_new(req, number, NULL);
-    if (edit == NULL)
-        return;
-    edit->run = nothing;
-    edit->done = is_durable;
-    edit->durable = true;
-    mount_edit_begin(edit);
+    mount_flush_directory(req, number == MOUNT_ROOT);
 }

@@ -1,0 +1,245 @@
+"""What a program on a mount waits for: other readers, open writers, other nodes. Signals end such a wait."""
+import contextlib
+import errno
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+from remora import Cluster, Threads, wait_for
+from test_mount import FUSE, mounted
+
+MIB = 1 << 20
+
+
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def published(node, name):
+    return node.cli("cat", "v", f"/{name}", check=None).stdout
+
+
+@contextlib.contextmanager
+def paused(node):
+    node.pause()
+    try:
+        yield
+    finally:
+        node.resume()
+
+
+def status(process, key):
+    with open(f"/proc/{process.pid}/status") as file:
+        return next(line.split()[1] for line in file if line.startswith(f"{key}:"))
+
+
+class ColdFiles(unittest.TestCase):
+    """The volume is mounted on a cache, and its data is on a voter that the tests pause."""
+
+    def setUp(self):
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        cluster = stack.enter_context(Cluster(1))
+        self.voter, self.cache = cluster[1], cluster.add("cache", "--background-commit", "3600").start()
+        self.cache.wait_cluster()
+        self.voter.cli("volume", "create", "v")
+        self.stack = stack
+
+    def mount(self, files):
+        source = os.path.join(self.voter.directory, "source")
+        os.mkdir(source)
+        for name, data in files.items():
+            with open(os.path.join(source, name), "wb") as file:
+                file.write(data)
+        self.voter.cli("put", "v", ".", "/", cwd=source)
+        self.path = self.stack.enter_context(mounted(self.cache, "v"))
+
+    def start(self, name, statement, handle=None):
+        """Starts a program that runs `statement` on the open file `fd`. It calls libc, because Python hides EINTR."""
+        program = f"""
+import ctypes, mmap, os, signal, sys
+libc = ctypes.CDLL(None, use_errno=True)
+def check(result):
+    if result < 0:
+        sys.exit(ctypes.get_errno())
+signal.signal(signal.SIGINT, signal.SIG_DFL)
+if {handle and int(handle)}:
+    signal.signal({handle and int(handle)}, lambda *_: None)
+path = {os.path.join(self.path, name)!r}
+fd = os.open(path, os.O_RDONLY if os.path.isdir(path) else os.O_RDWR)
+def direct():
+    buffer = mmap.mmap(-1, 4096)
+    check(libc.read(os.open(path, os.O_RDONLY | os.O_DIRECT), (ctypes.c_char * 4096).from_buffer(buffer), 4096))
+    return buffer[:]
+def fault():
+    memory = mmap.mmap(fd, 0)
+    memory.madvise(mmap.MADV_RANDOM)  # Without read-ahead the fault itself waits for the request.
+    return memory[:4096]
+print(flush=True)
+{statement}
+"""
+        process = subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, bufsize=0)
+        self.stack.enter_context(process)
+        self.stack.callback(process.kill)
+        self.assertEqual(process.stdout.readline(), b"\n")
+        return process
+
+    def wait_blocked(self, process):
+        """The same system call or fault has kept the process asleep over several scans."""
+        seen = []
+
+        def is_blocked():
+            self.assertIsNone(process.poll())
+            seen.append((status(process, "State"), status(process, "voluntary_ctxt_switches")))
+            return seen[-1][0] in "SD" and seen[-4:] == [seen[-1]] * 4
+        wait_for("the program waits", is_blocked)
+
+    def assert_still_waits(self, process):
+        self.assertIsNone(process.poll(), "the request that serves as a clock timed out first")
+
+    def test_cold_readers_do_not_delay_a_cached_file(self):
+        files = {f"cold-{i}": os.urandom(100000) for i in range(32)}
+        self.mount({**files, "cached": (cached := os.urandom(MIB))})
+        self.cache.cli("cat", "v", "/cached")  # It is now in the node's cache, but not in the kernel's.
+        with paused(self.voter):
+            readers = [self.stack.enter_context(subprocess.Popen(["cmp", os.path.join(self.path, name), name],
+                                                                 cwd=os.path.join(self.voter.directory, "source"))) for name in files]
+            wait_for("all readers wait", lambda: all(status(reader, "State") == "D" for reader in readers))
+            self.assertEqual(read(os.path.join(self.path, "cached")), cached)
+            self.assertEqual([reader.poll() for reader in readers], [None] * len(readers))
+        self.assertEqual([reader.wait() for reader in readers], [0] * len(readers))
+
+    def test_a_fatal_signal_ends_every_wait_and_changes_nothing(self):
+        statements = {"append": "os.lseek(fd, 0, os.SEEK_END); os.write(fd, b'x')", "write": "os.pwrite(fd, b'x', 5)",
+                      "truncate": "os.truncate(path, 100)", "punch": "libc.fallocate(fd, 3, ctypes.c_long(5), ctypes.c_long(5))",
+                      "read": "os.read(fd, 1)", "direct": "direct()", "fault": "fault()"}
+        signals = (signal.SIGKILL, signal.SIGINT)
+        files = {f"{name}-{number}": os.urandom(MIB + 100) for name in statements for number in signals}
+        self.mount({**files, "clock": os.urandom(MIB)})
+        with open(os.path.join(self.path, "new"), "wb"), paused(self.voter):
+            clock = self.start("clock", "direct()")
+            programs = [(self.start(f"{name}-{number}", statement), number) for name, statement in statements.items() for number in signals]
+            programs += [(self.start("", "os.fsync(fd)"), number) for number in signals]
+            for process, number in programs:
+                self.wait_blocked(process)
+                process.send_signal(number)
+            for process, number in programs:
+                self.assertEqual(process.wait(), -number)
+            self.assert_still_waits(clock)
+        wait_for("the interrupted commit is logged", lambda: "sync_interrupted" in self.cache.tail())
+        for name, data in files.items():
+            self.assertEqual(read(os.path.join(self.path, name)), data, name)
+        with self.cache.api() as api:
+            self.assertEqual({view["dirty"] for view in api.call("view.list")["views"]}, {0})
+
+    def test_a_handled_signal_fails_nothing_but_sigint_interrupts_a_write(self):
+        reads = {f"{name}-{number}": (f"os.write(1, {call})", number) for number in (signal.SIGALRM, signal.SIGINT)
+                 for name, call in (("direct", "direct()"), ("fault", "fault()"), ("read", "os.read(fd, 4096)"))}
+        files = {name: os.urandom(100000) for name in (*reads, "written", "killed", "interrupted")}
+        self.mount(files)
+        write = "check(libc.write(fd, b'x', 1))"
+        with paused(self.voter):
+            programs = {name: (self.start(name, statement, number), number) for name, (statement, number) in reads.items()}
+            programs.update({name: (self.start(name, write, signal.SIGALRM), signal.SIGALRM) for name in ("written", "killed")})
+            programs["interrupted"] = (self.start("interrupted", write, signal.SIGINT), signal.SIGINT)
+            for process, number in programs.values():
+                self.wait_blocked(process)
+                process.send_signal(number)
+            # The node polls all requests together, so it has now seen the earlier signals too.
+            self.assertEqual(programs["interrupted"][0].wait(), errno.EINTR)
+            programs["killed"][0].kill()  # The kernel sends no second interrupt for this signal.
+            self.assertEqual(programs["killed"][0].wait(), -signal.SIGKILL)
+            self.assert_still_waits(programs["written"][0])
+        for name in reads:
+            self.assertEqual((programs[name][0].stdout.readall(), programs[name][0].wait()), (files[name][:4096], 0), name)
+        self.assertEqual(programs["written"][0].wait(), 0)
+        self.assertEqual(read(os.path.join(self.path, "written")), b"x" + files["written"][1:])
+        for name in ("killed", "interrupted"):
+            self.assertEqual(read(os.path.join(self.path, name)), files[name])
+
+    def test_a_program_that_the_node_cannot_see_is_interrupted_too(self):
+        """The node runs in a PID namespace of its own, as in a sidecar container."""
+        self.cache.stop()
+        self.cache.start(prefix=["unshare", "--pid", "--fork"]).wait_cluster()
+        files = {name: os.urandom(100000) for name in ("written", "mapped")}
+        self.mount(files)
+        with paused(self.voter):
+            reader = self.start("mapped", "os.write(1, fault())", signal.SIGALRM)
+            writer = self.start("written", "os.write(fd, b'x')")
+            for process, number in ((reader, signal.SIGALRM), (writer, signal.SIGKILL)):
+                self.wait_blocked(process)
+                process.send_signal(number)
+            self.assertEqual(writer.wait(), -signal.SIGKILL)
+            self.assert_still_waits(reader)
+        self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))
+        self.assertEqual(read(os.path.join(self.path, "written")), files["written"])
+
+
+class OpenWriters(unittest.TestCase):
+    def setUp(self):
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.node = stack.enter_context(Cluster(1, arguments=("--background-commit", "1")))[1]
+        self.node.cli("volume", "create", "v")
+        self.path = stack.enter_context(mounted(self.node, "v"))
+        self.other = stack.enter_context(mounted(self.node, "v", name="other"))
+
+    def open(self, name, mode):
+        return open(os.path.join(self.path, name), mode, buffering=0)
+
+    @staticmethod
+    def writing(file):
+        def write(stop):
+            while not stop.wait(0.05):
+                file.write(b"line\n")
+        file.write(b"line\n")
+        return Threads(write)
+
+    def wait_two_rounds(self):
+        """Another mount's commits show that background commits have had their turn."""
+        for name in (os.urandom(4).hex() for _ in range(2)):
+            with open(os.path.join(self.other, name), "wb") as file:
+                file.write(b"1")
+            wait_for("the other mount commits", lambda: published(self.node, name) == b"1")
+
+    def assert_delays_nothing(self, log):
+        with self.writing(log):
+            with self.open("shard", "wb") as shard:
+                shard.write(b"done")
+            # Twenty rounds are far fewer than the sixty for which other writers are waited for.
+            for _ in range(10):
+                if published(self.node, "shard") == b"done":
+                    break
+                self.wait_two_rounds()
+            self.assertEqual(published(self.node, "shard"), b"done")
+            self.assertRegex(published(self.node, "log"), rb"\A(line\n)+\Z")
+
+    def test_a_file_opened_for_appending_delays_nothing(self):
+        with self.open("log", "ab") as log:
+            self.assert_delays_nothing(log)
+
+    def test_a_file_that_was_published_while_open_delays_nothing(self):
+        with self.open("log", "wb") as log:
+            wait_for("the empty log is published", lambda: self.node.cli("cat", "v", "/log", check=None).returncode == 0)
+            self.assert_delays_nothing(log)
+
+    def test_other_writers_are_waited_for(self):
+        """Also a writer that opens a former log, and a writer beside an open log."""
+        with self.open("log", "ab") as log, self.writing(log):
+            with self.open("checkpoint", "ab") as file:
+                file.write(b"old")
+                wait_for("it is published while open", lambda: published(self.node, "checkpoint") == b"old")
+            with self.open("checkpoint", "r+b") as file, self.writing(file):
+                self.wait_two_rounds()
+                self.assertEqual(published(self.node, "checkpoint"), b"old")
+            wait_for("it is published", lambda: published(self.node, "checkpoint") == read(os.path.join(self.path, "checkpoint")))
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

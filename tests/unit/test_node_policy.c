@@ -72,7 +72,7 @@ static void test_mistakes_are_named(void **state)
 {
     static const char *const MISTAKES[] = {
         "weights",  "uid:1000",  "uid:1000=",        "uid:x=v",
-        "uid:=v",   "uid:-1=v",  "uid:4294967295=v", "gid:1 =v",
+        "uid:=v",   "uid:-1=v",  "uid:4294967295=v", "gid:1 2=v",
         "user:1=v", "uid:1=a/b", "uid:1=..",         "uid:1=a:rw",
         "uid:1=a:", "uid:1=,a",  "uid:1=a,",         "uid:99999999999999999999=v"};
     (void)state;

@@ -3,6 +3,7 @@
 #include "cli/paths/path.h"
 #include "process/guess.h"
 #include "process/home.h"
+#include "process/quantity.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -10,8 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SECONDS_MIN 0.001
-#define SECONDS_MAX 1e6 /* a timeout of more than this is a slip; in milliseconds it fits everywhere */
+#define SECONDS_MAX 1000000 /* a timeout of more than this is a slip; in milliseconds it fits everywhere */
 
 const struct cli_option CLI_GLOBAL_OPTIONS[] = {
     {0, "socket", CLI_FILE, "PATH", "the node's API socket (default: REMORA_SOCKET, or this user's default)"},
@@ -95,16 +95,13 @@ static int unknown_option(struct parser *parser, const char *word, const char *n
     return -1;
 }
 
-/* "0.5" → 500. */
+/* "0.5" → 500, "2m" → 120000. */
 static int read_seconds(const char *text, uint64_t *ret_ms)
 {
-    char *end;
-    double seconds = strtod(text, &end);
-    bool plain = (text[0] >= '0' && text[0] <= '9') || text[0] == '.'; /* no sign, no "inf" */
-    if (!plain || *end != '\0' || seconds < SECONDS_MIN || seconds > SECONDS_MAX)
-        return -1;
-    *ret_ms = (uint64_t)(seconds * 1000);
-    return 0;
+    return node_quantity_parse_duration(text, NODE_SECOND_MS, ret_ms) == 0 && *ret_ms > 0 &&
+                   *ret_ms <= SECONDS_MAX * NODE_SECOND_MS
+               ? 0
+               : -1;
 }
 
 static int read_number(const char *text, uint64_t *ret_number)
@@ -147,9 +144,13 @@ static int parse_value(struct parser *parser, struct cli_given *given)
         code = read_number(given->text, &given->number);
         takes = "a whole number";
         break;
+    case CLI_SIZE:
+        code = node_quantity_parse_size(given->text, &given->number) == 0 ? 0 : -1;
+        takes = "a whole number of bytes, or a size such as 1.5M";
+        break;
     case CLI_SECONDS:
         code = read_seconds(given->text, &given->number);
-        takes = "a number of seconds, more than 0 and at most a million";
+        takes = "a number of seconds, more than 0 and at most a million, or a duration such as 5m";
         break;
     }
     if (code != 0)

@@ -24,7 +24,8 @@ enum cli_value {
     CLI_TEXT,
     CLI_FILE,    /* a path of this machine; a "~" that the shell has left there is expanded */
     CLI_NUMBER,  /* a whole number */
-    CLI_SECONDS, /* "30", "0.5"; kept in milliseconds */
+    CLI_SIZE,    /* "4096", "1.5M"; kept in bytes */
+    CLI_SECONDS, /* "30", "0.5", "5m"; kept in milliseconds */
     CLI_NEVER,   /* one that other verbs take, and this one refuses and does not list; help says why */
 };
 
@@ -56,7 +57,7 @@ struct cli_given {
     const struct cli_option *option;
     const char *text;
     char *expanded;  /* FILE: ours, and what text is, if that is not the word of argv */
-    uint64_t number; /* NUMBER: itself, SECONDS: milliseconds */
+    uint64_t number; /* NUMBER, SIZE: itself, SECONDS: milliseconds */
 };
 
 struct cli_args {

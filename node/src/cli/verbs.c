@@ -96,8 +96,8 @@ static const struct cli_option LS[] = {
 static const struct cli_option STAT[] = {AT, LOCAL, END};
 static const struct cli_option RESTORE[] = {AT, END};
 static const struct cli_option CAT[] = {
-    {0, "offset", CLI_NUMBER, "N", "start at this byte offset"},
-    {0, "length", CLI_NUMBER, "N", "write at most N bytes"},
+    {0, "offset", CLI_SIZE, "N", "start at this byte offset"},
+    {0, "length", CLI_SIZE, "N", "write at most N bytes"},
     AT,
     LOCAL,
     NO_JSON("standard output gets the bytes of files: there is no --json of them"),

@@ -17,6 +17,9 @@ enum setting_type {
     MOUNT,
     BYTES,
     NUMBER,
+    PERCENT,
+    SECONDS, /* a duration, stored in whole seconds */
+    DAYS,    /* the same in whole days */
     BOOL,
     LEVEL
 };

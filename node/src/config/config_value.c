@@ -5,6 +5,8 @@
 #include "gossip/endpoint.h"
 #include "process/home.h"
 #include "process/http.h"
+#include "process/quantity.h"
+#include "process/text.h"
 #include "replica/error.h"
 
 #include <ctype.h>
@@ -43,32 +45,6 @@ void node_config_value_clear_mounts(struct node_config *config)
     config->mounts_n = 0;
 }
 
-/* "10G", "10Gi", "512MiB", "1000" → bytes (K, M, G, T, P are powers of 1024). Errors: INVALID. */
-static int parse_size(const char *text, uint64_t *ret_bytes)
-{
-    static const char UNITS[] = "KMGTP";
-    const char *unit;
-    char *end;
-    unsigned long long value;
-    unsigned shift = 0;
-    if (!isdigit((unsigned char)text[0]))
-        return REPLICA_E_INVALID;
-    errno = 0;
-    value = strtoull(text, &end, 10);
-    if (errno != 0)
-        return REPLICA_E_INVALID;
-    unit = *end == '\0' ? NULL : strchr(UNITS, toupper((unsigned char)*end));
-    if (unit != NULL) {
-        shift = 10u * (unsigned)(unit - UNITS + 1);
-        end += end[1] == 'i' ? 2 : 1;
-    }
-    end += *end == 'B';
-    if (*end != '\0' || value > UINT64_MAX >> shift)
-        return REPLICA_E_INVALID;
-    *ret_bytes = (uint64_t)value << shift;
-    return 0;
-}
-
 /* What earlier versions made in a directory that is called "~" goes on being used. */
 static int find_path(const char *value, char ret_path[PATH_MAX])
 {
@@ -82,6 +58,11 @@ static int set_path(char **field, const char *name, const char *value, char **re
     char path[PATH_MAX];
     if (value[0] == '\0')
         return node_complain(REPLICA_E_INVALID, ret_message, "%s: a value is needed", name);
+    if (node_text_starts_with_quote(value) && access(value, F_OK) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: the quotes in %.200s do not enclose the whole path; "
+                             "close the quote at its end, or remove it",
+                             name, value);
     if (find_path(value, path) != 0)
         return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%.200s...\" is too long", name, value);
     return node_config_value_replace(field, path);
@@ -128,15 +109,25 @@ static int set_label(char **field, const char *name, const char *value, size_t m
     return node_config_value_replace(field, value);
 }
 
+/* Cuts the next item that is not empty off a list, without its quotes. NULL after the last one. */
+static char *next_item(char **rest, const char *separators)
+{
+    char *item;
+    while ((item = strsep(rest, separators)) != NULL) {
+        item = node_text_unquote(node_text_trim(item));
+        if (item[0] != '\0')
+            break;
+    }
+    return item;
+}
+
 /* The whole list at once; a later setting replaces it. */
 static int set_join(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
     char *list = strdup(value), *rest = list, *one;
     int code = list == NULL ? REPLICA_E_NOMEM : 0;
     node_config_value_clear_join(config);
-    while (code == 0 && (one = strsep(&rest, ",")) != NULL) {
-        one += strspn(one, " \t");
-        one[strcspn(one, " \t")] = '\0';
+    while (code == 0 && (one = next_item(&rest, ", ")) != NULL) {
         if (config->join_n == GOSSIP_JOIN_MAX) {
             code = node_complain(REPLICA_E_INVALID, ret_message,
                                  "%s: more than %d addresses; a few nodes that are always there are enough",
@@ -148,6 +139,9 @@ static int set_join(struct node_config *config, const char *name, const char *va
         if (code == 0)
             config->join_n++;
     }
+    if (code == 0 && config->join_n == 0)
+        code = node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: an address is needed; write tcp://HOST:PORT", name);
     free(list);
     return code;
 }
@@ -175,35 +169,56 @@ static int add_mount(struct node_config *config, const char *name, const char *t
 /* Adds to the mounts that other flags or the file have given; it replaces none. */
 static int add_mounts(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
+    const size_t before = config->mounts_n;
     char *list = strdup(value), *rest = list, *one;
     int code = list == NULL ? REPLICA_E_NOMEM : 0;
-    while (code == 0 && (one = strsep(&rest, ",")) != NULL)
+    while (code == 0 && (one = next_item(&rest, ",\n")) != NULL)
         code = add_mount(config, name, one, ret_message);
+    if (code == 0 && config->mounts_n == before)
+        code = node_complain(REPLICA_E_INVALID, ret_message, "%s: a value is needed; write VOL:DIR", name);
     free(list);
     return code;
 }
 
 static int set_bytes(uint64_t *field, const char *name, const char *value, char **ret_message)
 {
-    if (parse_size(value, field) != 0)
+    if (node_quantity_parse_size(value, field) != 0)
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "%s: \"%s\" is not a size; write a whole number, with K, M, G or T for powers "
-                             "of 1024 (10G, 10Gi, 512MiB)",
-                             name, value);
+                             "%s: \"%s\" is not a size; write a number%s, with K, M, G or T for powers of "
+                             "1024 (10G, 1.5T, 512MiB)",
+                             name, value, strchr(value, ',') != NULL ? " without a comma" : "");
     return 0;
 }
 
-static int set_number(uint32_t *field, const char *name, const char *value, uint32_t min, uint32_t max,
-                      char **ret_message)
+static int set_number(uint32_t *field, const struct setting *setting, const char *value, char **ret_message)
 {
     char *end;
     unsigned long number;
     errno = 0;
     number = strtoul(value, &end, 10);
-    if (!isdigit((unsigned char)value[0]) || *end != '\0' || errno != 0 || number < min || number > max)
-        return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is not a number from %u to %u", name,
-                             value, min, max);
+    if (setting->type == PERCENT && strcmp(end + strspn(end, " "), "%") == 0)
+        end += strlen(end);
+    if (!isdigit((unsigned char)value[0]) || *end != '\0' || errno != 0 || number < setting->min ||
+        number > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is not a number from %u to %u",
+                             setting->name, value, setting->min, setting->max);
     *field = (uint32_t)number;
+    return 0;
+}
+
+static int set_duration(uint32_t *field, const struct setting *setting, const char *value, char **ret_message)
+{
+    const bool in_days = setting->type == DAYS;
+    const uint64_t unit_ms = in_days ? NODE_DAY_MS : NODE_SECOND_MS;
+    uint64_t ms;
+    if (node_quantity_parse_duration(value, unit_ms, &ms) != 0 || ms % unit_ms != 0 ||
+        ms / unit_ms < setting->min || ms / unit_ms > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a number from %u to %u; write whole %s", setting->name, value,
+                             setting->min, setting->max,
+                             in_days ? "days, with or without a unit (7, 30d, 2w)"
+                                     : "seconds, with or without a unit (90, 10m, 1.5h)");
+    *field = (uint32_t)(ms / unit_ms);
     return 0;
 }
 
@@ -269,8 +284,8 @@ static int set_listen(struct node_config *config, const char *name, const char *
     return code;
 }
 
-int node_config_value_apply(struct node_config *config, const struct setting *setting, const char *value,
-                            char **ret_message)
+static int set_value(struct node_config *config, const struct setting *setting, const char *value,
+                     char **ret_message)
 {
     void *field = (char *)config + setting->offset;
     switch (setting->type) {
@@ -295,11 +310,33 @@ int node_config_value_apply(struct node_config *config, const struct setting *se
     case BYTES:
         return set_bytes(field, setting->name, value, ret_message);
     case NUMBER:
-        return set_number(field, setting->name, value, setting->min, setting->max, ret_message);
+    case PERCENT:
+        return set_number(field, setting, value, ret_message);
+    case SECONDS:
+    case DAYS:
+        return set_duration(field, setting, value, ret_message);
     case BOOL:
         return set_bool(field, setting->name, value, ret_message);
     case LEVEL:
         return set_level(field, setting->name, value, ret_message);
     }
     abort();
+}
+
+/* Quotes also reach flags and variables: no shell removes them from Kubernetes' args, or from Docker's --env-file. */
+int node_config_value_apply(struct node_config *config, const struct setting *setting, const char *value,
+                            char **ret_message)
+{
+    /* Earlier versions took quotes as part of the path. A store that they created there must not be abandoned. */
+    const bool is_literal = strcmp(setting->name, "data") == 0 && access(value, F_OK) == 0;
+    const bool has_path = setting->type == FILE_PATH || setting->type == SOCKET || setting->type == MOUNT;
+    char *copy = strdup(value);
+    int code;
+    if (copy == NULL)
+        return REPLICA_E_NOMEM;
+    if (!has_path)
+        node_text_replace_spaces(copy);
+    code = set_value(config, setting, is_literal ? copy : node_text_unquote(copy), ret_message);
+    free(copy);
+    return code;
 }

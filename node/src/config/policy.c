@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BLANKS " \t"
+#define BLANKS " \t\r\n"
 #define ID_MAX (UINT32_MAX - 1) /* to the kernel, the greatest number means "no id" */
 
 struct grant {
@@ -88,6 +88,31 @@ static int parse_rule(char *text, struct rule *rule, char **ret_message)
     return 0;
 }
 
+static bool starts_rule(const char *text)
+{
+    return (strncmp(text, "uid:", 4) == 0 || strncmp(text, "gid:", 4) == 0) &&
+           isdigit((unsigned char)text[4]);
+}
+
+/* Rewrites "uid:1 = a, b, gid:2 = c" as "uid:1=a,b gid:2=c", in which blanks separate rules and nothing else. */
+static void normalize_rules(char *text)
+{
+    char *out = text;
+    for (const char *at = text; *at != '\0';) {
+        const size_t n = strspn(at, BLANKS ",=");
+        if (n == 0)
+            *out++ = *at++;
+        else if (strspn(at, BLANKS) == n || (starts_rule(at + n) && memchr(at, '=', n) == NULL))
+            *out++ = ' ';
+        else
+            for (size_t i = 0; i < n; i++)
+                if (strchr(BLANKS, at[i]) == NULL)
+                    *out++ = at[i];
+        at += n;
+    }
+    *out = '\0';
+}
+
 int node_policy_parse(const char *text, struct node_policy **ret_policy, char **ret_message)
 {
     struct node_policy *policy = calloc(1, sizeof *policy);
@@ -98,6 +123,8 @@ int node_policy_parse(const char *text, struct node_policy **ret_policy, char **
         policy->certain_user = node_user_is_certain(geteuid());
         policy->certain_group = node_group_is_certain(getegid());
     }
+    if (copy != NULL)
+        normalize_rules(copy);
     while (code == 0 && (one = strsep(&rest, BLANKS)) != NULL) {
         if (*one == '\0')
             continue;

@@ -110,12 +110,14 @@ static int parse_payload(bool cluster, const uint8_t *payload, size_t n, struct 
     return code;
 }
 
-/* Whether line begins with word and a space; then *ret_rest is what follows. */
+/* Whether line begins with word and blanks; then what follows starts at *ret_at. */
 static bool begins_with(const char *line, size_t n, const char *word, size_t *ret_at)
 {
     size_t size = strlen(word);
-    *ret_at = size + 1;
-    return n > size + 1 && memcmp(line, word, size) == 0 && line[size] == ' ';
+    *ret_at = size;
+    while (*ret_at < n && (line[*ret_at] == ' ' || line[*ret_at] == '\t'))
+        ++*ret_at;
+    return *ret_at > size && *ret_at < n && memcmp(line, word, size) == 0;
 }
 
 int node_key_parse(const char *line, size_t n, struct node_key *ret_key, const char **ret_reason)

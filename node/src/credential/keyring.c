@@ -2,6 +2,8 @@
  * so that keys can be exchanged on one node after the other. */
 #include "credential/credential_internal.h"
 
+#include "process/text.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -60,10 +62,9 @@ static int add_line(struct node_keyring *keyring, const char *path, unsigned num
     const char *reason = NULL;
     size_t n;
     int code;
-    line += strspn(line, " \t");
-    n = strcspn(line, "#\r");
-    while (n > 0 && (line[n - 1] == ' ' || line[n - 1] == '\t'))
-        n--;
+    line[strcspn(line, "#;")] = '\0'; /* Neither occurs in a key. */
+    line = node_text_unquote(node_text_trim(line));
+    n = strlen(line);
     if (n == 0)
         return 0;
     if (keyring->n == NODE_KEYS_MAX)
@@ -84,9 +85,10 @@ static int load_lines(struct node_keyring *keyring, const char *path, char **ret
     unsigned number = 0;
     size_t n = 0;
     int code = text == NULL ? REPLICA_E_NOMEM : read_file(path, text, &n, ret_message);
-    if (code == 0 && strlen(text) != n)
-        code = node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" is not text", path);
-    while (code == 0 && (line = strsep(&next, "\n")) != NULL)
+    const char *problem = code == 0 ? node_text_check(text, n) : NULL;
+    if (problem != NULL)
+        code = node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" %s", path, problem);
+    while (code == 0 && (line = node_text_next_line(&next)) != NULL)
         code = add_line(keyring, path, ++number, line, ret_message);
     if (code == 0 && keyring->n == 0)
         code = node_complain(REPLICA_E_MALFORMED, ret_message,

@@ -3,13 +3,11 @@
 #include "cli/output/json.h"
 
 #include "credential/credential.h"
+#include "process/quantity.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-#define MINUTE_MS (60ull * 1000)
 
 static uint64_t wall_ms(void)
 {
@@ -21,26 +19,11 @@ static uint64_t wall_ms(void)
 /* "90d", "12h", "30m": from now. */
 static int parse_span(const char *text, uint64_t *ret_ms)
 {
-    char *end;
-    unsigned long n;
-    errno = 0;
-    n = strtoul(text, &end, 10);
-    if (end == text || errno != 0 || text[0] == '-' || n == 0 || n > 1000000 || end[0] == '\0' ||
-        end[1] != '\0')
+    uint64_t span_ms;
+    if (node_quantity_parse_duration(text, 0, &span_ms) != 0 || span_ms == 0)
         return -1;
-    switch (*end) {
-    case 'm':
-        *ret_ms = wall_ms() + n * MINUTE_MS;
-        return 0;
-    case 'h':
-        *ret_ms = wall_ms() + n * 60 * MINUTE_MS;
-        return 0;
-    case 'd':
-        *ret_ms = wall_ms() + n * 24 * 60 * MINUTE_MS;
-        return 0;
-    default:
-        return -1;
-    }
+    *ret_ms = wall_ms() + span_ms;
+    return 0;
 }
 
 /* "2027-01-31" or "2027-01-31T12:00:00Z", in UTC. */

@@ -3,6 +3,7 @@
 #include "cli/cli.h"
 #include "cli/paths/glob.h"
 #include "cli/paths/path.h"
+#include "process/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,12 +53,24 @@ static void trim(char *line)
     *end = '\0';
 }
 
+/* CR ends lines only in a file without LF between lines. Elsewhere it belongs to a pattern, as in git: macOS has files
+ * named "Icon\r". */
+static void convert_line_ends(char *text, const char *end)
+{
+    const char *newline = strchr(text, '\n');
+    if (newline != NULL && newline + 1 != end)
+        return;
+    while ((text = strchr(text, '\r')) != NULL)
+        *text = '\n';
+}
+
 int cli_ignore_add_lines(struct cli_ignore_list *list, char *text, size_t size)
 {
     char *end = text + size;
     int code = 0;
-    if (size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) /* the mark that some editors begin a file with */
-        text += 3;
+    *end = '\0';
+    text += node_text_bom_size(text);
+    convert_line_ends(text, end);
     while (code == 0 && text < end) {
         char *line = text, *newline = memchr(text, '\n', (size_t)(end - text));
         if (newline == NULL)
@@ -142,15 +155,35 @@ static int read_file(int fd, const char *path, char **ret_text, size_t *ret_size
                             CLI_IGNORE_FILE_SIZE >> 20);
 }
 
+/* The rules of gitignore make a trailing comment or tab a part of the pattern, which then excludes nothing. */
+static void warn_of_tails(const struct cli_ignore_list *list, size_t from, const char *path)
+{
+    for (size_t i = from; i < list->n; i++) {
+        const char *text = list->patterns[i].text;
+        if (strstr(text, " # ") != NULL || strstr(text, "\t#") != NULL)
+            cli_warn("%s: \"%s\" is one pattern, as in gitignore; put the comment on a line of its own", path,
+                     text);
+        else if (text[0] != '\0' && text[strlen(text) - 1] == '\t')
+            cli_warn("%s: the tab at the end of \"%s\" is part of the pattern, as in gitignore; remove it",
+                     path, text);
+    }
+}
+
 static int add_open_file(struct cli_ignore_list *list, int fd, const char *path)
 {
     char *text = NULL;
+    const size_t before = list->n;
+    const char *problem;
     size_t size = 0;
     int code = read_file(fd, path, &text, &size);
     if (code < 0)
         return cli_fail(CLI_FAILED, "%s: %s", path, strerror(errno));
-    if (code == 0)
-        code = cli_ignore_add_lines(list, text, size);
+    if (code != 0)
+        return code;
+    problem = node_text_check(text, size);
+    code = problem != NULL ? cli_fail(CLI_REFUSED, "%s %s", path, problem)
+                           : cli_ignore_add_lines(list, text, size);
+    warn_of_tails(list, before, path);
     free(text);
     return code;
 }

@@ -5,7 +5,10 @@ import errno
 import itertools
 import json
 import os
+import pathlib
 import random
+import subprocess
+import tempfile
 import unittest
 
 import remora
@@ -174,7 +177,63 @@ def resolve_beneath(root, path):
     return real.removeprefix(os.path.realpath(root)) or "/"
 
 
+def tree_of(root):
+    """In the form of TREE."""
+    return {str(path.relative_to(root)): os.readlink(path) if path.is_symlink() else path.read_bytes()
+            for path in pathlib.Path(root).rglob("*") if path.is_symlink() or path.is_file()}
+
+
 class Commands(OnOneNode):
+    def get(self, *words):
+        """What `get` writes into an empty directory."""
+        directory = tempfile.mkdtemp(dir=self.at)
+        self.said = self.node.cli("get", "v", *words, directory).stderr
+        return tree_of(directory)
+
+    def test_get_keeps_links_unless_the_path_goes_through_them(self):
+        self.assertEqual(self.get("latest"), {"latest": "checkpoint-10"})
+        self.assertEqual(self.get("latest/"), {"latest/model": b"ten"})
+        self.assertEqual(self.get("latest/model"), {"model": b"ten"})
+        self.assertEqual(self.node.cli("get", "v", "hub/snapshots/s/model", "-").stdout, b"weights")
+        self.assertEqual(self.get("hub")["hub/snapshots/s/model"], "../../blobs/aa")
+        self.assertNotIn(b"warning", self.said)
+        self.assertEqual(self.get("hub/snapshots/s"), {"s/model": "../../blobs/aa", "s/d/config": "../../../blobs/bb"})
+        self.assertEqual(self.said.count(b"leads out of the copied directory; -L"), 1)
+
+    def test_get_copies_the_targets_on_request(self):
+        publish(self.node, {"all/one": "../latest", "all/two": "../hub/snapshots/s", "all/loop/up": "..", "all/gone": "nothing"})
+        self.assertEqual(self.get("-L", "latest"), {"latest/model": b"ten"})
+        self.assertEqual(self.get("-L", "all", "--exclude", "loop", "--exclude", "gone"),
+                         {"all/one/model": b"ten", "all/two/model": b"weights", "all/two/d/config": b"{}"})
+        self.assert_refused("/all/gone -> nothing is dangling", "get", "v", "-L", "all", f"{self.at}/new")
+        self.assert_refused("all/loop/up: this symbolic link leads to all", "get", "v", "-L", "all", f"{self.at}/new", "--exclude", "gone")
+        self.assertFalse(os.path.exists(f"{self.at}/new"))
+        os.makedirs(f"{self.at}/merged/s")
+        self.node.cli("get", "v", "-Lf", "hub/snapshots/s", f"{self.at}/merged")
+        self.assertEqual(tree_of(f"{self.at}/merged"), {"s/model": b"weights", "s/d/config": b"{}"})
+
+    def test_checkout_copies_the_targets_on_request(self):
+        self.node.cli("checkout", "-L", "v:hub/snapshots/s", f"{self.at}/s")
+        self.assertEqual(tree_of(f"{self.at}/s"), {"model": b"weights", "d/config": b"{}"})
+        self.assert_refused(BROKEN["bad/dangling"][1], "checkout", "v:bad/dangling", f"{self.at}/none")
+
+    def test_checkout_follows_a_link_that_moves(self):
+        publish(self.node, serving="latest")
+        model, log = pathlib.Path(self.at, "tree/model"), pathlib.Path(self.at, "log")
+        command = [remora.REMORA, "checkout", "v:serving", f"{self.at}/tree", "--follow", "--socket", self.node.socket]
+        with log.open("wb") as errors, subprocess.Popen(command, stderr=errors) as follower:
+            try:
+                remora.wait_for("the first target", lambda: model.exists() and model.read_bytes() == b"ten")
+                publish(self.node, latest="checkpoint-12")
+                remora.wait_for("the warning", lambda: b"/checkpoint-12 does not exist" in log.read_bytes())
+                self.assertEqual(model.read_bytes(), b"ten")
+                publish(self.node, {"checkpoint-12/model": b"twelve"})
+                remora.wait_for("the new target", lambda: model.read_bytes() == b"twelve")
+                publish(self.node, {"checkpoint-12/model": b"tuned"})
+                remora.wait_for("a change in the target", lambda: model.read_bytes() == b"tuned")
+            finally:
+                follower.terminate()
+
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_mount_and_run_take_a_link_as_their_sub_path(self):
         self.node.cli("mount", "v:latest", self.at)

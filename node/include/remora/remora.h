@@ -126,6 +126,10 @@ void remora_entry_free(struct remora_entry *entry); /* what a call filled in */
 
 int remora_stat(struct remora *remora, const struct remora_view *view, const char *path,
                 struct remora_entry *ret_entry);
+/* As remora_stat, but follows symbolic links, as remora_read and remora_open do. ret_entry->path is the path that they
+ * lead to. NOTFOUND: a link is dangling; INVALID: it loops, or leads out of the view. */
+int remora_resolve(struct remora *remora, const struct remora_view *view, const char *path,
+                   struct remora_entry *ret_entry);
 /* Up to limit children of path after the name `after` (NULL: from the first); *ret_entries is malloc'ed, each
  * freed by remora_entry_free, then the array by free. */
 int remora_list(struct remora *remora, const struct remora_view *view, const char *path, const char *after,

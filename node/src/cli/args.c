@@ -1,6 +1,7 @@
 #include "cli/args.h"
 
 #include "cli/paths/path.h"
+#include "cli/url.h"
 #include "process/guess.h"
 #include "process/home.h"
 #include "process/quantity.h"
@@ -63,6 +64,12 @@ static const struct cli_option *find_refusal(const struct cli_verb *verb, const 
 bool cli_args_lists(const struct cli_verb *verb, const struct cli_option *option)
 {
     return find_refusal(verb, option) == NULL;
+}
+
+char cli_args_letter(const struct cli_verb *verb, const struct cli_option *option)
+{
+    const struct cli_option *own = verb != NULL ? find_option(verb->options, option->letter, NULL, 0) : NULL;
+    return own == NULL || own == option ? option->letter : '\0';
 }
 
 static void consider_options(struct node_guess *guess, const struct cli_option *options)
@@ -457,7 +464,8 @@ static int check_words(struct parser *parser)
                      verb->name, verb->arguments);
             return -1;
         }
-    if (check_upload(parser) != 0 || split_volume(parser) != 0)
+    if (cli_url_rewrite(parser->args, (size_t)(checked < n ? checked : n), parser->message) != 0 ||
+        check_upload(parser) != 0 || split_volume(parser) != 0)
         return -1;
     n = (int)parser->args->words_n;
     if (n >= verb->words_min && (verb->words_max < 0 || n <= verb->words_max))
@@ -531,6 +539,8 @@ void cli_args_close(struct cli_args *args)
     args->given_n = 0;
     free(args->volume);
     args->volume = NULL;
+    free(args->urls);
+    args->urls = NULL;
     free(args->words);
     args->words = NULL;
 }

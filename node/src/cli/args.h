@@ -6,7 +6,7 @@
  * follows as the next word or after "=".
  *
  * "VOL:PATH", as Remora prints the path of a volume, stands for the two words VOL PATH. The paths behind it may begin
- * with "VOL:", too. */
+ * with "VOL:", too. "remora://VOL/PATH" is accepted as well (cli/url.h). */
 #ifndef CLI_ARGS_H
 #define CLI_ARGS_H
 
@@ -68,6 +68,7 @@ struct cli_args {
     const char **words; /* borrowed from argv; the array is ours */
     size_t words_n;
     char *volume; /* ours, and the first word, if that was "VOL:PATH" */
+    char *urls;   /* ours: the words that URLs were rewritten to */
 };
 
 /* Options that every verb takes. */
@@ -91,6 +92,9 @@ bool cli_args_in_group(const struct cli_verb *verb, const char *group, const cha
 
 /* Whether the verb's help lists an option: one of its own, or of those that every verb takes. */
 bool cli_args_lists(const struct cli_verb *verb, const struct cli_option *option);
+
+/* The option's letter in that verb (or NULL); 0 if one of the verb's own options has taken it, as in `du -h`. */
+char cli_args_letter(const struct cli_verb *verb, const struct cli_option *option);
 
 /* The last occurrence of an option; NULL: not given. */
 const struct cli_given *cli_args_find(const struct cli_args *args, const char *option);

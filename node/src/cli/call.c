@@ -15,13 +15,17 @@ static const char *find_second_volume(const struct cli *cli)
     return NULL;
 }
 
+bool cli_call_blames_link(const struct cli *cli)
+{
+    return strstr(remora_error(cli->remora), " symbolic link ") != NULL;
+}
+
 /* "No such file or directory" is what people and scripts look for; the node's own words usually name the
  * thing already. */
 int cli_call_fail(struct cli *cli, int error, const char *about)
 {
     const char *text = remora_error(cli->remora);
     const char *unknown = strstr(text, ": no such method");
-    const bool is_about_link = strstr(text, " symbolic link ") != NULL; /* The node's message names it. */
     const char *meant = error == REPLICA_E_NOTFOUND ? find_second_volume(cli) : NULL;
     cli_progress_hide(&cli->progress);
     if (error == REPLICA_E_INVALID && unknown != NULL)
@@ -36,7 +40,7 @@ int cli_call_fail(struct cli *cli, int error, const char *about)
         return cli_fail(CLI_FAILED, "%s%s; the volume is named already: write %s",
                         about != NULL ? about : text, about != NULL ? ": No such file or directory" : "",
                         meant);
-    if (error == REPLICA_E_NOTFOUND && about != NULL && cli->view.at[0] == '\0' && !is_about_link)
+    if (error == REPLICA_E_NOTFOUND && about != NULL && cli->view.at[0] == '\0' && !cli_call_blames_link(cli))
         return cli_fail(CLI_FAILED, "%s: No such file or directory", about);
     if (about != NULL && strstr(text, about) == NULL)
         return cli_fail(cli_exit_of(error), "%s: %s", about, text);

@@ -84,6 +84,8 @@ int cli_exit_of_errno(int error); /* of a local call */
 /* Says what the last call of remora.h complained of, and returns the exit code of `error`. about: the thing,
  * or NULL. */
 int cli_call_fail(struct cli *cli, int error, const char *about);
+/* Whether the node's message for the last failed call names a symbolic link as the cause. */
+bool cli_call_blames_link(const struct cli *cli);
 
 /* Interrupts: SIGINT and SIGTERM set a flag once a node is connected; before that they just end the process.
  */

@@ -5,7 +5,7 @@ const char CLI_ABOUT[] =
     "Replicated volumes: commit files on one machine, then reload and read them on any other.";
 const char CLI_SECOND_NAMES[] =
     "A command whose first argument is VOL can also follow `volume`: `remora volume ls VOL` is the same\n"
-    "as `remora ls VOL`.\n";
+    "as `remora ls VOL`. A volume and a path can also be one word: VOL:PATH, or remora://VOL/PATH.\n";
 const char CLI_EXITS[] =
     "Exit codes: 0 success, 1 failure, 2 invalid usage or refused (already exists), 3 unavailable (no\n"
     "quorum or no node), 4 indeterminate (the node keeps trying), 5 out of space or over a limit, 6 busy\n"
@@ -18,7 +18,7 @@ static void print_options(FILE *out, const struct cli_verb *verb, const struct c
         char left[64], letter[5] = "    ";
         if (verb != NULL && !cli_args_lists(verb, options))
             continue;
-        if (options->letter != 0)
+        if (cli_args_letter(verb, options) != 0)
             snprintf(letter, sizeof letter, "-%c, ", options->letter);
         snprintf(left, sizeof left, "%s--%s%s%s", letter, options->name, options->value != NULL ? " " : "",
                  options->value != NULL ? options->value : "");

@@ -85,8 +85,13 @@ static const struct cli_option DASHBOARD[] = {
     {                                                                                                        \
         '0', "null", CLI_FLAG, NULL, "end each name with a NUL, because names can contain newlines"          \
     }
+#define HUMAN                                                                                                \
+    {                                                                                                        \
+        'h', "human-readable", CLI_FLAG, NULL, "print sizes like 1.5K, 234M and 2.0G, also into a pipe"      \
+    }
 static const struct cli_option LS[] = {
     {'l', "long", CLI_FLAG, NULL, "also show mode, link count, owner, size and time"},
+    HUMAN,
     {'r', "recursive", CLI_FLAG, NULL, "list subdirectories recursively"},
     RECURSIVE_TOO,
     NULLS,
@@ -104,10 +109,7 @@ static const struct cli_option CAT[] = {
     END,
 };
 static const struct cli_option DU[] = {
-    {'s', "summary", CLI_FLAG, NULL, "print only the total"},
-    NULLS,
-    LOCAL,
-    END,
+    {'s', "summary", CLI_FLAG, NULL, "print only the total"}, HUMAN, NULLS, LOCAL, END,
 };
 static const struct cli_option MKDIR[] = {
     {'p', "parents", CLI_FLAG, NULL, "create missing parents; succeed if the directory exists"}, END};
@@ -127,8 +129,13 @@ static const struct cli_option PUT[] = {
      "upload a command's output: put VOL --from-command REMOTE -- COMMAND..."},
     END,
 };
+#define FOLLOW_LINKS                                                                                         \
+    {                                                                                                        \
+        'L', "follow-links", CLI_FLAG, NULL, "copy the targets of symbolic links instead of the links"       \
+    }
 static const struct cli_option GET[] = {
     {'f', "force", CLI_FLAG, NULL, "overwrite existing files; nothing else is deleted"},
+    FOLLOW_LINKS,
     EXCLUDE,
     EXCLUDE_FROM,
     AT,
@@ -137,6 +144,7 @@ static const struct cli_option GET[] = {
 };
 static const struct cli_option CHECKOUT[] = {
     {0, "follow", CLI_FLAG, NULL, "keep running, and switch to each new commit"},
+    FOLLOW_LINKS,
     {0, "hardlink", CLI_FLAG, NULL,
      "hard-link the node's files instead of copying; mount DIR read-only for readers"},
     LOCAL,
@@ -301,12 +309,12 @@ const struct cli_verb CLI_VERBS[] = {
     {"warm", "VOL [PATH...]", "prefetch files to this node",
      "Prefetches the given paths, or the whole volume, as of the latest commit. If the files do not all\n"
      "fit on this node, the command fails before it fetches anything. Warmed files can be evicted later;\n"
-     "use `remora pin` to keep them.",
+     "use `remora pin` to keep them. Symbolic links within the volume are followed.",
      WARM, 1, -1, cli_verb_warm},
     {"pin", "[VOL [PATH...]]", "protect files from eviction on this node, or list pins",
      "Prefetches the files at these paths and never evicts them. The same applies to data that later\n"
      "commits write there. Pins persist across restarts. Without arguments, lists this node's pins and\n"
-     "their sizes.",
+     "their sizes. Symbolic links are followed, also after a commit has changed them.",
      WARM, 0, -1, cli_verb_pin},
     {"unpin", "VOL [PATH...]", "remove pins",
      "Removes the pins at and under the given paths, or all pins of the volume if no path is given.", NULL, 1,
@@ -352,7 +360,8 @@ const struct cli_verb CLI_VERBS[] = {
      1, cli_views_hold},
     {"log", "VOL [PATH]", "list the commits, or the versions of a file, newest first",
      "Fails without a quorum, because newer commits might be missing. --local lists the commits that this\n"
-     "node knows, including pending ones. To read a version, pass `--at COMMIT` to `cat`, `get` or `stat`.",
+     "node knows, including pending ones. To read a version, pass `--at COMMIT` to `cat`, `get` or `stat`.\n"
+     "A commit is listed with its time, its node, the paths and bytes that it changed, and its ID (COMMIT).",
      LOG, 1, 2, cli_verb_log},
     {"restore", "VOL PATH...", "restore deleted or overwritten files, as one commit",
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"

@@ -49,14 +49,16 @@ static void pack_number(struct replica_buffer *params, const char *key, uint64_t
 
 /* Looking */
 
-int remora_stat(struct remora *remora, const struct remora_view *view, const char *path,
-                struct remora_entry *ret_entry)
+static int call_stat(struct remora *remora, const struct remora_view *view, const char *path, bool follow,
+                     struct remora_entry *ret_entry)
 {
     struct replica_pack_reader reader;
     struct replica_buffer params;
     struct client_result result;
     int code;
-    begin_path(&params, view, path, 0);
+    begin_path(&params, view, path, follow);
+    if (follow)
+        pack_flag(&params, "follow", true);
     code = client_result_of_call(remora, "fs.stat", &params, &result);
     if (code == 0) {
         replica_pack_reader_init(&reader, result.bytes, result.n);
@@ -65,6 +67,18 @@ int remora_stat(struct remora *remora, const struct remora_view *view, const cha
     }
     client_result_close(&result);
     return code;
+}
+
+int remora_stat(struct remora *remora, const struct remora_view *view, const char *path,
+                struct remora_entry *ret_entry)
+{
+    return call_stat(remora, view, path, false, ret_entry);
+}
+
+int remora_resolve(struct remora *remora, const struct remora_view *view, const char *path,
+                   struct remora_entry *ret_entry)
+{
+    return call_stat(remora, view, path, true, ret_entry);
 }
 
 static void free_entries(struct remora_entry *entries, size_t n)

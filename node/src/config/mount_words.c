@@ -62,16 +62,29 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     return 0;
 }
 
+/* Reads "VOL" or "remora://VOL[/SUB]" at the start of text. Returns the colon after it; NULL if it is neither. */
+static const char *read_volume(const char *text, struct mount_words *words)
+{
+    const bool is_url = strncmp(text, MOUNT_WORDS_SCHEME, strlen(MOUNT_WORDS_SCHEME)) == 0;
+    const char *volume = is_url ? text + strlen(MOUNT_WORDS_SCHEME) : text, *colon = strchr(volume, ':');
+    const size_t n = strcspn(volume, is_url ? "/:" : ":");
+    size_t sub_n;
+    if (colon == NULL || n == 0 || n >= sizeof words->volume ||
+        replica_path_canonicalize(volume + n, (size_t)(colon - volume) - n, words->sub, &sub_n) != 0)
+        return NULL;
+    memcpy(words->volume, volume, n);
+    return colon;
+}
+
 int mount_words_parse(const char *text, struct mount_words *ret_words,
                       char ret_message[MOUNT_WORDS_MESSAGE_MAX])
 {
     struct mount_words words = {0};
     char directory[PATH_MAX];
-    size_t volume_n = strcspn(text, ":"), directory_n;
-    const char *at = text + volume_n;
-    if (volume_n == 0 || volume_n >= sizeof words.volume || *at != ':')
+    size_t directory_n;
+    const char *at = read_volume(text, &words);
+    if (at == NULL)
         return refuse(ret_message, "\"%.200s\": expected " FORM, text);
-    memcpy(words.volume, text, volume_n);
     at++;
     directory_n = strcspn(at, ":");
     if (directory_n == 0 || directory_n >= sizeof directory)

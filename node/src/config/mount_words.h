@@ -10,6 +10,7 @@
 #include <stdbool.h>
 
 #define MOUNT_WORDS_VOLUME_MAX  64
+#define MOUNT_WORDS_SCHEME      "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
 #define MOUNT_WORDS_MESSAGE_MAX 512
 
 struct mount_words {

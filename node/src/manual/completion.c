@@ -14,7 +14,7 @@ static void put_options(const struct cli_verb *verb, const struct cli_option *op
                    *value = options->value != NULL ? options->value : "";
         if (!cli_args_lists(verb, options))
             continue;
-        if (options->letter != 0)
+        if (cli_args_letter(verb, options) != 0)
             printf(" -%c%s%s", options->letter, equals, value);
         if (strcmp(before, options->name) != 0)
             printf(" --%s%s%s", options->name, equals, value);

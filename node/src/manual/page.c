@@ -49,7 +49,7 @@ static void put_options(const struct cli_verb *verb, const struct cli_option *op
     for (; options != NULL && options->name != NULL; options++) {
         if (verb != NULL && !cli_args_lists(verb, options))
             continue;
-        put_option(options->letter, options->name, options->value);
+        put_option(cli_args_letter(verb, options), options->name, options->value);
         put_text(options->help);
     }
 }

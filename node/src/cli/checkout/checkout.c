@@ -23,6 +23,7 @@ struct checkout {
     struct cli *cli;
     char volume[VOLUME_TEXT];
     struct cli_path sub;
+    char root[REPLICA_PATH_MAX + 1]; /* where sub led when it was last resolved */
     struct cli_generations generations;
     struct cli_count count; /* of the newest generation */
     unsigned left_out;      /* of it: things that the file system there cannot hold */
@@ -38,7 +39,7 @@ static bool reuse(void *context, int dir, const char *name, const char *path,
                   const struct remora_entry *entry)
 {
     struct checkout *checkout = context;
-    const char *below = checkout->sub.size == 0 ? path : path + checkout->sub.size + 1;
+    const char *below = checkout->root[0] == '\0' ? path : path + strlen(checkout->root) + 1;
     bool taken = cli_generations_take(&checkout->generations, dir, name, below, path, entry);
     if (taken)
         cli_generations_note(&checkout->generations, path, entry);
@@ -56,18 +57,19 @@ static int write_tree(struct checkout *checkout, const struct remora_entry *entr
 {
     struct cli *cli = checkout->cli;
     struct cli_tree tree = {.cli = cli,
-                            .from = checkout->sub.text,
+                            .from = checkout->root,
                             .shown = checkout->generations.dir,
                             .reuse = reuse,
                             .made = made,
                             .context = checkout,
+                            .follows_links = cli_flag(cli, "follow-links"),
                             .updates = checkout->generations.keys_n > 0};
     bool shown = !cli->quiet && isatty(STDERR_FILENO) == 1;
     uint64_t bytes = 0;
     int dir, code = shown ? cli_tree_bytes(&tree, &bytes) : 0;
     cli_progress_begin(&cli->progress, "fetch", bytes, shown);
     if (code == 0)
-        code = cli_get_fetch(cli, checkout->sub.text, true);
+        code = cli_get_fetch(cli, checkout->root, true);
     if (code == 0)
         code = cli_generations_begin(&checkout->generations, &dir);
     if (code != 0)
@@ -109,11 +111,14 @@ static void tell(const struct checkout *checkout)
 }
 
 /* The directory that is checked out. 0 or an exit code. */
-static int find_root(const struct checkout *checkout, struct remora_entry *ret_entry)
+static int find_root(struct checkout *checkout, struct remora_entry *ret_entry)
 {
-    int code = cli_entry_stat(checkout->cli, checkout->sub.text, ret_entry);
-    if (code != 0 || ret_entry->kind == REMORA_DIRECTORY)
+    int code = cli_entry_resolve(checkout->cli, checkout->sub.text, ret_entry);
+    if (code != 0)
         return code;
+    snprintf(checkout->root, sizeof checkout->root, "%s", ret_entry->path);
+    if (ret_entry->kind == REMORA_DIRECTORY)
+        return 0;
     remora_entry_free(ret_entry);
     return cli_fail(CLI_REFUSED, "%s is no directory; use `remora get`", checkout->sub.text);
 }
@@ -135,16 +140,28 @@ static int make_generation(struct checkout *checkout)
 
 /* Following */
 
+/* Whether a symbolic link on the way to the directory has changed. */
+static bool has_moved(const struct checkout *checkout)
+{
+    struct remora_entry entry;
+    bool moved;
+    if (remora_resolve(checkout->cli->remora, &checkout->cli->view, checkout->sub.text, &entry) != 0)
+        return strcmp(checkout->root, checkout->sub.text) != 0;
+    moved = strcmp(entry.path, checkout->root) != 0;
+    remora_entry_free(&entry);
+    return moved;
+}
+
 static bool concerns(const struct checkout *checkout, const struct remora_reload *reload)
 {
-    if (reload->more)
+    /* With -L, the tree may include files from anywhere in the volume. */
+    if (reload->more || cli_flag(checkout->cli, "follow-links") || has_moved(checkout))
         return true;
     for (size_t i = 0; i < reload->changed_n; i++) {
         struct cli_path path;
         if (replica_path_canonicalize(reload->changed[i], strlen(reload->changed[i]), path.text,
                                       &path.size) != 0 ||
-            cli_path_is_within(path.text, checkout->sub.text) ||
-            cli_path_is_within(checkout->sub.text, path.text))
+            cli_path_is_within(path.text, checkout->root) || cli_path_is_within(checkout->root, path.text))
             return true;
     }
     return false;
@@ -155,15 +172,17 @@ static bool concerns(const struct checkout *checkout, const struct remora_reload
 static bool is_there(struct checkout *checkout)
 {
     struct remora_entry entry;
-    bool exists;
-    if (cli_entry_exists(checkout->cli, checkout->sub.text, &exists, &entry) != 0)
-        return true; /* the next step meets the same error and reports it */
-    if (exists)
+    const int error = remora_resolve(checkout->cli->remora, &checkout->cli->view, checkout->sub.text, &entry);
+    if (error == 0)
         remora_entry_free(&entry);
+    if (error != REPLICA_E_NOTFOUND && error != REPLICA_E_NOTDIR && error != REPLICA_E_INVALID)
+        return true; /* the next step meets any other error again and reports it */
+    if (cli_call_blames_link(checkout->cli))
+        cli_warn("%s stays as it is: %s", checkout->generations.dir, remora_error(checkout->cli->remora));
     else
         cli_warn("%s stays as it is: /%s was removed from the volume", checkout->generations.dir,
                  checkout->sub.text);
-    return exists;
+    return false;
 }
 
 /* The view has moved to a new commit. If the generation cannot be made now, it must be tried again without

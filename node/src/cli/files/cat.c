@@ -54,7 +54,7 @@ static int cat_written(struct cli *cli, const struct cli_path *path, uint64_t of
 {
     struct remora_entry entry;
     if (path->slash) {
-        int code = cli_entry_stat_written(cli, path, &entry);
+        int code = cli_entry_find_source(cli, path, true, &entry);
         if (code != 0)
             return code;
         remora_entry_free(&entry);

@@ -37,11 +37,15 @@ static void print_usage(struct du *du, const char *path, uint64_t bytes, uint64_
         cli_json_end(&du->json, '}');
         return;
     }
-    cli_format_size(bytes, size);
-    if (du->cli->terminal)
+    if (cli_flag(du->cli, "human-readable")) {
+        cli_format_size_short(bytes, size);
+        printf("%s\t", size);
+    } else if (du->cli->terminal) {
+        cli_format_size(bytes, size);
         printf("%10s  ", size);
-    else
+    } else {
         printf("%llu\t", (unsigned long long)bytes);
+    }
     cli_show_name(du->cli, cli_path_shown(path));
     cli_show_end(du->cli);
 }

@@ -30,6 +30,8 @@ static void print_long(const struct ls *ls, const struct remora_entry *entry)
     cli_show_time(entry, time);
     if (entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK)
         snprintf(size, sizeof size, "%u, %u", entry->major & 0xffff, entry->minor & 0xffff);
+    else if (cli_flag(ls->cli, "human-readable"))
+        cli_format_size_short(entry->size, size);
     else if (ls->cli->terminal)
         cli_format_size(entry->size, size);
     else

@@ -25,7 +25,7 @@
 struct get {
     struct cli *cli;
     struct cli_path remote;
-    struct remora_entry entry;
+    struct remora_entry entry; /* Its path is `remote` with the symbolic links resolved. */
     struct cli_ignore ignore;
     char target[PATH_MAX]; /* local */
     char name[REPLICA_NAME_MAX + 1];
@@ -163,7 +163,7 @@ int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
     int code;
     memcpy(view.bytes, cli->view.id, sizeof view.bytes);
     replica_buffer_init(&params);
-    replica_pack_map(&params, 5);
+    replica_pack_map(&params, 6);
     replica_pack_cstr(&params, "timeout_ms"); /* 0: holders that cannot be reached are not waited for */
     replica_pack_uint(&params, cli_flag(cli, "timeout") ? cli->timeout_ms : 0);
     replica_pack_cstr(&params, "view");
@@ -174,6 +174,8 @@ int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
     replica_pack_cstr(&params, path);
     replica_pack_cstr(&params, "recursive");
     replica_pack_bool(&params, recursive);
+    replica_pack_cstr(&params, "follow");
+    replica_pack_bool(&params, cli_flag(cli, "follow-links"));
     code = params.failed ? REPLICA_E_NOMEM
                          : remora_call(cli->remora, "fs.fetch", params.data, params.size, NULL, 0,
                                        &result.data, &result.size, NULL, NULL);
@@ -202,7 +204,7 @@ static int fetch(struct get *get, uint64_t bytes)
     cli_progress_file(&get->cli->progress, NULL, 0);
     /* With --exclude, files are fetched one by one, so that those left out are never fetched. */
     if (!directory || !may_exclude(get))
-        code = cli_get_fetch(get->cli, get->remote.text, directory);
+        code = cli_get_fetch(get->cli, get->entry.path, directory);
     cli_progress_begin(&get->cli->progress, "get", bytes, shows_progress(get->cli));
     return code;
 }
@@ -218,7 +220,7 @@ static int get_file(struct get *get)
     cli_restore_init(&restore, get->cli);
     restore.verify = true;
     cli_progress_file(&get->cli->progress, get->name, get->entry.size);
-    code = cli_replace_whole(&restore, get->parent, get->name, get->remote.text, &get->entry, get->exists,
+    code = cli_replace_whole(&restore, get->parent, get->name, get->entry.path, &get->entry, get->exists,
                              get->target);
     get->left_out = restore.left_out;
     if (code == 0 && restore.skipped)
@@ -229,10 +231,11 @@ static int get_file(struct get *get)
 
 static void tree_init(struct get *get, struct cli_tree *tree)
 {
-    *tree = (struct cli_tree){.cli = get->cli, .from = get->remote.text, .shown = get->target};
+    *tree = (struct cli_tree){.cli = get->cli, .from = get->entry.path, .shown = get->target};
     cli_restore_init(&tree->restore, get->cli);
     tree->restore.verify = true;
     tree->ignore = &get->ignore;
+    tree->follows_links = cli_flag(get->cli, "follow-links");
 }
 
 static int merge_into(struct get *get, int root)
@@ -342,7 +345,7 @@ static int get_entry(struct get *get)
 static int get_remote(struct get *get, bool stream)
 {
     struct cli *cli = get->cli;
-    int code = cli_entry_stat_written(cli, &get->remote, &get->entry);
+    int code = cli_entry_find_source(cli, &get->remote, stream || cli_flag(cli, "follow-links"), &get->entry);
     if (code != 0)
         return code;
     if (cli->view.at[0] != '\0' && get->entry.kind == REMORA_DIRECTORY)

@@ -106,7 +106,30 @@ static void close_tree(struct cli_tree *tree)
     cli_ids_close(&tree->links);
 }
 
+static bool follows_link(void *context, const char *path, const struct remora_entry *entry)
+{
+    return !is_excluded(context, path, entry);
+}
+
+static int walk_tree(struct cli_tree *tree, cli_walk_fn visit, struct cli_walk_hooks hooks)
+{
+    hooks.follows = tree->follows_links ? follows_link : NULL;
+    return cli_walk_with(tree->cli, tree->from, visit, hooks, tree);
+}
+
 /* Writing */
+
+/* The copy of a Hugging Face snapshot, for example, would silently consist of dangling links. */
+static void warn_of_link(struct cli_tree *tree, const char *path, const char *target)
+{
+    if (tree->has_warned || target[0] == '/' || !cli_path_leads_out(below(tree, path), target) ||
+        cli_path_leads_out(path, target))
+        return;
+    tree->has_warned = true;
+    cli_progress_hide(&tree->cli->progress);
+    cli_warn("the symbolic link %s -> %s leads out of the copied directory; -L copies the targets of links",
+             path, target);
+}
 
 static int enter(struct cli_tree *tree, const char *path, const char *name)
 {
@@ -236,6 +259,8 @@ static int write_entry(void *context, enum cli_walk_when when, const char *path,
     }
     if (entry->kind == REMORA_DIRECTORY)
         return enter(tree, path, entry->path);
+    if (entry->kind == REMORA_SYMLINK && entry->target != NULL)
+        warn_of_link(tree, path, entry->target);
     cli_progress_file(&tree->cli->progress, path, entry->size);
     code = make(tree, path, entry);
     cli_progress_add(&tree->cli->progress, entry->size);
@@ -256,7 +281,7 @@ int cli_tree_write(struct cli_tree *tree, int root, const struct remora_entry *e
     tree->renames = (struct cli_renames){.restore = &tree->restore, .count = &tree->count};
     tree->count.directories += tree->from[0] != '\0'; /* a volume's root is no entry of it */
     if (code == 0)
-        code = cli_walk_ahead(tree->cli, tree->from, write_entry, ask_ahead, tree);
+        code = walk_tree(tree, write_entry, (struct cli_walk_hooks){.ahead = ask_ahead});
     if (code == 0)
         code = cli_renames_settle(&tree->renames, root);
     if (code == 0)
@@ -269,16 +294,10 @@ int cli_tree_write(struct cli_tree *tree, int root, const struct remora_entry *e
 
 /* Checking */
 
-struct check {
-    struct cli_tree *tree;
-    uint64_t bytes;
-};
-
 static int check_entry(void *context, enum cli_walk_when when, const char *path,
                        const struct remora_entry *entry)
 {
-    struct check *check = context;
-    struct cli_tree *tree = check->tree;
+    struct cli_tree *tree = context;
     bool directory = entry->kind == REMORA_DIRECTORY;
     struct cli_lent below_dir = {.fd = -1};
     struct stat info;
@@ -293,7 +312,7 @@ static int check_entry(void *context, enum cli_walk_when when, const char *path,
         return CLI_WALK_PAST;
     }
     exists = dir >= 0 && fstatat(dir, entry->path, &info, AT_SYMLINK_NOFOLLOW) == 0;
-    check->bytes += entry->kind == REMORA_FILE ? entry->size : 0;
+    tree->bytes += entry->kind == REMORA_FILE ? entry->size : 0;
     if (exists) {
         char shown[2 * PATH_MAX];
         int code;
@@ -313,31 +332,32 @@ static int check_entry(void *context, enum cli_walk_when when, const char *path,
 
 int cli_tree_check(struct cli_tree *tree, int root, uint64_t *ret_bytes)
 {
-    struct check check = {.tree = tree};
     int code = push_root(tree, root);
+    tree->bytes = 0;
     if (code == 0)
-        code = cli_walk(tree->cli, tree->from, true, check_entry, &check);
+        code = walk_tree(tree, check_entry, (struct cli_walk_hooks){0});
     close_tree(tree);
-    *ret_bytes = check.bytes;
+    *ret_bytes = tree->bytes;
     return code;
 }
 
 static int add_bytes(void *context, enum cli_walk_when when, const char *path,
                      const struct remora_entry *entry)
 {
-    struct check *check = context;
+    struct cli_tree *tree = context;
     if (when == CLI_WALK_LEAVE)
         return 0;
-    if (is_excluded(check->tree, path, entry))
+    if (is_excluded(tree, path, entry))
         return CLI_WALK_PAST;
-    check->bytes += entry->kind == REMORA_FILE ? entry->size : 0;
+    tree->bytes += entry->kind == REMORA_FILE ? entry->size : 0;
     return 0;
 }
 
 int cli_tree_bytes(struct cli_tree *tree, uint64_t *ret_bytes)
 {
-    struct check check = {.tree = tree};
-    int code = cli_walk(tree->cli, tree->from, true, add_bytes, &check);
-    *ret_bytes = check.bytes;
+    int code;
+    tree->bytes = 0;
+    code = walk_tree(tree, add_bytes, (struct cli_walk_hooks){0});
+    *ret_bytes = tree->bytes;
     return code;
 }

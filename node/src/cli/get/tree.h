@@ -23,6 +23,7 @@ struct cli_tree {
     /* A file was made by restoring it, and nothing of it was left out. May be NULL. */
     void (*made)(void *context, const char *path, const struct remora_entry *entry);
     void *context;
+    bool follows_links;     /* The targets of symbolic links are written instead of the links. */
     bool updates;           /* most files can be reused */
     struct cli_count count; /* of what was made */
     uint64_t excluded;      /* entries that were left out by ignore, each directory as one */
@@ -32,6 +33,8 @@ struct cli_tree {
     size_t depth, capacity;
     struct cli_renames renames; /* of a merge */
     struct cli_ids links;
+    uint64_t bytes;  /* of the files that were checked */
+    bool has_warned; /* of a symbolic link that leads out of the copy */
 };
 
 /* Into the open directory root (borrowed), which gets the metadata of `entry`, the one at from. All of it is on the disk when

@@ -23,16 +23,15 @@ struct listing {
 static void print_commit(const struct replica_pack_reader *commit)
 {
     uint64_t paths = cli_result_number(commit, "paths");
-    char token[TEXT], id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], bytes[CLI_SIZE_TEXT];
-    cli_result_text(commit, "token", token, sizeof token);
+    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], bytes[CLI_SIZE_TEXT];
     cli_result_text(commit, "commit", id, sizeof id);
     cli_result_text(commit, "node", node, sizeof node);
     cli_result_text(commit, "state", state, sizeof state);
     cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
     cli_format_size(cli_result_number(commit, "bytes"), bytes);
-    printf("%s  %-16s  %8llu %-5s  %10s%s  %s  %s\n", time, node, (unsigned long long)paths,
+    printf("%s  %-16s  %8llu %-5s  %10s%s  %s\n", time, node, (unsigned long long)paths,
            replica_plural(paths, "path", "paths"), bytes, strcmp(state, "pending") == 0 ? "  (pending)" : "",
-           id, token);
+           id);
 }
 
 static void print_page(struct listing *listing, const struct cli_result *result)

@@ -22,6 +22,24 @@ void cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
         snprintf(ret_text, CLI_SIZE_TEXT, "%.1f %s", value, UNITS[unit]);
 }
 
+void cli_format_size_short(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
+{
+    const char *unit = "KMGTPE";
+    uint64_t scale = 1024, whole, tenths;
+    while (unit[1] != '\0' && bytes > 1023 * scale) {
+        scale *= 1024;
+        unit++;
+    }
+    whole = bytes / scale;
+    tenths = 10 * whole + (bytes % scale * 10 + scale - 1) / scale;
+    if (bytes < 1024)
+        snprintf(ret_text, CLI_SIZE_TEXT, "%u", (unsigned)bytes);
+    else if (tenths < 100)
+        snprintf(ret_text, CLI_SIZE_TEXT, "%u.%u%c", (unsigned)tenths / 10, (unsigned)tenths % 10, *unit);
+    else
+        snprintf(ret_text, CLI_SIZE_TEXT, "%u%c", (unsigned)whole + (bytes % scale > 0), *unit);
+}
+
 void cli_format_duration(uint64_t seconds, char ret_text[CLI_DURATION_TEXT])
 {
     unsigned s = (unsigned)(seconds % 60), m = (unsigned)(seconds / 60 % 60);

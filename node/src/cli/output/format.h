@@ -14,6 +14,8 @@
 
 /* "0 B", "1023 B", "1.5 GiB". */
 void cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT]);
+/* "0", "1023", "1.5G", "12G": rounded up, as `du -h` prints it and `sort -h` reads it. */
+void cli_format_size_short(uint64_t bytes, char ret_text[CLI_SIZE_TEXT]);
 /* "0:07", "12:34", "1:02:03"; "> 99 days" beyond. */
 void cli_format_duration(uint64_t seconds, char ret_text[CLI_DURATION_TEXT]);
 /* "2026-11-25 04:49:34" in local time. */

@@ -1,15 +1,24 @@
 #include "cli/paths/walk.h"
 
+#include "cli/paths/entry.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #define PAGE 1000 /* entries a call, as the API gives at most */
 
+/* A directory that a walk with links is in. */
+struct level {
+    const char *real; /* its path without links */
+    const struct level *above;
+};
+
 struct walk {
     struct cli *cli;
     bool deep;
     cli_walk_fn visit;
-    void (*ahead)(void *context, const char *path, const struct remora_entry *entry); /* or NULL */
+    struct cli_walk_hooks hooks;
+    const struct level *level; /* the innermost; NULL unless links are followed */
     void *context;
     char path[REPLICA_PATH_MAX + 1];
 };
@@ -65,8 +74,25 @@ static void look_ahead(struct walk *walk, size_t size, const struct remora_entry
         *next = now;
     for (; *next < n && *next < now + CLI_WALK_AHEAD && entries[*next].kind != REMORA_DIRECTORY; ++*next)
         if (enter(walk, size, entries[*next].path))
-            walk->ahead(walk->context, walk->path, &entries[*next]);
+            walk->hooks.ahead(walk->context, walk->path, &entries[*next]);
     walk->path[size] = '\0';
+}
+
+/* Replaces a link by the entry that it leads to, which gets the link's name. */
+static int follow_link(struct walk *walk, size_t size, struct remora_entry *link)
+{
+    struct remora_entry target;
+    int code = 0;
+    if (enter(walk, size, link->path) && walk->hooks.follows(walk->context, walk->path, link) &&
+        (code = cli_entry_resolve(walk->cli, walk->path, &target)) == 0) {
+        char *real = target.path;
+        target.path = link->path;
+        link->path = real;
+        remora_entry_free(link);
+        *link = target;
+    }
+    walk->path[size] = '\0';
+    return code;
 }
 
 static int walk_page(struct walk *walk, size_t size, char **after, bool *ret_more)
@@ -75,7 +101,8 @@ static int walk_page(struct walk *walk, size_t size, char **after, bool *ret_mor
     size_t n, next = 0;
     int code = 0, error;
     error =
-        remora_list(walk->cli->remora, &walk->cli->view, walk->path, *after, PAGE, &entries, &n, ret_more);
+        remora_list(walk->cli->remora, &walk->cli->view, walk->level != NULL ? walk->level->real : walk->path,
+                    *after, PAGE, &entries, &n, ret_more);
     if (error != 0)
         return cli_call_fail(walk->cli, error, cli_path_shown(walk->path));
     if (n == 0)
@@ -84,8 +111,11 @@ static int walk_page(struct walk *walk, size_t size, char **after, bool *ret_mor
     *after = *ret_more ? strdup(entries[n - 1].path) : NULL;
     if (*ret_more && *after == NULL)
         code = cli_no_memory();
+    for (size_t i = 0; i < n && code == 0 && walk->hooks.follows != NULL; i++)
+        if (entries[i].kind == REMORA_SYMLINK)
+            code = follow_link(walk, size, &entries[i]);
     for (size_t i = 0; i < n; i++) {
-        if (code == 0 && walk->ahead != NULL)
+        if (code == 0 && walk->hooks.ahead != NULL)
             look_ahead(walk, size, entries, i, n, &next);
         if (code == 0)
             code = walk_entry(walk, size, &entries[i]);
@@ -95,8 +125,7 @@ static int walk_page(struct walk *walk, size_t size, char **after, bool *ret_mor
     return code;
 }
 
-/* walk->path, of that size, is the directory. Recursion is as deep as a path has parts: at most 2048. */
-static int walk_directory(struct walk *walk, size_t size)
+static int walk_pages(struct walk *walk, size_t size)
 {
     char *after = NULL;
     bool more = true;
@@ -104,6 +133,39 @@ static int walk_directory(struct walk *walk, size_t size)
     while (code == 0 && more)
         code = walk_page(walk, size, &after, &more);
     free(after);
+    return code;
+}
+
+static int check_cycle(const struct walk *walk, const char *real)
+{
+    for (const struct level *level = walk->level; level != NULL; level = level->above)
+        if (cli_path_is_within(level->real, real))
+            return cli_fail(
+                CLI_REFUSED,
+                "%s: this symbolic link leads to %s, a directory above it, so the copy would never end; "
+                "exclude the link, or omit -L",
+                walk->path, cli_path_shown(real));
+    return 0;
+}
+
+/* walk->path, of that size, is the directory. Recursion is as deep as a path has parts: at most 2048. */
+static int walk_directory(struct walk *walk, size_t size)
+{
+    struct remora_entry directory;
+    struct level level = {.above = walk->level};
+    int code;
+    if (walk->hooks.follows == NULL)
+        return walk_pages(walk, size);
+    code = cli_entry_resolve(walk->cli, walk->path, &directory);
+    if (code != 0)
+        return code;
+    level.real = directory.path;
+    code = check_cycle(walk, level.real);
+    walk->level = &level;
+    if (code == 0)
+        code = walk_pages(walk, size);
+    walk->level = level.above;
+    remora_entry_free(&directory);
     return code;
 }
 
@@ -119,10 +181,9 @@ int cli_walk(struct cli *cli, const char *path, bool deep, cli_walk_fn visit, vo
     return walk_from(&walk, path);
 }
 
-int cli_walk_ahead(struct cli *cli, const char *path, cli_walk_fn visit,
-                   void (*ahead)(void *context, const char *path, const struct remora_entry *entry),
-                   void *context)
+int cli_walk_with(struct cli *cli, const char *path, cli_walk_fn visit, struct cli_walk_hooks hooks,
+                  void *context)
 {
-    struct walk walk = {.cli = cli, .deep = true, .visit = visit, .ahead = ahead, .context = context};
+    struct walk walk = {.cli = cli, .deep = true, .visit = visit, .hooks = hooks, .context = context};
     return walk_from(&walk, path);
 }

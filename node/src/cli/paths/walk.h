@@ -23,11 +23,17 @@ typedef int (*cli_walk_fn)(void *context, enum cli_walk_when when, const char *p
  * returned. */
 int cli_walk(struct cli *cli, const char *path, bool deep, cli_walk_fn visit, void *context);
 
-/* The same, deep; ahead is called for each entry that is no directory some time before its visit, for whoever
- * can make use of knowing what comes next. */
 #define CLI_WALK_AHEAD 24
-int cli_walk_ahead(struct cli *cli, const char *path, cli_walk_fn visit,
-                   void (*ahead)(void *context, const char *path, const struct remora_entry *entry),
-                   void *context);
+/* Each of these functions may be NULL. */
+struct cli_walk_hooks {
+    /* Called for each entry that is no directory, up to CLI_WALK_AHEAD entries before its visit. */
+    void (*ahead)(void *context, const char *path, const struct remora_entry *entry);
+    /* Whether that symbolic link is visited as its target, under the link's path. A link that cannot be followed, or
+     * that leads back to a directory above it, ends the walk. */
+    bool (*follows)(void *context, const char *path, const struct remora_entry *entry);
+};
+/* A deep walk with hooks. */
+int cli_walk_with(struct cli *cli, const char *path, cli_walk_fn visit, struct cli_walk_hooks hooks,
+                  void *context);
 
 #endif

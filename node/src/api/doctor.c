@@ -235,6 +235,28 @@ static void look_at_views(struct api_call *call, struct doctor_report *report)
     }
 }
 
+/* Versions that were lost in background commits, until an explicit commit has reported them. */
+static void look_at_conflicts(struct api_call *call, struct doctor_report *report)
+{
+    struct node *node = api_node(call->api);
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_options *options =
+            &replica_view_info(replica_view_table_at(views, i))->options;
+        const char *path = node_mounts_path(node_get_mounts(node), &options->id);
+        struct replica_path first;
+        size_t n = node_lost_unreported(node, &options->id, &first);
+        if (n > 0)
+            doctor_say(report, "conflicts", DOCTOR_WARNING,
+                       "`remora log VOLUME --lost` lists the lost versions, and `remora restore` brings one "
+                       "back; the next `remora commit` there reports the paths and clears this warning",
+                       "background commits of %s conflicted with another writer and lost a version at %zu "
+                       "%s, first at %.*s",
+                       path != NULL ? path : options->label, n, replica_plural(n, "path", "paths"),
+                       (int)first.size, first.text);
+    }
+}
+
 static void look_at_clocks(struct api_call *call, struct doctor_report *report)
 {
     int64_t ahead_ms;
@@ -292,6 +314,7 @@ void api_doctor(struct api_call *call)
     look_at_members(call, doctor);
     look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);
+    look_at_conflicts(call, &doctor->report);
     look_at_clocks(call, &doctor->report);
     api_job(call, run_doctor, reply_doctor);
 }

@@ -33,7 +33,8 @@ static void on_committed(struct api_call *call, void *context, int code, const u
     api_pack_key(&reply, "bytes");
     api_pack_copy(&reply, &reader);
     api_pack_key(&reply, "lost");
-    api_pack_copy(&reply, &reader);
+    if (!node_lost_report(api_node(call->api), &call->view_id, &reply)) /* with those of background commits */
+        api_pack_copy(&reply, &reader);
     api_call_reply(call, &reply);
 }
 

@@ -80,6 +80,11 @@ const struct node_config *node_get_config(struct node *node);
 size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *ret_names, size_t n);
 /* Whether a majority of the control log's members is gone, as the log line control_stopped says. */
 bool node_alarm_log_is_stopped(const struct node *node);
+/* Appends to out, as an array, the paths at which commits of the view lost a version and that no explicit commit
+ * has reported, and forgets them. False: there are none, and out is unchanged. */
+bool node_lost_report(struct node *node, const struct replica_id *view, struct replica_buffer *out);
+/* The number of such paths. If there are any, *ret_first is the first, borrowed until the next commit ends. */
+size_t node_lost_unreported(struct node *node, const struct replica_id *view, struct replica_path *ret_first);
 uint64_t node_damaged_count(const struct node *node); /* contents found damaged since the start */
 void node_get_transport_stats(struct node *node, struct node_transport_stats *ret_stats);
 /* Nodes that refuse this one. While it is in no cluster, or knows nobody else there, also those of --join

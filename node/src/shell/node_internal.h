@@ -240,6 +240,8 @@ struct node {
     struct node_http *metrics;        /* NULL: not asked for */
     struct node_dashboard *dashboard; /* likewise */
     struct node_outcomes commits, reloads;
+    struct node_lost *lost; /* node_lost.c */
+    uint64_t lost_total;    /* paths with a lost version, since the start */
 
     struct node_timer *every_second; /* node_tick.c */
     struct node_space space;
@@ -398,6 +400,11 @@ void node_space_reopen(struct node *node);
 bool node_oversize_may_take(const struct node *node, const void *who);
 void node_oversize_look(struct node *node);  /* each second */
 void node_oversize_close(struct node *node); /* its requests have ended */
+
+/* node_lost.c */
+/* Takes note of the answer of a successful commit of the view (gossip/quorum.h). result is borrowed. */
+void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n);
+void node_lost_close(struct node *node);
 
 /* node_tick.c */
 int node_tick_start(struct node *node);

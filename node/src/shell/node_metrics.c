@@ -325,6 +325,9 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     struct node *node = context;
     write_cluster(page, node);
     write_outcomes(page, "commit", &node->commits);
+    counter(page, "remora_lost_versions_total",
+            "Paths at which a commit of this node conflicted with another writer, and a version was lost.",
+            node->lost_total);
     write_outcomes(page, "reload", &node->reloads);
     write_volumes(page, node);
     write_store(page, node);

@@ -259,6 +259,8 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
     context = (*at)->context;
     if (answer->final) {
         count(node, *at, answer->code);
+        if ((*at)->kind == GOSSIP_PEER_COMMIT && answer->code == 0)
+            node_lost_note(node, &(*at)->view, result, n);
         forget(node, at);
     }
     call(context, answer->code, result, n, answer->final);

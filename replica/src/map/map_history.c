@@ -2,6 +2,7 @@
 #include "map/map.h"
 
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 struct outline {
     struct replica_stamp stamp, base;
     uint64_t apply_seq;
+    uint64_t likeness; /* equal for versions that differ at most in their mtime; 0: like no other */
     char prefix;
     bool tombstone, directory, lost;
 };
@@ -23,6 +25,23 @@ struct versions {
     struct outline *items;
     size_t n, capacity;
 };
+
+/* The name of a hard link stands for a change of its object, which its entry does not show. */
+static uint64_t likeness_of(const struct replica_version *version)
+{
+    struct replica_entry entry = version->entry;
+    struct replica_buffer bytes;
+    struct replica_hash hash = {{0}};
+    if (version->tombstone || entry.kind == REPLICA_KIND_LINK)
+        return 0;
+    entry.mtime_ns = 0;
+    replica_buffer_init(&bytes);
+    replica_entry_pack(&bytes, &entry);
+    if (!bytes.failed)
+        replica_merkle_hash_bytes(bytes.data, bytes.size, &hash);
+    replica_buffer_close(&bytes);
+    return replica_u64_decode(hash.bytes);
+}
 
 static int add_version(struct versions *versions, char prefix, uint64_t seq,
                        const struct replica_version *version)
@@ -33,6 +52,7 @@ static int add_version(struct versions *versions, char prefix, uint64_t seq,
         (struct outline){.stamp = version->stamp,
                          .base = version->base,
                          .apply_seq = seq,
+                         .likeness = likeness_of(version),
                          .prefix = prefix,
                          .tombstone = version->tombstone,
                          .directory = version->entry.kind == REPLICA_KIND_DIRECTORY};
@@ -80,14 +100,23 @@ static int newest_first(const void *a, const void *b)
     return order != 0 ? order : (one->apply_seq < two->apply_seq) - (one->apply_seq > two->apply_seq);
 }
 
-/* Marks the lost versions: all but the winner, which comes first, and those that another version names as its
- * base. A directory is never lost to another one of the same name */
+/* Whether nothing is lost when newer replaces older: both are directories, or they have the same data and
+ * permissions. */
+static bool preserves(const struct outline *newer, const struct outline *older)
+{
+    return (older->directory && newer->directory) ||
+           (older->likeness != 0 && older->likeness == newer->likeness);
+}
+
+/* Marks the lost versions: all but the winner, which comes first, those that the next newer version preserves,
+ * and those that another version names as its base. A directory is never lost while its name is a directory. */
 static void mark_lost(struct versions *versions)
 {
     assert(versions->n > 0);
     for (size_t i = 1; i < versions->n; i++)
-        versions->items[i].lost =
-            !versions->items[i].tombstone && !(versions->items[i].directory && versions->items[0].directory);
+        versions->items[i].lost = !versions->items[i].tombstone &&
+                                  !preserves(&versions->items[i - 1], &versions->items[i]) &&
+                                  !(versions->items[i].directory && versions->items[0].directory);
     for (size_t i = 0; i < versions->n; i++) {
         const struct outline base = {.stamp = versions->items[i].base};
         struct outline *found =
@@ -210,9 +239,33 @@ static int visit_lost(const struct replica_map *map, const struct replica_target
     return rv;
 }
 
-/* Visits the targets named behind a prefix that are paths. */
-static int each_target(const struct replica_map *map, const struct map_key *prefix, bool all,
-                       lost_visit_fn visit, void *context)
+/* Whether the commit's own version is lost, or has replaced a lost version that its writer had not seen. */
+static bool has_loss(const struct versions *versions, const struct replica_id *commit)
+{
+    size_t own = 0;
+    while (own < versions->n && !replica_id_equal(&versions->items[own].stamp.commit, commit))
+        own++;
+    for (size_t i = own; i < versions->n; i++)
+        if (versions->items[i].lost &&
+            (i == own || replica_stamp_compare(&versions->items[i].stamp, &versions->items[own].base) > 0))
+            return true;
+    return false;
+}
+
+static int visit_loss(const struct replica_map *map, const struct replica_target_name *name,
+                      const struct replica_id *commit, lost_visit_fn visit, void *context)
+{
+    struct versions versions = {.items = NULL};
+    int rv = gather(map, name, &versions);
+    if (rv == 0 && has_loss(&versions, commit))
+        rv = visit(context, name->path, NULL);
+    free(versions.items);
+    return rv;
+}
+
+/* Visits the targets named behind a prefix that are paths: their lost versions, or (commit) the losses of one commit. */
+static int each_target(const struct replica_map *map, const struct map_key *prefix,
+                       const struct replica_id *commit, lost_visit_fn visit, void *context)
 {
     struct replica_kv_cursor *cursor;
     int rv = replica_kv_cursor_open(map->kv, &cursor);
@@ -229,7 +282,8 @@ static int each_target(const struct replica_map *map, const struct map_key *pref
             break;
         rv = map_key_parse_target(key + prefix->size, n - prefix->size, text, &name);
         if (rv == 0 && name.target == REPLICA_TARGET_PATH)
-            rv = all ? visit_lost(map, &name, visit, context) : visit(context, name.path, NULL);
+            rv = commit == NULL ? visit_lost(map, &name, visit, context)
+                                : visit_loss(map, &name, commit, visit, context);
     }
     return replica_kv_cursor_end(&cursor, rv);
 }
@@ -238,7 +292,7 @@ int replica_map_history_lost(const struct replica_map *map, lost_visit_fn visit,
 {
     struct map_key prefix;
     map_key_start(&prefix, 'x', &map->volume);
-    return each_target(map, &prefix, true, visit, context);
+    return each_target(map, &prefix, NULL, visit, context);
 }
 
 int replica_map_history_lost_by(const struct replica_map *map, const struct replica_id *commit,
@@ -247,5 +301,5 @@ int replica_map_history_lost_by(const struct replica_map *map, const struct repl
     struct map_key prefix;
     map_key_start(&prefix, 'j', &map->volume);
     map_key_append(&prefix, commit->bytes, sizeof commit->bytes);
-    return each_target(map, &prefix, false, visit, context);
+    return each_target(map, &prefix, commit, visit, context);
 }

@@ -68,20 +68,25 @@ class Visitor:
         return answer["result"] if "result" in answer else answer["error"]
 
 
-def open_browser(width=1280, height=900, dark=False):
-    """Chromium without a window, which reaches nothing but this machine."""
+def open_browser(width=1280, height=900, dark=False, proxy=None):
+    """Chromium without a window, which reaches nothing but this machine. proxy: a host name for a reverse proxy on loopback, whose
+    certificate is self-signed."""
     from selenium import webdriver
     from selenium.webdriver.chrome.service import Service
 
     options = webdriver.ChromeOptions()
     options.binary_location = CHROMIUM
+    options.accept_insecure_certs = proxy is not None
+    names = f"MAP {proxy} 127.0.0.1, " if proxy else ""
     profile = tempfile.mkdtemp(prefix="remora-browser-")
     for argument in ("--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--disable-background-networking",
                      "--disable-component-update", "--disable-sync", "--no-first-run", "--disable-extensions", f"--user-data-dir={profile}",
-                     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", f"--window-size={width},{height}"):
+                     f"--host-resolver-rules={names}MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", f"--window-size={width},{height}"):
         options.add_argument(argument)
     if os.geteuid() == 0:
         options.add_argument("--no-sandbox")  # chromium starts as root only without it
+    if proxy:
+        options.add_argument("--no-proxy-server")
     if dark:
         options.add_argument("--force-dark-mode")
     options.add_experimental_option("prefs", {"download.default_directory": profile, "download.prompt_for_download": False})

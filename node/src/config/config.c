@@ -86,6 +86,7 @@ void node_config_close(struct node_config *config)
     free(config->allow);
     free(config->metrics);
     free(config->http);
+    free(config->http_url);
     free(config->config_file);
     node_config_value_clear_join(config);
     node_config_value_clear_mounts(config);
@@ -142,6 +143,8 @@ static const struct setting SETTINGS[] = {
      "serve Prometheus metrics at this address, without authentication, e.g. 127.0.0.1:7414 (default: off)"},
     {"http", ADDRESS, AT(http), 0, 0, "ADDRESS:PORT",
      "serve the dashboard at this address, e.g. 127.0.0.1:7413; `remora dashboard` opens it (default: off)"},
+    {"http-url", PUBLIC_URL, AT(http_url), 0, 0, "URL",
+     "the dashboard's public URL behind a reverse proxy, e.g. https://ops.example/remora/ (default: none)"},
     {"zone", LABEL, AT(zone), 0, GOSSIP_ZONE_MAX, "Z",
      "this node's failure domain; voters are spread across zones"},
     {"name", LABEL, AT(name), 0, GOSSIP_NAME_MAX, "NAME",

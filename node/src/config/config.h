@@ -21,9 +21,10 @@ struct node_config {
     char *zone;
     char *name; /* for people; the host name */
     char *config_file;
-    char *allow;   /* rules of policy.h; "": none */
-    char *metrics; /* ADDRESS:PORT; NULL: none are served */
-    char *http;    /* likewise, of the page for browsers */
+    char *allow;    /* rules of policy.h; "": none */
+    char *metrics;  /* ADDRESS:PORT; NULL: none are served */
+    char *http;     /* likewise, of the page for browsers */
+    char *http_url; /* the public URL of the dashboard (public_url.h); NULL: none */
     char *join[GOSSIP_JOIN_MAX];
     size_t join_n;
     char *mounts[NODE_CONFIG_MOUNTS_MAX]; /* words of mount_words.h, with absolute directories */

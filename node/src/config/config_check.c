@@ -50,6 +50,10 @@ int node_config_check(const struct node_config *config, char **ret_message)
         code = check_limit("download-limit", config->download_limit, ret_message);
     if (code != 0)
         return code;
+    if (config->http_url != NULL && config->http == NULL)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "http-url: the dashboard is off; also set http to the address that the proxy "
+                             "forwards to, such as 127.0.0.1:7413");
     if (config->expect != 0 && config->expect % 2 == 0)
         return node_complain(
             REPLICA_E_INVALID, ret_message,

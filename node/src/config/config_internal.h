@@ -7,6 +7,7 @@
 
 enum setting_type {
     ADDRESS,
+    PUBLIC_URL,
     ALLOW,
     FILE_PATH, /* a "~" that the shell has left there is expanded */
     SOCKET,

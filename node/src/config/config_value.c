@@ -2,6 +2,7 @@
 #include "config/config_internal.h"
 #include "config/mount_words.h"
 #include "config/policy.h"
+#include "config/public_url.h"
 #include "gossip/endpoint.h"
 #include "process/home.h"
 #include "process/http.h"
@@ -276,6 +277,17 @@ static int set_address(char **field, const char *name, const char *value, char *
     return node_config_value_replace(field, value);
 }
 
+static int set_public_url(char **field, const char *name, const char *value, char **ret_message)
+{
+    struct node_public_url url;
+    const char *problem = node_public_url_parse(value, &url);
+    if (problem != NULL)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" cannot be used: %s; write a URL such as https://ops.example/remora/",
+                             name, value, problem);
+    return node_config_value_replace(field, value);
+}
+
 static int set_listen(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
     int code = set_endpoint(&config->listen, name, value, ret_message);
@@ -291,6 +303,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
     switch (setting->type) {
     case ADDRESS:
         return set_address(field, setting->name, value, ret_message);
+    case PUBLIC_URL:
+        return set_public_url(field, setting->name, value, ret_message);
     case ALLOW:
         return set_allow(config, setting->name, value, ret_message);
     case FILE_PATH:

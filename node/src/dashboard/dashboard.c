@@ -2,11 +2,15 @@
 
 #include "replica/error.h"
 
+#include <assert.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+_Static_assert(NODE_PUBLIC_URL_MAX + sizeof "/#link=" + DASHBOARD_SECRET_TEXT <= NODE_DASHBOARD_URL_MAX,
+               "a link with the longest public URL fits");
 
 #define TICK_MS 1000 /* between two looks at the node, for all browsers */
 
@@ -44,6 +48,9 @@ static int make(struct node_dashboard *dashboard, char **ret_message)
     uint8_t random[4];
     char text[2 * sizeof random + 1];
     int code;
+    if (dashboard->options.public_url != NULL &&
+        node_public_url_parse(dashboard->options.public_url, &dashboard->public_url) != NULL)
+        return REPLICA_E_INVALID;
     dashboard->address = strdup(dashboard->options.address);
     if (dashboard->address == NULL)
         return REPLICA_E_NOMEM;
@@ -102,7 +109,13 @@ static void write_url(const struct node_dashboard *dashboard, const char *secret
                       char ret_url[NODE_DASHBOARD_URL_MAX])
 {
     const char *port = strrchr(dashboard->address, ':');
+    const struct node_public_url *url = &dashboard->public_url;
     char host[128] = "";
+    if (url->origin[0] != '\0') {
+        int n = snprintf(ret_url, NODE_DASHBOARD_URL_MAX, "%s%s/#link=%s", url->origin, url->prefix, secret);
+        assert(n < NODE_DASHBOARD_URL_MAX);
+        return;
+    }
     if (strncmp(dashboard->address, "0.0.0.0:", 8) == 0 || strncmp(dashboard->address, "[::]:", 5) == 0)
         (void)gethostname(host, sizeof host - 1);
     if (host[0] == '\0')

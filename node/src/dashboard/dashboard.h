@@ -20,7 +20,8 @@ struct node_dashboard;
 
 /* What it needs of the node. */
 struct node_dashboard_options {
-    const char *address; /* as process/http.h has it */
+    const char *address;    /* as process/http.h has it */
+    const char *public_url; /* as config/public_url.h has it; NULL: there is no reverse proxy */
     /* As node_api_connect. */
     int (*connect)(void *context, const struct node_visitor *visitor, int *ret_fd);
     /* What --metrics serves, for who has no link. */

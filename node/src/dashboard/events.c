@@ -229,6 +229,7 @@ void dashboard_events_serve(struct dashboard_visitor *visitor, struct node_http_
     visitor->dashboard->streams_n++;
     node_http_request_on_over(request, on_over, stream);
     node_http_request_set(request, "Content-Type", "text/event-stream");
+    node_http_request_set(request, "X-Accel-Buffering", "no"); /* Otherwise nginx holds events back. */
     node_http_request_stream(request, 200, NODE_HTTP_ENDLESS, read_events, stream);
     dashboard_tick_soon(visitor->dashboard, true);
 }

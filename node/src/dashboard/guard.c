@@ -38,10 +38,22 @@ bool guard_host_is_ours(const char *host, const char *name)
            (name[0] != '\0' && strcasecmp(asked, name) == 0);
 }
 
+static bool is_cross_site(const char *site)
+{
+    return site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
+}
+
+bool guard_origin_is_public(const char *origin, const char *site, const char *public_origin, bool changes)
+{
+    if (public_origin[0] == '\0' || is_cross_site(site))
+        return false;
+    return origin == NULL ? !changes : strcasecmp(origin, public_origin) == 0;
+}
+
 bool guard_origin_is_ours(const char *origin, const char *site, const char *host, bool changes)
 {
     const char *from = origin;
-    if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
+    if (is_cross_site(site))
         return false;
     if (origin == NULL)
         return !changes;

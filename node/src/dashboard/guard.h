@@ -13,6 +13,10 @@ bool guard_host_is_ours(const char *host, const char *name);
  * says so. changes: the request does something, and browsers always send an Origin with those. */
 bool guard_origin_is_ours(const char *origin, const char *site, const char *host, bool changes);
 
+/* The same check for a request to the public URL, whose origin is public_origin. Host does not count, because
+ * a reverse proxy may rewrite it. */
+bool guard_origin_is_public(const char *origin, const char *site, const char *public_origin, bool changes);
+
 /* The value of Content-Disposition for a file of a volume: it is saved, never shown, under its own name as far as that is
  * harmless (RFC 6266, RFC 8187). name: n bytes, whatever they are. */
 void guard_attachment(const char *name, size_t n, struct replica_buffer *out);

@@ -2,6 +2,7 @@
 #ifndef NODE_DASHBOARD_INSIDE_H
 #define NODE_DASHBOARD_INSIDE_H
 
+#include "config/public_url.h"
 #include "dashboard/calls.h"
 #include "dashboard/dashboard.h"
 #include "dashboard/events.h"
@@ -15,6 +16,7 @@ struct node_dashboard {
     struct node_loop *loop;
     struct node_dashboard_options options;
     char *address;
+    struct node_public_url public_url; /* all parts are empty if there is none */
     char cookie[DASHBOARD_COOKIE_NAME];
     struct node_http *http;
     struct dashboard_links links;

@@ -86,6 +86,28 @@ static bool is_change(struct node_http_request *request)
     return has_method(request, "POST") || has_method(request, "DELETE");
 }
 
+/* The path without the public URL's prefix, which a reverse proxy may or may not have removed. */
+static const char *path_of(const struct node_dashboard *dashboard, struct node_http_request *request)
+{
+    const char *path = node_http_request_path(request), *prefix = dashboard->public_url.prefix;
+    size_t n = strlen(prefix);
+    return strncmp(path, prefix, n) == 0 && (path[n] == '/' || path[n] == '\0') ? path + n : path;
+}
+
+static bool has_public_origin(const struct node_dashboard *dashboard, struct node_http_request *request)
+{
+    return guard_origin_is_public(node_http_request_header(request, "Origin"),
+                                  node_http_request_header(request, "Sec-Fetch-Site"),
+                                  dashboard->public_url.origin, is_change(request));
+}
+
+static bool has_direct_origin(struct node_http_request *request, const char *host)
+{
+    return guard_origin_is_ours(node_http_request_header(request, "Origin"),
+                                node_http_request_header(request, "Sec-Fetch-Site"), host,
+                                is_change(request));
+}
+
 /* The link */
 
 static struct dashboard_link *link_of(struct node_dashboard *dashboard, struct node_http_request *request)
@@ -121,13 +143,14 @@ static void begin_session(struct node_dashboard *dashboard, struct node_http_req
 {
     const char *given = node_http_request_header(request, "Authorization"), *origin;
     const struct dashboard_link *link = NULL;
-    char cookie[sizeof dashboard->cookie + DASHBOARD_SECRET_TEXT + 128];
+    char cookie[sizeof dashboard->cookie + DASHBOARD_SECRET_TEXT + NODE_PUBLIC_URL_MAX + 128];
     if (given != NULL && strncmp(given, BEARER, strlen(BEARER)) == 0)
         link = dashboard_links_find(&dashboard->links, given + strlen(BEARER));
     if (link != NULL) {
         origin = node_http_request_header(request, "Origin");
-        snprintf(cookie, sizeof cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict; Max-Age=%llu%s",
+        snprintf(cookie, sizeof cookie, "%s=%s; Path=%s/; HttpOnly; SameSite=Strict; Max-Age=%llu%s",
                  dashboard->cookie, given + strlen(BEARER),
+                 has_public_origin(dashboard, request) ? dashboard->public_url.prefix : "",
                  (unsigned long long)(link->ends_ms - node_now_ms()) / 1000,
                  origin != NULL && strncmp(origin, "https:", 6) == 0 ? "; Secure" : "");
         node_http_request_set(request, "Set-Cookie", cookie);
@@ -151,17 +174,26 @@ static void serve_session(struct node_dashboard *dashboard, struct node_http_req
 
 /* Paths */
 
-static bool serve_page(struct node_http_request *request)
+static bool serve_page(struct node_http_request *request, const char *path)
 {
     for (size_t i = 0; i < DASHBOARD_PAGE_N; i++) {
         const struct dashboard_page_file *file = &DASHBOARD_PAGE[i];
-        if (strcmp(file->path, node_http_request_path(request)) != 0)
+        if (strcmp(file->path, path) != 0)
             continue;
         node_http_request_set(request, "Content-Type", file->type);
         node_http_request_reply_static(request, 200, file->data, file->n);
         return true;
     }
     return false;
+}
+
+/* The dashboard loads its files by relative URLs, so its own URL must end in a slash. */
+static void redirect_to_root(const struct node_dashboard *dashboard, struct node_http_request *request)
+{
+    char location[NODE_PUBLIC_URL_MAX + 2];
+    snprintf(location, sizeof location, "%s/", dashboard->public_url.prefix);
+    node_http_request_set(request, "Location", location);
+    node_http_request_reply_static(request, 308, "", 0);
 }
 
 static void serve_metrics(struct node_dashboard *dashboard, struct node_http_request *request)
@@ -175,7 +207,7 @@ static void serve_metrics(struct node_dashboard *dashboard, struct node_http_req
 
 static void serve_visitor(struct node_dashboard *dashboard, struct node_http_request *request)
 {
-    const char *path = node_http_request_path(request);
+    const char *path = path_of(dashboard, request);
     const struct dashboard_link *link = link_of(dashboard, request);
     bool reads = has_method(request, "GET");
     if (link == NULL)
@@ -193,9 +225,9 @@ static void serve_visitor(struct node_dashboard *dashboard, struct node_http_req
         dashboard_serve_refusal(request, 404, "NOTFOUND", "there is no such thing here");
 }
 
-static void set_headers(struct node_http_request *request)
+static void set_headers(struct node_http_request *request, const char *path)
 {
-    bool is_file = strcmp(node_http_request_path(request), "/file") == 0;
+    bool is_file = strcmp(path, "/file") == 0;
     node_http_request_set(request, "Content-Security-Policy", is_file ? FILE_POLICY : PAGE_POLICY);
     node_http_request_set(request, "X-Content-Type-Options", "nosniff");
     node_http_request_set(request, "X-Frame-Options", "DENY");
@@ -207,22 +239,26 @@ static void set_headers(struct node_http_request *request)
 void dashboard_serve(void *context, struct node_http_request *request)
 {
     struct node_dashboard *dashboard = context;
-    const char *path = node_http_request_path(request), *host = node_http_request_header(request, "Host");
-    bool changes = is_change(request);
+    const char *path = path_of(dashboard, request), *host = node_http_request_header(request, "Host");
+    bool changes = is_change(request), is_direct;
     char name[256] = "";
     (void)gethostname(name, sizeof name - 1);
-    set_headers(request);
-    if (!guard_host_is_ours(host, name))
-        dashboard_serve_refusal(
-            request, 421, "REFUSED",
-            "this node is not known by that name; use its address in numbers, or localhost");
+    is_direct = guard_host_is_ours(host, name);
+    set_headers(request, path);
+    if (!is_direct && !guard_host_is_ours(host, dashboard->public_url.host))
+        dashboard_serve_refusal(request, 421, "REFUSED",
+                                "this node is not known by that name; use its IP address or localhost, or "
+                                "set --http-url to the URL of your reverse proxy");
     else if (!changes && !has_method(request, "GET") && !has_method(request, "HEAD"))
         dashboard_serve_refusal(request, 405, "INVALID", "GET and POST are all that is understood here");
-    else if (!changes && serve_page(request)) /* also for who follows a link from elsewhere */
+    else if (path[0] == '\0')
+        redirect_to_root(dashboard, request);
+    else if (!changes && serve_page(request, path)) /* also for who follows a link from elsewhere */
         return;
-    else if (!guard_origin_is_ours(node_http_request_header(request, "Origin"),
-                                   node_http_request_header(request, "Sec-Fetch-Site"), host, changes))
-        dashboard_serve_refusal(request, 403, "REFUSED", "another site asks; only the page itself may");
+    else if (!has_public_origin(dashboard, request) && !(is_direct && has_direct_origin(request, host)))
+        dashboard_serve_refusal(
+            request, 403, "REFUSED",
+            "the request comes from another site; behind a reverse proxy, set --http-url to the proxy's URL");
     else if (!changes && strcmp(path, "/metrics") == 0)
         serve_metrics(dashboard, request);
     else if (strcmp(path, "/session") == 0)

@@ -16,6 +16,7 @@ static int connect_visitor(void *context, const struct node_visitor *visitor, in
 int node_page_start(struct node *node, char **ret_message)
 {
     const struct node_dashboard_options options = {.address = node->config->http,
+                                                   .public_url = node->config->http_url,
                                                    .connect = connect_visitor,
                                                    .write_metrics = node_metrics_write,
                                                    .context = node};

@@ -62,7 +62,7 @@ export function file(store, volume, path, entry) {
   async function look(at, size) {
     const what = { volume, path, at };
     const mine = ++looks;
-    mark(get, "href", address("/file", what));
+    mark(get, "href", address("file", what));
     get.hidden = false;
     if (pictureUrl !== "") URL.revokeObjectURL(pictureUrl);
     pictureUrl = "";

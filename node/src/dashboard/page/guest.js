@@ -26,7 +26,7 @@ export function guest(state, ended) {
     setTimeout(look, AGAIN_MS);
     if (document.hidden) return;
     try {
-      const figures = parse(await (await fetch("/metrics")).text());
+      const figures = parse(await (await fetch("metrics")).text());
       if (closed) return;
       draw((name, label = "") => figures.get(name)?.get(label) ?? 0, [...(figures.get("remora_volume_files")?.keys() ?? [])]);
     } catch {

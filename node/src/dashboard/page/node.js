@@ -32,12 +32,12 @@ async function ask(url, options) {
 
 /** A method that reads. @param {string} method @param {Record<string, any>} [given] */
 export function call(method, given = {}) {
-  return ask(address(`/api/${method}`, given));
+  return ask(address(`api/${method}`, given));
 }
 
 /** @param {{volume: string, path: string, at: string, directory?: boolean}} what */
 export function restore(what) {
-  return ask(address("/restore", what), { method: "POST" });
+  return ask(address("restore", what), { method: "POST" });
 }
 
 /**
@@ -46,7 +46,7 @@ export function restore(what) {
  * @param {number} most
  */
 export async function read(file, most) {
-  const response = await fetch(address("/file", file), { headers: { Range: `bytes=0-${most - 1}` } });
+  const response = await fetch(address("file", file), { headers: { Range: `bytes=0-${most - 1}` } });
   if (response.headers.get("Content-Type") === "application/json") {
     const answer = await response.json();
     throw new NodeError(answer.error[0], answer.error[1]);
@@ -58,17 +58,17 @@ export async function read(file, most) {
 
 /** Trades the secret of a link for a cookie. @param {string} secret @returns {Promise<Session>} */
 export function begin(secret) {
-  return ask("/session", { method: "POST", headers: { Authorization: `Bearer ${secret}` } });
+  return ask("session", { method: "POST", headers: { Authorization: `Bearer ${secret}` } });
 }
 
 /** @returns {Promise<Session>} */
 export function session() {
-  return ask("/session");
+  return ask("session");
 }
 
 /** @returns {Promise<Session>} */
 export function leave() {
-  return ask("/session", { method: "DELETE" });
+  return ask("session", { method: "DELETE" });
 }
 
 const SILENT_MS = 16000; // three beats of the node
@@ -88,7 +88,7 @@ export function watch(heard, changed) {
   function open() {
     if (source !== null || stopped) return;
     last = Date.now();
-    source = new EventSource("/events");
+    source = new EventSource("events");
     for (const event of ["status", "members", "transfers", "beat"])
       source.addEventListener(event, (message) => {
         last = Date.now();

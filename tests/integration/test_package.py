@@ -38,6 +38,14 @@ remora get v /doc /test/got
 diff -r /usr/share/doc/remora /test/got
 python3 -c 'import remora; print(remora.Volume.from_name("v").open("/doc/copyright").read())' | grep Apache
 python3 -c 'import fsspec; print(fsspec.open("remora://v/doc/copyright", "rt").open().read())' | grep Apache
+mkdir /test/shared
+mount --bind /run/remora /test/shared                # as a container shares the socket's directory
+systemctl restart remora
+remora --socket /test/shared/remora.sock stat v /doc
+systemctl stop remora
+systemctl start remora
+remora --socket /test/shared/remora.sock stat v /doc
+umount /test/shared
 systemctl reload remora
 dpkg --no-triggers -i /test/remora_*.deb                           # as an upgrade: it is started anew
 [ "$(systemctl show -P ExecMainPID remora)" = "$(systemctl show -P MainPID remora)" ]

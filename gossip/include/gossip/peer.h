@@ -79,6 +79,9 @@ enum gossip_peer_request_kind {
     /* volume, path: ends the pins of it and of what is below → how many; NOTFOUND: there are none */
     GOSSIP_PEER_UNPIN,
     GOSSIP_PEER_CANCEL, /* token of an earlier request whose caller has gone; no answer */
+    /* → nothing, if this node is up to date and any other voter may be stopped now. UNAVAILABLE, with the
+     * reason: not yet. BUSY: another check is running. REFUSED: this node is a cache */
+    GOSSIP_PEER_READINESS,
 };
 
 struct gossip_peer_request {

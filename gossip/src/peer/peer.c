@@ -167,6 +167,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
     free((*peer)->edits);
+    free((*peer)->readiness);
     free((*peer)->collect.before);
     free((*peer)->collect.now);
     free((*peer)->evict.recent);

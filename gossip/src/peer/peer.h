@@ -122,6 +122,7 @@ struct gossip_peer {
     struct peer_pins pins;
     struct peer_forget forget;
     struct peer_addresses addresses;
+    struct peer_readiness *readiness; /* NULL: no check is running */
 };
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -197,6 +198,17 @@ void peer_evict_touch(struct gossip_peer *peer, const struct replica_content_id 
 int peer_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,
                        struct gossip_update *update);
 int peer_release_some(struct gossip_peer *peer, struct gossip_update *update);
+
+/* readiness.c: checks whether another voter may be stopped. */
+int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_ms,
+                         struct gossip_update *update);
+void peer_readiness_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+/* Looks at a message that its module has accepted. */
+void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                            struct gossip_update *update);
+/* Ends the running check, if there is one, with that error. */
+void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
+                         struct gossip_update *update);
 
 /* heal.c: a content was found damaged and removed. It is fetched again at once if a volume that this store
  * votes for names it. */

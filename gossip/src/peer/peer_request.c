@@ -257,6 +257,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return peer_pins_end(peer, event->request, update);
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);
+    case GOSSIP_PEER_READINESS:
+        return peer_readiness_begin(peer, event->request->token, event->time.now_ms, update);
     }
     return 0;
 }

@@ -251,6 +251,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
         rv = to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
         rv = peer_request_edit_some(peer, event->time, update);
+    if (rv == 0)
+        peer_readiness_continue(peer, event->time.now_ms, update);
     return rv;
 }
 
@@ -378,6 +380,8 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     assert(update->notes_n == 0);
     if (peer->failed == 0 || peer_failed_takes(peer, event, update))
         rv = route(peer, event, update);
+    if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
+        peer_readiness_receive(peer, event, update);
     if (rv == REPLICA_E_MALFORMED || rv == REPLICA_E_DENIED) {
         peer->malformed++;
         if (event->kind == GOSSIP_PEER_EVENT_MESSAGE)

@@ -22,10 +22,12 @@ void api_cluster_node_info(struct api_call *call)
     struct gossip_member_record self;
     struct replica_buffer reply;
     struct stat data = {0}; /* who sees it by another path knows it by its numbers */
+    struct stat mount_namespace = {0};
     (void)stat(config->data, &data);
+    (void)stat("/proc/self/ns/mnt", &mount_namespace);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 11);
+    replica_pack_map(&reply, 12);
     api_pack_id(&reply, "store", &self.store);
     api_pack_cstr(&reply, "name", self.name);
     api_pack_cstr(&reply, "version", REMORA_VERSION);
@@ -35,6 +37,7 @@ void api_cluster_node_info(struct api_call *call)
     api_pack_cstr(&reply, "data", config->data);
     api_pack_uint(&reply, "data_device", data.st_dev);
     api_pack_uint(&reply, "data_inode", data.st_ino);
+    api_pack_uint(&reply, "mount_namespace", mount_namespace.st_ino);
     api_pack_int(&reply, "pid", getpid());
     api_pack_uint(&reply, "generation", self.generation);
     api_call_reply(call, &reply);
@@ -59,6 +62,21 @@ void api_cluster_init(struct api_call *call)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL,
                                           .control = {.kind = GOSSIP_CONTROL_INIT}};
     api_request(call, &request, on_init, NULL);
+}
+
+static void on_readiness(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    (void)context;
+    if (code == 0)
+        api_call_reply_nil(call);
+    else
+        api_call_fail_answer(call, NULL, code, result, n);
+}
+
+void api_cluster_ready(struct api_call *call)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_READINESS};
+    api_request(call, &request, on_readiness, NULL);
 }
 
 const char *api_cluster_member_state_name(enum gossip_member_state state)

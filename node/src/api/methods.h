@@ -9,6 +9,7 @@ void api_cluster_node_info(struct api_call *call);
 void api_cluster_init(struct api_call *call);
 void api_cluster_members(struct api_call *call);
 void api_cluster_status(struct api_call *call);
+void api_cluster_ready(struct api_call *call);
 const char *api_cluster_member_state_name(enum gossip_member_state state);
 
 /* cluster_transfers.c */

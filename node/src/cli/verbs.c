@@ -46,6 +46,8 @@ static const struct cli_option KEYGEN[] = {
 static const struct cli_option WAIT[] = {
     {0, "volume", CLI_TEXT, "V", "also wait until this volume is readable"},
     {0, "mount", CLI_FILE, "DIR", "also wait until a volume is mounted at DIR"},
+    {0, "redundant", CLI_FLAG, NULL,
+     "also wait until this node is current and any other voter may be stopped"},
     END};
 
 static const struct cli_option VOLUME_CREATE[] = {

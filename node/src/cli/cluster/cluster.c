@@ -413,6 +413,18 @@ static int try_volume(struct wait *wait, const char *volume)
     return error;
 }
 
+/* Keeps wait->result, which --json prints. */
+static int try_redundant(struct wait *wait)
+{
+    struct cli_result info = wait->result;
+    int error;
+    wait->result = (struct cli_result){0};
+    error = call_once(wait, "cluster.ready");
+    cli_result_close(&wait->result);
+    wait->result = info;
+    return error;
+}
+
 static int try_mounted(struct wait *wait, const char *path)
 {
     struct replica_id view;
@@ -431,7 +443,9 @@ static int look(struct wait *wait)
     cli_result_text(&map, "waiting", wait->lacks, sizeof wait->lacks);
     if (wait->lacks[0] != '\0')
         return REPLICA_E_UNAVAILABLE;
-    if (volume != NULL)
+    if (cli_flag(wait->cli, "redundant"))
+        error = try_redundant(wait);
+    if (error == 0 && volume != NULL)
         error = try_volume(wait, volume);
     return error == 0 && mounted != NULL ? try_mounted(wait, mounted) : error;
 }

@@ -263,12 +263,94 @@ static int fail_missing(struct cli *cli)
     return cli_fail(CLI_FAILED, "%s", text);
 }
 
+/* Whether the node runs in another mount namespace, as in a container or with systemd's PrivateTmp. A path
+ * may then be missing for the node, or name another directory. */
+static bool node_sees_other_paths(struct cli *cli)
+{
+    struct replica_pack_reader map;
+    struct cli_result info = {0};
+    struct stat own;
+    uint64_t other = 0;
+    if (remora_call(cli->remora, "node.info", NULL, 0, NULL, 0, &info.data, &info.size, NULL, NULL) == 0) {
+        cli_result_reader(&info, &map);
+        other = cli_result_number(&map, "mount_namespace");
+    }
+    cli_result_close(&info);
+    return other != 0 && stat("/proc/self/ns/mnt", &own) == 0 && own.st_ino != other;
+}
+
+static bool is_visible(const char *path)
+{
+    char text[CLI_MESSAGE_MAX];
+    struct replica_id view;
+    return is_mounted(path) || cli_mount_look_up(path, &view, text, sizeof text) == 0;
+}
+
+/* Returns 0 or an exit code. */
+static int remove_mount(struct cli *cli, const char *path)
+{
+    struct replica_buffer params;
+    struct cli_result result;
+    int code;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 2);
+    pack_timeout(&params, cli);
+    pack_text(&params, "path", path);
+    code = cli_call(cli, "mount.remove", &params, NULL, &result);
+    cli_result_close(&result);
+    return code;
+}
+
+/* Whether the node's last error says that it cannot find the mount point. */
+static bool is_path_error(struct cli *cli, const struct target *target, int error)
+{
+    return (error == REPLICA_E_NOTFOUND || error == REPLICA_E_NOTDIR) &&
+           strncmp(remora_error(cli->remora), target->path, strlen(target->path)) == 0;
+}
+
+/* The node goes first, because it restores its own mounts after a restart, and they may propagate to other
+ * containers. If the caller cannot see the result, root mounts in the caller's namespace instead. Returns an
+ * error of remora.h. */
+static int create_across_namespaces(struct cli *cli, const struct target *target)
+{
+    int error = create(cli, target, -1);
+    bool is_hidden = error == 0 && !is_visible(target->path);
+    bool is_unreachable = error == REPLICA_E_DENIED || is_path_error(cli, target, error);
+    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path) == 0))) {
+        error = create_as_root(cli, target);
+        if (error == REPLICA_E_DENIED) /* Root in a container may lack the capability. */
+            error = create(cli, target, -1);
+    }
+    if (error == 0 && !is_visible(target->path))
+        cli_warn("%s is mounted only in the node's mount namespace, so files that you write there do not "
+                 "reach the volume; mount as root, or use `remora run -v`",
+                 target->path);
+    return error;
+}
+
+static int fail_unreachable(struct cli *cli)
+{
+    return cli_fail(
+        CLI_FAILED,
+        "the node runs in another mount namespace (a container, or systemd's PrivateTmp), where it "
+        "reports \"%s\"; mount as root, or use `remora run -v`",
+        remora_error(cli->remora));
+}
+
 static int mount_target(struct cli *cli, const struct target *target)
 {
-    int error =
-        create(cli, target, cli_text(cli, "fuse-fd") != NULL ? (int)cli_number(cli, "fuse-fd", 0) : -1);
-    if (error == REPLICA_E_DENIED && geteuid() == 0 && cli_text(cli, "fuse-fd") == NULL)
-        error = create_as_root(cli, target);
+    int error;
+    if (cli_text(cli, "fuse-fd") != NULL) {
+        error = create(cli, target, (int)cli_number(cli, "fuse-fd", 0));
+    } else if (node_sees_other_paths(cli)) {
+        error = create_across_namespaces(cli, target);
+        if (is_path_error(cli, target, error))
+            return fail_unreachable(cli);
+    } else {
+        error = create(cli, target, -1);
+        if (error == REPLICA_E_DENIED && geteuid() == 0)
+            error = create_as_root(cli, target);
+    }
     if (error == REPLICA_E_DENIED && !is_read_only(cli))
         return cli_mount_fail_denied(cli, target->volume, "to read only, add --read-only");
     if (error == REPLICA_E_NOTFOUND)
@@ -328,8 +410,6 @@ static void note_view(struct cli *cli, const char *path)
 static int unmount(struct cli *cli, char path[PATH_MAX])
 {
     const char *written = cli->args.words[0];
-    struct replica_buffer params;
-    struct cli_result result;
     int code, error = 0;
     if (resolve_parent(written, path) != 0 || !is_mounted(path))
         error = resolve(written, path);
@@ -348,12 +428,7 @@ static int unmount(struct cli *cli, char path[PATH_MAX])
     if (code != 0)
         return code;
     note_view(cli, path);
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 2);
-    pack_timeout(&params, cli);
-    pack_text(&params, "path", path);
-    code = cli_call(cli, "mount.remove", &params, NULL, &result);
-    cli_result_close(&result);
+    code = remove_mount(cli, path);
     mount_point_clear_dead(path); /* of a mount that root made in the node's place */
     return code == 0 && mount_point_is_dead(path) ? refuse_unmounting(path) : code;
 }

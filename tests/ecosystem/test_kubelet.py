@@ -49,6 +49,8 @@ def pod_of(manifest, founder, user, **commands):
             container.update(command=["sh", "-c", commands[container["name"]]], args=[], securityContext={"runAsUser": user})
             container.pop("readinessProbe", None)
     for volume in spec["volumes"]:
+        if volume.pop("ephemeral", None):  # A claim needs a cluster.
+            volume["emptyDir"] = {}
         if "secret" in volume:
             del volume["secret"]
             volume["hostPath"] = {"path": os.path.join(os.path.dirname(founder.data), "secret")}
@@ -70,7 +72,8 @@ def test_a_server_begins_once_its_model_is_here(machine, founder):
 @pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="needs /dev/fuse")
 def test_a_job_works_in_a_mounted_volume_and_ends(machine, founder):
     founder.cli("volume", "create", "runs")
-    train = "echo weights > /volumes/runs/checkpoint"
+    script = next(iter(read("kubernetes/training.yaml")))["spec"]["template"]["spec"]["containers"][0]["command"][-1]
+    train = script.replace("python3 train.py /volumes/runs", "echo weights > /volumes/runs/checkpoint")
     with machine.run("training", pod_of("kubernetes/training.yaml", founder, 0, trainer=train)):
         nodes.wait_for(tell(machine, "training"), lambda: machine.status("training")["phase"] == "Succeeded")
     assert founder.cli("cat", "runs", "/checkpoint").stdout == b"weights\n"

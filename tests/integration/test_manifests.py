@@ -26,8 +26,10 @@ def commands_of(words):
         yield words
     elif words[0] == "remora":
         yield words[1:]
+    elif words[0] == "CMD":  # a health check of Compose
+        yield from commands_of(words[1:])
     elif words[:2] == ["sh", "-c"]:
-        for part in re.split(r"&&|\|\||;|\n", words[2].replace("$$", "$")):
+        for part in re.split(r"&&|\|\||[;'\n]", words[2].replace("$$", "$")):
             part = shlex.split(part.strip().removeprefix("exec "))
             if part[:1] == ["remora"]:
                 yield part[1:]
@@ -58,6 +60,14 @@ class Manifests(unittest.TestCase):
                 self.assertEqual(help_.returncode, 0)
                 for flag in (word.partition("=")[0] for word in words if word.startswith("--")):
                     self.assertRegex(help_.stdout.decode(), rf"(?m)^ .*{flag}\b")
+
+    def test_no_example_mounts_over_the_default_socket(self):
+        with open(os.path.join(CONTAINERS, "../README.md"), encoding="utf-8") as file:
+            places = re.findall(r"(?:-v \w+:|remora mount \w+ )(/[\w/]*)", file.read())
+        self.assertGreater(len(places), 5)
+        for place in places:
+            for socket in ("/run/remora/", "/run/user/1000/remora/", "/tmp/remora-1000/"):
+                self.assertFalse(socket.startswith(place.rstrip("/") + "/"), place)
 
 
 if __name__ == "__main__":

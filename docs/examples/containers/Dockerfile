@@ -1,4 +1,4 @@
-# A small image of Remora. In the repository's root:
+# A small Remora image. Build it from the root of the repository:
 #   docker build -t remora -f docs/examples/containers/Dockerfile .
 ARG BASE=docker.io/library/debian:12-slim
 
@@ -15,8 +15,8 @@ FROM $BASE
 RUN apt-get update -q && \
     apt-get install -y -q --no-install-recommends libczmq4 libfuse3-3 libleveldb1d libmicrohttpd12 libsodium23 libssl3 libsystemd0 libxxhash0 libzmq5 && \
     rm -rf /var/lib/apt/lists/*
-# A number, so that Kubernetes can tell that it is not root. Volumes that are new get owner and mode of these directories;
-# that of the socket also serves a node that runs as root, to mount.
+# The user is numeric so that Kubernetes can verify that it is not root. New container volumes inherit the owner and mode of these
+# directories. The socket directory is world-writable because a node that mounts volumes runs as root.
 RUN groupadd --gid 7410 remora && \
     useradd --uid 7410 --gid 7410 --no-create-home --home-dir /var/lib/remora remora && \
     install -d -o remora -g remora /etc/remora /var/lib/remora /volumes && \

@@ -1,14 +1,19 @@
-# Three founders, and a cache beside an application, on one machine to try it. In the repository's root:
+# A trial setup on one machine: three founders, and an application with a cache. Run it from the root of the repository:
 #   docker compose -f docs/examples/containers/compose.yaml up --build
-# On several machines each founder runs on one of its own, with an address that the others reach in place of its name.
+# In production, run each founder on its own machine, and replace its service name with an address that the others can reach.
 name: remora
 
 x-node: &node
   image: remora
   restart: unless-stopped
-  stop_grace_period: 40s # the last commits take up to --shutdown-timeout, 25 s
+  stop_grace_period: 40s # The final commits take up to --shutdown-timeout (25 s).
   depends_on:
     key: { condition: service_completed_successfully }
+
+x-founder: &founder
+  <<: *node
+  healthcheck: # Healthy means that another founder may be stopped now.
+    test: [CMD, remora, wait, --redundant, --timeout, "3"]
 
 x-founding: &founding
   REMORA_KEY: /etc/remora/cluster.key
@@ -16,26 +21,26 @@ x-founding: &founding
   REMORA_EXPECT: 3
 
 services:
-  key: # the cluster's, made once
+  key: # This service creates the cluster key once.
     image: remora
     build: { context: ../../.., dockerfile: docs/examples/containers/Dockerfile }
     entrypoint: [sh, -c, "test -e /etc/remora/cluster.key || remora keygen /etc/remora/cluster.key"]
     volumes: ["key:/etc/remora"]
 
   founder-1:
-    <<: *node
+    <<: *founder
     environment: { <<: *founding, REMORA_NAME: founder-1, REMORA_LISTEN: "tcp://founder-1:7410" }
     volumes: ["key:/etc/remora:ro", "founder-1:/var/lib/remora"]
   founder-2:
-    <<: *node
+    <<: *founder
     environment: { <<: *founding, REMORA_NAME: founder-2, REMORA_LISTEN: "tcp://founder-2:7410" }
     volumes: ["key:/etc/remora:ro", "founder-2:/var/lib/remora"]
   founder-3:
-    <<: *node
+    <<: *founder
     environment: { <<: *founding, REMORA_NAME: founder-3, REMORA_LISTEN: "tcp://founder-3:7410" }
     volumes: ["key:/etc/remora:ro", "founder-3:/var/lib/remora"]
 
-  cache: # keeps what the application reads, and can be thrown away
+  cache: # This node caches what the application reads. Its data can be deleted.
     <<: *node
     environment:
       REMORA_KEY: /etc/remora/cluster.key
@@ -44,7 +49,7 @@ services:
       REMORA_LISTEN: tcp://cache:7410
     volumes: ["key:/etc/remora:ro", "cache:/var/lib/remora", "socket:/run/remora"]
 
-  models: # a tree of plain files, the latest commit at any time; no mount and no privilege
+  models: # This service keeps the latest commit as ordinary files, without FUSE or privileges.
     image: remora
     restart: unless-stopped
     depends_on:
@@ -52,7 +57,7 @@ services:
     entrypoint: [sh, -c, "remora volume create --if-missing models && exec remora checkout models /volumes/models --follow"]
     volumes: ["socket:/run/remora", "volumes:/volumes"]
 
-  application: # yours; this one prints /volumes/models/greeting whenever there is another
+  application: # Replace this service with yours. It prints /volumes/models/greeting whenever the file changes.
     image: docker.io/library/debian:12-slim
     restart: unless-stopped
     init: true

@@ -1,4 +1,4 @@
-# The nodes that keep the volumes: three founders, each with a disk of its own. Before this, once:
+# The three founders, which store the volumes. Each has its own disk. Create the cluster key first:
 #   remora keygen cluster.key
 #   kubectl create secret generic remora-key --from-file=cluster.key
 apiVersion: v1
@@ -7,7 +7,7 @@ metadata:
   name: remora
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # they have to find each other before any of them is ready
+  publishNotReadyAddresses: true # The founders must find each other to become ready, and sidecars need them when one is down.
   selector: { app: remora }
   ports:
     - { name: control, port: 7410 }
@@ -19,7 +19,7 @@ kind: PodDisruptionBudget
 metadata:
   name: remora
 spec:
-  maxUnavailable: 1 # two of three are a majority
+  maxUnavailable: 1 # Two of three founders are a majority.
   selector:
     matchLabels: { app: remora }
 ---
@@ -30,14 +30,14 @@ metadata:
 spec:
   serviceName: remora
   replicas: 3
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel # No founder is ready until all three run, so they cannot start one by one.
   selector:
     matchLabels: { app: remora }
   template:
     metadata:
       labels: { app: remora }
     spec:
-      terminationGracePeriodSeconds: 40 # the last commits take up to --shutdown-timeout, 25 s
+      terminationGracePeriodSeconds: 40 # The final commits take up to --shutdown-timeout (25 s).
       securityContext: { runAsNonRoot: true, runAsUser: 7410, runAsGroup: 7410, fsGroup: 7410 }
       affinity:
         podAntiAffinity:
@@ -59,9 +59,13 @@ spec:
             - { name: control, containerPort: 7410 }
             - { name: data, containerPort: 7411 }
             - { name: bulk, containerPort: 7412 }
-          readinessProbe: # in its cluster, and answering
-            exec: { command: [remora, wait, --timeout, "3"] }
+          # Ready means that another founder may be stopped now. While one founder is down or catching up, no founder is ready,
+          # which pauses rolling updates and node drains. Never use this command as a liveness probe.
+          readinessProbe:
+            exec: { command: [remora, wait, --redundant, --timeout, "3"] }
             timeoutSeconds: 5
+            periodSeconds: 5
+            failureThreshold: 1
           resources:
             requests: { cpu: 250m, memory: 256Mi }
             limits: { memory: 1Gi }

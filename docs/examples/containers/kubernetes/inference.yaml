@@ -1,12 +1,16 @@
-# Servers of a model, which they map from plain files in /volumes/weights. Nothing here is privileged and nothing is mounted.
-# Before this, once: kubectl exec remora-0 -- remora volume create weights
-# A new model arrives by one commit, as `remora put weights model.gguf /model.gguf -f`; a server that is started after that reads it.
+# Model servers that map their weights from ordinary files in /volumes/weights. No container is privileged, and FUSE is not needed.
+# Create the volume first: kubectl exec remora-0 -- remora volume create weights
+# To release a new model, commit it and replace the pods:
+#   remora put -f weights model.gguf /model.gguf
+#   kubectl rollout restart deployment/inference
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: inference
 spec:
   replicas: 2
+  strategy:
+    rollingUpdate: { maxUnavailable: 0 } # An old pod serves until its replacement is ready.
   selector:
     matchLabels: { app: inference }
   template:
@@ -15,16 +19,16 @@ spec:
     spec:
       terminationGracePeriodSeconds: 40
       securityContext: { runAsNonRoot: true, runAsUser: 7410, runAsGroup: 7410, fsGroup: 7410 }
-      initContainers: # sidecars: each is there before the next one begins
+      initContainers:
         - name: remora
           image: registry.example/remora
-          restartPolicy: Always
+          restartPolicy: Always # This sidecar keeps running, and serves the model to the caches of new pods.
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REMORA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: REMORA_LISTEN, value: "tcp://0.0.0.0:7410" }
             - { name: REMORA_ADVERTISE, value: "tcp://$(POD_IP):7410" }
-            - { name: REMORA_JOIN, value: "tcp://remora:7410" } # all founders
+            - { name: REMORA_JOIN, value: "tcp://remora:7410" } # This name resolves to all founders.
             - { name: REMORA_KEY, value: /etc/remora/cluster.key }
             - { name: REMORA_CACHE_SIZE, value: 40Gi }
           startupProbe:
@@ -39,14 +43,11 @@ spec:
             - { name: socket, mountPath: /run/remora }
             - { name: data, mountPath: /var/lib/remora }
             - { name: key, mountPath: /etc/remora, readOnly: true }
-        - name: weights # one tree after another, each whole: /volumes/weights leads to the latest
+        # A pod checks out one model in its lifetime. With --follow, every pod would store the new model beside the one that its
+        # server has open, and all pods would exceed sizeLimit at the same moment. Init containers run again after a reboot.
+        - name: weights
           image: registry.example/remora
-          restartPolicy: Always
-          args: [checkout, weights, /volumes/weights, --follow]
-          startupProbe: # the first tree is complete
-            exec: { command: [test, -e, /volumes/weights] }
-            periodSeconds: 5
-            failureThreshold: 720
+          command: [sh, -c, "test -e /volumes/weights || exec remora checkout weights /volumes/weights"]
           resources: *small
           securityContext: *unprivileged
           volumeMounts:
@@ -58,12 +59,12 @@ spec:
           args: [--model, /volumes/weights/model.gguf, --host, 0.0.0.0, --port, "8080"]
           ports:
             - { name: http, containerPort: 8080 }
-          readinessProbe: # it says so once the model is loaded
+          readinessProbe: # The server is healthy once it has loaded the model.
             httpGet: { path: /health, port: http }
           volumeMounts:
             - { name: volumes, mountPath: /volumes, readOnly: true }
       volumes:
-        - { name: volumes, emptyDir: { sizeLimit: 50Gi } }
+        - { name: volumes, emptyDir: { sizeLimit: 50Gi } } # This must hold the whole volume "weights".
         - { name: socket, emptyDir: { medium: Memory } }
-        - { name: data, emptyDir: { sizeLimit: 50Gi } }
+        - { name: data, emptyDir: { sizeLimit: 50Gi } } # This must be larger than REMORA_CACHE_SIZE.
         - { name: key, secret: { secretName: remora-key, defaultMode: 0440 } }

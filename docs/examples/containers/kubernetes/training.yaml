@@ -1,32 +1,34 @@
-# A training job that works in the directory /volumes/runs. Before this, once: kubectl exec remora-0 -- remora volume create runs
-# Checkpoints are published every few seconds, at the job's end, and whenever it calls `remora.Volume.from_name("runs").commit()`.
-# To mount for the trainer, the sidecar is privileged. Where that is not allowed: `.open` and `.batch_upload` of the Python package need only the
-# socket, and inference.yaml reads without a mount.
+# A training job that writes to /volumes/runs. Create the volume first: kubectl exec remora-0 -- remora volume create runs
+# Checkpoints are committed every few seconds, and whenever the trainer calls `remora commit`. The Job succeeds only after a final commit.
+# The trainer's image needs the `remora` command, and its user must be root or in group 0 to use the socket.
+# The sidecar is privileged because it mounts the volume. Where that is not allowed, use `.open` and `.batch_upload` of the Python package,
+# which need only the socket.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: training
 spec:
-  backoffLimit: 10 # it goes on from the last checkpoint
+  backoffLimit: 10 # Each retry resumes from the last checkpoint.
   template:
     metadata:
       labels: { app: training }
     spec:
-      restartPolicy: OnFailure
-      terminationGracePeriodSeconds: 60
+      restartPolicy: OnFailure # A retry stays in the pod, where the sidecar still has the uncommitted data.
+      terminationGracePeriodSeconds: 300 # A pod that is deleted or drained has this long to commit.
       initContainers:
         - name: remora
           image: registry.example/remora
-          restartPolicy: Always # a sidecar: there before the trainer begins, and until it has ended
+          restartPolicy: Always # A sidecar starts before the trainer and stops after it.
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REMORA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: REMORA_LISTEN, value: "tcp://0.0.0.0:7410" }
             - { name: REMORA_ADVERTISE, value: "tcp://$(POD_IP):7410" }
-            - { name: REMORA_JOIN, value: "tcp://remora:7410" } # all founders
+            - { name: REMORA_JOIN, value: "tcp://remora:7410" } # This name resolves to all founders.
             - { name: REMORA_KEY, value: /etc/remora/cluster.key }
             - { name: REMORA_CACHE_SIZE, value: 40Gi }
             - { name: REMORA_MOUNT, value: "runs:/volumes/runs" }
+            - { name: REMORA_SHUTDOWN_TIMEOUT, value: "280" }
           startupProbe:
             exec: { command: [remora, wait, --mount, /volumes/runs, --timeout, "3"] }
             timeoutSeconds: 5
@@ -43,14 +45,29 @@ spec:
       containers:
         - name: trainer
           image: registry.example/trainer
-          command: [python3, train.py, /volumes/runs]
+          # Kubernetes ignores a sidecar's exit code, so the final commit must run in this container.
+          command:
+            - sh
+            - -c
+            - |
+              python3 train.py /volumes/runs &
+              trap 'kill $!; wait; remora commit --timeout 240 /volumes/runs; exit 143' TERM
+              wait $! && remora commit --timeout 240 /volumes/runs
           env:
             - { name: REMORA_SOCKET, value: /run/remora/remora.sock }
           volumeMounts:
-            - { name: volumes, mountPath: /volumes, mountPropagation: HostToContainer }
+            # readOnly does not apply to the Remora mount inside. It makes writes fail while the sidecar restarts and nothing is mounted.
+            - { name: volumes, mountPath: /volumes, mountPropagation: HostToContainer, readOnly: true }
             - { name: socket, mountPath: /run/remora }
       volumes:
         - { name: volumes, emptyDir: {} }
         - { name: socket, emptyDir: { medium: Memory } }
-        - { name: data, emptyDir: { sizeLimit: 50Gi } }
+        # This disk holds the cache and, in addition, all uncommitted data. When it is full, the trainer's writes fail. An emptyDir
+        # that exceeds its sizeLimit would instead get the pod evicted, and the uncommitted data deleted.
+        - name: data
+          ephemeral:
+            volumeClaimTemplate:
+              spec:
+                accessModes: [ReadWriteOnce]
+                resources: { requests: { storage: 100Gi } }
         - { name: key, secret: { secretName: remora-key, defaultMode: 0440 } }

@@ -1,0 +1,117 @@
+"""The commands of training.yaml and inference.yaml, run by the rules that Kubernetes documents. tests/ecosystem runs them in a kubelet."""
+import os
+import re
+import subprocess
+import unittest
+
+import yaml
+from remora import READY_S, Alone, Cluster
+from test_examples import environment
+from test_manifests import CONTAINERS
+from test_mount import FUSE
+
+# Writes a checkpoint and does not commit it. With PREEMPTED in the environment, it does so when it gets SIGTERM.
+TRAINER = """
+import os, signal, sys
+if "PREEMPTED" in os.environ:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    print("training", flush=True)
+    signal.sigwait([signal.SIGTERM])
+with open(sys.argv[1] + "/checkpoint", "w") as file:
+    file.write("weights")
+sys.exit(int(os.environ.get("STATUS", 0)))
+""".lstrip()
+
+
+def pod_of(name):
+    with open(os.path.join(CONTAINERS, "kubernetes", name), encoding="utf-8") as file:
+        return yaml.safe_load(file)["spec"]["template"]["spec"]
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse and root")
+class Training(unittest.TestCase):
+    """The trainer's exit code alone decides whether the Job succeeds, and the sidecar's disk is deleted with the pod."""
+
+    def setUp(self):
+        self.pod = pod_of("training.yaml")
+        cluster = self.enterContext(Cluster(1))
+        self.founder, self.directory = cluster[1], cluster.directory
+        self.founder.cli("volume", "create", "runs")
+        self.volumes = f"{self.directory}/volumes"
+        os.makedirs(f"{self.volumes}/runs")
+        with open(f"{self.directory}/train.py", "w", encoding="ascii") as file:
+            file.write(TRAINER)
+        self.sidecar = cluster.add("sidecar", "--mount", f"runs:{self.volumes}/runs", "--background-commit", "3600",
+                                   "--shutdown-timeout", "0").start()
+        self.addCleanup(subprocess.run, ["umount", "-l", f"{self.volumes}/runs"], capture_output=True)
+        self.sidecar.cli("wait", "--mount", f"{self.volumes}/runs", "--timeout", str(READY_S))
+
+    def start_trainer(self, timeout_s=READY_S, **variables):
+        (container,) = self.pod["containers"]
+        command = [re.sub(r"--timeout \d+", f"--timeout {timeout_s}", word).replace("/volumes", self.volumes) for word in container["command"]]
+        mount = next(mount for mount in container["volumeMounts"] if mount["name"] == "volumes")
+        mode = "ro" if mount.get("readOnly") else "rw"  # As in a container, it does not apply to mounts below.
+        enter = f'mount --rbind "$0" "$0" && mount -o remount,bind,{mode} "$0" && exec "$@"'
+        trainer = subprocess.Popen(["unshare", "--mount", "sh", "-c", enter, self.volumes, *command], cwd=self.directory,
+                                   env={**environment(self.sidecar), **variables}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(trainer.kill)
+        return trainer
+
+    def finish(self, trainer):
+        output, _ = trainer.communicate(timeout=2 * READY_S)
+        return trainer.returncode, output
+
+    def assert_committed(self):
+        self.sidecar.kill()
+        self.assertEqual(self.founder.cli("cat", "runs", "/checkpoint").stdout, b"weights")
+
+    def test_the_job_succeeds_only_when_its_checkpoint_is_committed(self):
+        self.founder.stop()
+        self.assertNotEqual(self.finish(self.start_trainer(timeout_s=1))[0], 0)
+        self.founder.start()
+        status, output = self.finish(self.start_trainer())  # restartPolicy: OnFailure
+        self.assertEqual(status, 0, output)
+        self.assert_committed()
+
+    def test_a_failed_trainer_fails_the_job(self):
+        self.assertEqual(self.finish(self.start_trainer(STATUS="9"))[0], 9)
+
+    def test_a_preempted_trainer_commits_and_does_not_complete_the_job(self):
+        trainer = self.start_trainer(PREEMPTED="1")
+        self.assertEqual(trainer.stdout.readline(), "training\n")
+        trainer.terminate()
+        self.assertEqual(self.finish(trainer)[0], 143)
+        self.assert_committed()
+
+    def test_writes_fail_while_the_sidecar_restarts(self):
+        self.sidecar.stop()
+        status, output = self.finish(self.start_trainer())
+        self.assertNotEqual(status, 0)
+        self.assertIn("Read-only file system", output)
+
+
+class Limits(unittest.TestCase):
+    def test_the_sidecar_of_the_job_uses_its_grace_period_and_has_no_size_limit(self):
+        pod = pod_of("training.yaml")
+        settings = {one["name"]: one.get("value") for one in pod["initContainers"][0]["env"]}
+        self.assertIn(pod["terminationGracePeriodSeconds"] - int(settings["REMORA_SHUTDOWN_TIMEOUT"]), range(5, 30))
+        self.assertNotIn("emptyDir", next(volume for volume in pod["volumes"] if volume["name"] == "data"))
+
+    def test_a_server_pod_never_stores_two_models(self):
+        container = next(one for one in pod_of("inference.yaml")["initContainers"] if one["name"] == "weights")
+        self.assertNotIn("restartPolicy", container)  # It runs to completion, and again after a reboot.
+        with Alone() as node:
+            volumes = f"{node.directory}/volumes"
+            os.mkdir(volumes)
+            command = [word.replace("/volumes", volumes) for word in container["command"]]
+            node.cli("volume", "create", "weights")
+            for model in b"first", b"second":
+                node.cli("put", "-f", "weights", "-", "/model.gguf", input=model)
+                subprocess.run(command, env=environment(node), check=True, timeout=READY_S, capture_output=True)
+                served = self.enterContext(open(f"{volumes}/weights/model.gguf", "rb"))
+                self.assertEqual(served.read(), b"first")
+                self.assertEqual(sum(names.count("model.gguf") for _, _, names in os.walk(volumes)), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -133,7 +133,7 @@ static void answer_message(struct gossip_member *member, uint8_t type, const str
         member_probe_relay(member, read, now_ms, update);
         break;
     case MEMBER_NACK:
-        member_probe_receive_nack(member, read);
+        member_probe_receive_nack(member, read, now_ms);
         break;
     case MEMBER_NEWS:
     case MEMBER_TWIN: /* its record said it all */
@@ -188,6 +188,7 @@ static int receive(struct gossip_member *member, const struct gossip_member_even
     if (rv != 0 || sender == NULL) /* no place for it: there is no way to answer */
         return rv;
     member_merge_note_heard(member, &read.self, event->time.now_ms);
+    member->last_sender = read.self.store;
     if (was_gone && member_is_up(sender)) /* a way has opened: perhaps to others, too */
         member_probe_try_gone(member, update);
     answer_message(member, message->type, &read, event->time.now_ms, update);

@@ -37,7 +37,9 @@
 #define MEMBER_PAGE_MAX    256 /* records of one page: at most 160 KB, below the message limit */
 #define MEMBER_HELPERS_MAX 8   /* indirect probes at once; more would be a flood at each lost packet */
 #define MEMBER_FANOUT_MAX  8   /* members told in one round */
-#define MEMBER_RELAYS_MAX  64  /* probes under way for others; a further one replaces the oldest */
+#define MEMBER_PROBES_MAX                                                                                    \
+    16 /* members probed in one period during a mass failure; a helper relays them all */
+#define MEMBER_RELAYS_MAX 64 /* probes under way for others; a further one replaces the oldest */
 /* Who suspects: the first and three that confirm, after which more change nothing */
 #define MEMBER_SUSPECTORS_MAX 4
 #define MEMBER_SUMS           64 /* parts of the table that are compared; 5,000 members: 78 in each */
@@ -128,11 +130,20 @@ struct member_suspicion {
 };
 
 struct member_probe {
-    bool active, acked, asked;
+    bool acked;
     struct replica_id target;
-    uint64_t number, due_ms, sent_ms;
+    uint64_t number;
     struct replica_id helpers[MEMBER_HELPERS_MAX];
     size_t helpers_n, nacks;
+};
+
+/* The probes of the current period: one, except during a mass failure. */
+struct member_batch {
+    struct member_probe probes[MEMBER_PROBES_MAX];
+    size_t n;
+    uint64_t due_ms, sent_ms, asked_ms;
+    bool asked;
+    bool prompt_nack; /* A NACK arrived within the unscaled timeout, so this node is not slow. */
 };
 
 struct member_relay {
@@ -176,7 +187,9 @@ struct gossip_member {
     struct member_suspicion *suspicions;
     uint32_t suspicions_capacity, suspicions_n;
     uint32_t health; /* 0: well; else how much longer this node waits, since it seems to be slow itself */
-    struct member_probe probe;
+    struct member_batch batch;
+    uint32_t failed_batches;       /* Consecutive periods in which most probes failed. */
+    struct replica_id last_sender; /* The member that this node heard from most recently. */
     struct member_relay relays[MEMBER_RELAYS_MAX];
     size_t relays_next;
     struct member_join *joins;
@@ -307,7 +320,8 @@ void member_probe_relay(struct gossip_member *member, const struct member_messag
                         struct gossip_update *update);
 void member_probe_receive_ack(struct gossip_member *member, const struct member_message_read *read,
                               uint64_t now_ms, struct gossip_update *update);
-void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read);
+void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read,
+                               uint64_t now_ms);
 /* One of those that are gone, if there is any. */
 void member_probe_try_gone(struct gossip_member *member, struct gossip_update *update);
 void member_probe_leave(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update);

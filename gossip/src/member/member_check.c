@@ -24,8 +24,11 @@ void member_check_invariants(const struct gossip_member *member)
         }
     }
     assert(suspects == member->suspicions_n);
-    assert(member->probe.helpers_n <= MEMBER_HELPERS_MAX);
-    assert(member->probe.nacks <= member->probe.helpers_n);
+    assert(member->batch.n <= MEMBER_PROBES_MAX);
+    for (size_t i = 0; i < member->batch.n; i++) {
+        assert(member->batch.probes[i].helpers_n <= MEMBER_HELPERS_MAX);
+        assert(member->batch.probes[i].nacks <= member->batch.probes[i].helpers_n);
+    }
     assert(telling == member->news[MEMBER_MOVES].n + member->news[MEMBER_DOUBTS].n);
     assert(memcmp(sums, member->sums, sizeof sums) == 0); /* what others compare their tables by */
 

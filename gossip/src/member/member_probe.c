@@ -4,7 +4,13 @@
  *     └──────────answer──────────────┴──▶ acked
  *
  * Invariant: nobody is suspected before others had the time to reach it. A lost packet, or a link that is cut
- * in one place, would otherwise be taken for a death. */
+ * in one place, would otherwise be taken for a death.
+ *
+ * Mass failure is a deviation from Lifeguard. When most members have crashed, randomly chosen helpers are dead
+ * too, and Lifeguard takes their silence for this node's own slowness: it probes up to nine times more slowly
+ * just when there is most to detect. So after a failed probe one helper is the member heard from last. If
+ * probes keep failing while a helper replies promptly, this node is healthy: it resets its health score, and
+ * doubles the number of probes per period. Each of them still goes through the steps above. */
 #include "member/member.h"
 
 #include "replica/mutant.h"
@@ -14,8 +20,9 @@
 
 /* A helper says after so much of the time for a ping that nothing has come back: its word is with who asked
  * before that one judges (Lifeguard). */
-#define NACK_AFTER_PERCENT 80
-#define LEAVE_TOLD_MAX     64 /* members that a node which goes tells itself */
+#define NACK_AFTER_PERCENT   80
+#define MASS_FAILURE_BATCHES 3  /* consecutive failed periods; packet loss alone rarely causes so many */
+#define LEAVE_TOLD_MAX       64 /* members that a node which goes tells itself */
 
 static void ping(struct gossip_member *member, const struct replica_id *to, uint64_t number,
                  struct gossip_update *update)
@@ -32,43 +39,73 @@ static uint64_t patient(const struct gossip_member *member, uint64_t ms)
     return ms * (member->health + 1);
 }
 
-static void begin_probe(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
+static void begin_batch(struct gossip_member *member, size_t n, uint64_t now_ms, struct gossip_update *update)
 {
-    const struct member_entry *target = member_table_next_target(member);
-    memset(&member->probe, 0, sizeof member->probe);
-    if (target == NULL)
-        return;
-    member->probe.active = true;
-    member->probe.target = target->about->store;
-    member->probe.number = ++member->number;
-    member->probe.due_ms = member->period_ms;
-    member->probe.sent_ms = now_ms;
-    ping(member, &member->probe.target, member->probe.number, update);
+    struct member_batch *batch = &member->batch;
+    assert(n <= MEMBER_PROBES_MAX);
+    batch->n = n < member->up_n ? n : member->up_n;
+    batch->due_ms = member->period_ms;
+    batch->sent_ms = now_ms;
+    batch->asked = batch->prompt_nack = false;
+    for (size_t i = 0; i < batch->n; i++) {
+        struct member_probe *probe = &batch->probes[i];
+        *probe = (struct member_probe){.target = member_table_next_target(member)->about->store,
+                                       .number = ++member->number};
+        ping(member, &probe->target, probe->number, update);
+    }
 }
 
-/* Helpers answer in time, if only to say that the target was silent. If they are silent, too, it may be this
- * node that does not hear */
-static void end_probe(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
+/* Suspects the targets that did not answer, and returns how many members to probe next.
+ *
+ * Helpers answer in time, if only to say that the target was silent. If they are silent, too, it may be this
+ * node that does not hear. */
+static size_t end_batch(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
 {
-    const struct member_probe *probe = &member->probe;
-    struct member_entry *target;
-    if (!probe->active || probe->acked)
-        return;
-    assert(probe->nacks <= probe->helpers_n);
-    member_merge_change_health(member, probe->helpers_n == 0 ? 1 : (int)(probe->helpers_n - probe->nacks));
-    target = member_table_find(member, &probe->target);
-    if (target != NULL)
-        member_merge_suspect(member, target, now_ms, update);
+    const struct member_batch *batch = &member->batch;
+    size_t failed = 0, silent_helpers = 0;
+    for (size_t i = 0; i < batch->n; i++) {
+        const struct member_probe *probe = &batch->probes[i];
+        struct member_entry *target = probe->acked ? NULL : member_table_find(member, &probe->target);
+        if (probe->acked)
+            continue;
+        assert(probe->nacks <= probe->helpers_n);
+        failed++;
+        silent_helpers = probe->helpers_n == 0 ? 1 : probe->helpers_n - probe->nacks;
+        if (target != NULL)
+            member_merge_suspect(member, target, now_ms, update);
+    }
+    member->failed_batches = 2 * failed > batch->n ? member->failed_batches + 1 : 0;
+    if (member->failed_batches >= MASS_FAILURE_BATCHES && batch->prompt_nack) {
+        member->health = 0;
+        return 2 * batch->n < MEMBER_PROBES_MAX ? 2 * batch->n : MEMBER_PROBES_MAX;
+    }
+    member_merge_change_health(member, (int)silent_helpers);
+    return 1;
+}
+
+static bool is_helper(const struct member_probe *probe, const struct replica_id *store)
+{
+    for (size_t i = 0; i < probe->helpers_n; i++)
+        if (replica_id_equal(&probe->helpers[i], store))
+            return true;
+    return false;
+}
+
+static void pick_helpers(struct gossip_member *member, struct member_probe *probe)
+{
+    const struct replica_id *heard = &member->last_sender;
+    probe->helpers_n = member_table_pick(member, &probe->target, member->options.indirect, probe->helpers);
+    if (member->options.health_max > 0 && member->failed_batches > 0 && probe->helpers_n > 0 &&
+        gossip_member_is_alive(member, heard) && !replica_id_equal(heard, &probe->target) &&
+        !is_helper(probe, heard))
+        probe->helpers[0] = *heard;
 }
 
 /* The direct probe was not answered in time: others try. */
-static void ask_others(struct gossip_member *member, struct gossip_update *update)
+static void ask_others(struct gossip_member *member, struct member_probe *probe, struct gossip_update *update)
 {
-    struct member_probe *probe = &member->probe;
-    assert(probe->active);
     assert(!probe->acked);
-    probe->asked = true;
-    probe->helpers_n = member_table_pick(member, &probe->target, member->options.indirect, probe->helpers);
+    pick_helpers(member, probe);
     for (size_t i = 0; i < probe->helpers_n; i++) {
         struct member_wire_send send = {.type = MEMBER_ASK,
                                         .to = probe->helpers[i],
@@ -77,6 +114,16 @@ static void ask_others(struct gossip_member *member, struct gossip_update *updat
                                         .flag = member->options.health_max > 0};
         member_wire_send(member, &send, update);
     }
+}
+
+static void ask_for_unanswered(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
+{
+    struct member_batch *batch = &member->batch;
+    batch->asked = true;
+    batch->asked_ms = now_ms;
+    for (size_t i = 0; i < batch->n; i++)
+        if (!batch->probes[i].acked)
+            ask_others(member, &batch->probes[i], update);
 }
 
 void member_probe_try_gone(struct gossip_member *member, struct gossip_update *update)
@@ -100,7 +147,7 @@ static void try_now_and_then(struct gossip_member *member, struct gossip_update 
 /* Whether this node was paused itself: then what it did not hear says nothing about others. */
 static void forgive(struct gossip_member *member, uint64_t late_ms, uint64_t now_ms)
 {
-    member->probe.active = false;
+    member->batch.n = 0;
     member->period_ms = now_ms;
     member_suspicion_extend(member, late_ms, now_ms);
     member_merge_change_health(member, 1);
@@ -111,8 +158,7 @@ static void period(struct gossip_member *member, uint64_t now_ms, struct gossip_
     uint64_t late_ms = now_ms - member->period_ms;
     if (!REPLICA_MUTANT(JUDGE_AFTER_A_PAUSE) && late_ms >= member->options.period_ms)
         forgive(member, late_ms, now_ms);
-    end_probe(member, now_ms, update);
-    begin_probe(member, now_ms, update);
+    begin_batch(member, end_batch(member, now_ms, update), now_ms, update);
     try_now_and_then(member, update);
     member->period_ms += patient(member, member->options.period_ms);
 }
@@ -136,26 +182,23 @@ void member_probe_answer_ping(struct gossip_member *member, const struct member_
     member_wire_send(member, &send, update);
 }
 
-static bool is_helper(const struct member_probe *probe, const struct replica_id *store)
+/* The unanswered probe that an ACK or NACK refers to, or NULL. */
+static struct member_probe *find_probe(struct gossip_member *member, const struct member_message_read *read)
 {
-    for (size_t i = 0; i < probe->helpers_n; i++)
-        if (replica_id_equal(&probe->helpers[i], store))
-            return true;
-    return false;
-}
-
-static bool is_of_probe(const struct member_probe *probe, const struct member_message_read *read)
-{
-    return probe->active && !probe->acked && read->number == probe->number &&
-           replica_id_equal(&read->subject, &probe->target);
+    for (size_t i = 0; i < member->batch.n; i++) {
+        struct member_probe *probe = &member->batch.probes[i];
+        if (!probe->acked && read->number == probe->number &&
+            replica_id_equal(&read->subject, &probe->target))
+            return probe;
+    }
+    return NULL;
 }
 
 /* The period need not be longer than usual any more. */
-static void acked(struct gossip_member *member, uint64_t now_ms)
+static void acked(struct gossip_member *member, struct member_probe *probe, uint64_t now_ms)
 {
-    uint64_t usual_ms = member->probe.due_ms + member->options.period_ms;
-    assert(member->probe.active);
-    member->probe.acked = true;
+    uint64_t usual_ms = member->batch.due_ms + member->options.period_ms;
+    probe->acked = true;
     member->period_ms = usual_ms > now_ms ? usual_ms : now_ms;
     member_merge_change_health(member, -1);
 }
@@ -163,10 +206,11 @@ static void acked(struct gossip_member *member, uint64_t now_ms)
 void member_probe_receive_ack(struct gossip_member *member, const struct member_message_read *read,
                               uint64_t now_ms, struct gossip_update *update)
 {
+    struct member_probe *probe = find_probe(member, read);
     bool direct = replica_id_equal(&read->subject, &read->self.store);
-    if (is_of_probe(&member->probe, read)) {
-        if (direct || is_helper(&member->probe, &read->self.store))
-            acked(member, now_ms);
+    if (probe != NULL) {
+        if (direct || is_helper(probe, &read->self.store))
+            acked(member, probe, now_ms);
         return; /* no other ping has that number */
     }
     for (size_t i = 0; direct && i < MEMBER_RELAYS_MAX; i++) {
@@ -225,11 +269,14 @@ static void send_nacks(struct gossip_member *member, uint64_t now_ms, struct gos
     }
 }
 
-void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read)
+void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read,
+                               uint64_t now_ms)
 {
-    struct member_probe *probe = &member->probe;
-    if (is_of_probe(probe, read) && is_helper(probe, &read->self.store) && probe->nacks < probe->helpers_n)
-        probe->nacks++;
+    struct member_probe *probe = find_probe(member, read);
+    if (probe == NULL || !is_helper(probe, &read->self.store) || probe->nacks == probe->helpers_n)
+        return;
+    probe->nacks++;
+    member->batch.prompt_nack |= now_ms <= member->batch.asked_ms + member->options.timeout_ms;
 }
 
 /* Time */
@@ -242,10 +289,11 @@ void member_probe_start(struct gossip_member *member, uint64_t now_ms)
 
 static uint64_t ask_ms(const struct gossip_member *member)
 {
-    const struct member_probe *probe = &member->probe;
-    return probe->active && !probe->acked && !probe->asked
-               ? probe->sent_ms + patient(member, member->options.timeout_ms)
-               : UINT64_MAX;
+    const struct member_batch *batch = &member->batch;
+    for (size_t i = 0; i < batch->n && !batch->asked; i++)
+        if (!batch->probes[i].acked)
+            return batch->sent_ms + patient(member, member->options.timeout_ms);
+    return UINT64_MAX;
 }
 
 void member_probe_tick(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
@@ -253,7 +301,7 @@ void member_probe_tick(struct gossip_member *member, uint64_t now_ms, struct gos
     if (now_ms >= member->period_ms)
         period(member, now_ms, update);
     if (now_ms >= ask_ms(member))
-        ask_others(member, update);
+        ask_for_unanswered(member, now_ms, update);
     send_nacks(member, now_ms, update);
     bury(member, now_ms, update);
 }

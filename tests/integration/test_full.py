@@ -1,5 +1,6 @@
 """A full disk is refused by name (exit 5), the node keeps serving what it has, and goes on by itself when there is room again. Real file
 systems of a fixed size: needs root to mount them."""
+import json
 import os
 import random
 import shutil
@@ -8,6 +9,7 @@ import tempfile
 import time
 import unittest
 
+import metrics
 import remora
 from disks import MIB, REFUSED, Disk
 from test_mount import FUSE, mounted
@@ -29,6 +31,13 @@ class Capacity(unittest.TestCase):
 
     def refused(self, node, *arguments, **options):
         self.assertRegex(node.cli(*arguments, check=5, **options).stderr, b"no (space|room)|no majority .* has room")
+
+    def stored(self, node):
+        with node.api() as api:
+            return api.call("cluster.status")["contents"]["bytes"]
+
+    def room_findings(self, node):
+        return [finding for finding in json.loads(node.cli("doctor", "--json", check=None).stdout)["findings"] if finding["check"] == "room"]
 
     def test_of_one_voter(self):
         node = remora.Node(self.directory, "n", remora.free_ports(1)[0], ["--capacity", "8M"]).start()
@@ -75,6 +84,54 @@ class Capacity(unittest.TestCase):
         for node in cluster.nodes[:3]:
             with node.api() as api:
                 self.assertLessEqual(api.call("cluster.status")["contents"]["bytes"], 8 * MIB)
+
+    def test_voters_that_history_has_filled_say_so(self):
+        """The volume has 6 MiB of files and 6 MiB of history, which leaves no space for 12 MiB more."""
+        cluster = remora.Cluster(3, arguments=["--capacity", "20M"])
+        self.addCleanup(cluster.close)
+        voters, ports = cluster.nodes[:], remora.free_ports(3)
+        for voter, port in zip(voters, ports):
+            voter.arguments += ["--metrics", f"127.0.0.1:{port}"]
+        cluster.start()
+        cluster[1].cli("volume", "create", "v")
+        for name in ("old", "new"):
+            cluster[1].cli("put", "v", self.file(name, 6 * MIB), "/f", "-f")
+        for voter in voters:
+            voter.cli("cat", "v", "/f")
+            remora.wait_for("both versions arrive", lambda: self.stored(voter) >= 12 * MIB)
+            self.assertEqual(self.room_findings(voter), [])
+        large = self.file("large", 12 * MIB)
+
+        def reports_refusal(voter, port):
+            return ("warning voter_full" in voter.tail() and
+                    metrics.parse(metrics.get(port)[1])["remora_space_refusals_total"] > 0 and
+                    [f for f in self.room_findings(voter) if f["state"] == "wrong" and "history takes up to 6 MiB" in f["text"]])
+
+        def reporting():
+            return sum(bool(reports_refusal(voter, port)) for voter, port in zip(voters, ports))
+
+        writer = cluster.add("writer").start()
+        writer.wait_cluster()
+        self.assertRegex(writer.cli("put", "v", large, "/large", check=5).stderr,
+                         rb"raise --capacity .* history .* takes up to 6 MiB on a voter: .* --history 0")
+        remora.wait_for("a majority of the voters reports its refusal", lambda: reporting() >= 2)
+        self.assertNotIn("voter_full", writer.tail())
+
+    def test_a_voter_that_refuses_its_own_writes_says_so(self):
+        node = remora.Node(self.directory, "n", remora.free_ports(1)[0], ["--capacity", "8M"]).start()
+        node.cli("volume", "create", "v")
+        node.cli("put", "v", self.file("deleted", 5 * MIB), "/deleted")
+        node.cli("rm", "v", "/deleted")
+        large = self.file("large", 5 * MIB)
+        for source in (large, "-"):  # a file is refused by the put, a stream by its commit
+            with self.subTest(source), open(large, "rb") as f:
+                self.assertEqual(self.room_findings(node), [])
+                self.assertRegex(node.cli("put", "v", source, "/large", input=f.read(), check=5).stderr,
+                                 rb"history .* takes up to 5 MiB on this node: .* --history 0")
+                self.assertEqual([finding["state"] for finding in self.room_findings(node)], ["wrong"])
+                self.assertIn("it stores 5 MiB of the 8 MiB that --capacity allows", node.tail())
+                self.assertEqual(node.stop(), 0)
+                node.start()
 
 
 class Full(unittest.TestCase):

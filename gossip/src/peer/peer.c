@@ -1,6 +1,7 @@
 /* Making a peer out of its modules, and what the shell reads of it between steps. */
 #include "peer/peer.h"
 
+#include "gossip/space.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -232,6 +233,12 @@ static int compare_ms(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
     return (x > y) - (x < y);
+}
+
+struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)
+{
+    return (struct gossip_space_status){.refusals = peer->quorum.space_refusals,
+                                        .history_bytes = quorum_space_history_bytes(&peer->quorum)};
 }
 
 bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms)

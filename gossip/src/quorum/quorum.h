@@ -135,7 +135,8 @@ struct gossip_quorum {
     /* By how much our clock was ahead of others' when their answers came: a ring */
     int64_t ahead_ms[QUORUM_CLOCKS];
     size_t ahead_n;
-    uint64_t batch; /* of the step in course */
+    uint64_t batch;          /* of the step in course */
+    uint64_t space_refusals; /* See gossip_space_status. */
     struct offer *offers;
     size_t offers_n, offers_capacity;
     struct offered *offered;
@@ -149,6 +150,8 @@ void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum
                         struct replica_views *views, const struct gossip_principal *self, uint64_t seed);
 void gossip_quorum_close(struct gossip_quorum *quorum);
 void quorum_voter_close(struct attached_voting *voting);
+/* quorum_space.c: the size of the history of all volumes that this node votes for. */
+uint64_t quorum_space_history_bytes(const struct gossip_quorum *quorum);
 
 enum gossip_quorum_event_kind {
     GOSSIP_QUORUM_EVENT_START, /* takes up the commits that an earlier life left in flight */

@@ -19,6 +19,7 @@ struct verdict {
     struct replica_dot dot;              /* KNOWN */
     uint64_t missing, arrived;           /* PENDING: contents, bytes */
     const struct replica_closure *stuck; /* PENDING, and nothing comes in any more; else NULL */
+    uint64_t history_bytes;              /* REFUSED for lack of space: quorum_space_history_bytes */
     bool carried; /* READY: all of the closure travels in the record, so nothing has to be kept for it */
 };
 
@@ -41,7 +42,7 @@ static void send_prepared(const struct attached_volume *attached,
     struct replica_buffer payload;
     assert(verdict.verdict == QUORUM_VERDICT_REFUSED || !attached->voting->is_checking);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 13);
+    replica_pack_array(&payload, 14);
     replica_pack_id(&payload, &attached->id);
     replica_pack_id(&payload, commit);
     replica_pack_uint(&payload, configuration->epoch);
@@ -54,6 +55,7 @@ static void send_prepared(const struct attached_volume *attached,
     replica_pack_uint(&payload, verdict.missing);
     replica_pack_uint(&payload, verdict.arrived);
     pack_lacking(&payload, verdict.stuck);
+    replica_pack_uint(&payload, verdict.history_bytes);
     gossip_update_send(update, writer, GOSSIP_MODULE_QUORUM, QUORUM_PREPARED, &payload,
                        (verdict.verdict == QUORUM_VERDICT_READY && !verdict.carried) ||
                            verdict.verdict == QUORUM_VERDICT_KNOWN);
@@ -323,8 +325,10 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         prepare->done = true;
     } else if (time.now_ms >= prepare->report_at_ms && prepare->no_space) {
         answer_prepare(attached, volume, prepare,
-                       (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = REPLICA_E_NOSPACE}, time,
-                       update);
+                       (struct verdict){.verdict = QUORUM_VERDICT_REFUSED,
+                                        .code = REPLICA_E_NOSPACE,
+                                        .history_bytes = quorum_space_history_bytes(quorum)},
+                       time, update);
         prepare->report_at_ms = time.now_ms + REPORT_MS;
     } else if (time.now_ms >= prepare->report_at_ms) {
         answer_prepare(
@@ -410,6 +414,8 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
     bool allowed = gossip_principal_may(event->message.from, volume->name, true);
     *ret_verdict = (struct verdict){.verdict = QUORUM_VERDICT_REFUSED,
                                     .code = allowed ? quorum->failed : REPLICA_E_DENIED};
+    if (ret_verdict->code == REPLICA_E_NOSPACE)
+        ret_verdict->history_bytes = quorum_space_history_bytes(quorum);
     if (ret_verdict->code != 0)
         return 0;
     if (epoch != volume->configuration.epoch || phase != (uint64_t)volume->configuration.phase) {

@@ -198,10 +198,12 @@ static void count_piece(struct attached_voting *voting, const struct replica_con
 }
 
 /* A content found no space here: the writers whose closures need it hear that at once. */
-static void note_no_space(struct attached_voting *voting, const struct replica_content_id *content)
+static void note_no_space(struct gossip_quorum *quorum, struct attached_voting *voting,
+                          const struct replica_content_id *content)
 {
     for (size_t i = 0; i < voting->prepares_n; i++)
         if (replica_closure_lacks(&voting->prepares[i].closure, content)) {
+            quorum->space_refusals += !voting->prepares[i].no_space;
             voting->prepares[i].no_space = true;
             voting->prepares[i].report_at_ms = 0;
         }
@@ -288,7 +290,7 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
         cross_off(attached->voting, &event->content);
         break;
     case GOSSIP_QUORUM_EVENT_NO_SPACE:
-        note_no_space(attached->voting, &event->content);
+        note_no_space(quorum, attached->voting, &event->content);
         break;
     default:
         break;

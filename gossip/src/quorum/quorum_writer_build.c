@@ -2,6 +2,7 @@
  * proposal. */
 #include "quorum/quorum_writer.h"
 
+#include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REASON_MAX (REPLICA_PATH_MAX + 512)
+#define REASON_MAX (REPLICA_PATH_MAX + 512 + GOSSIP_SPACE_ADVICE_SIZE)
 #define MIB        ((uint64_t)1 << 20)
 
 /* SETTLING */
@@ -56,14 +57,14 @@ static const char *why_unsettled(int code)
 }
 
 static void describe_unsettled(struct replica_view *view, const struct gossip_quorum_event *event, int code,
-                               char ret_text[REASON_MAX])
+                               const char *advice, char ret_text[REASON_MAX])
 {
     char text[REPLICA_PATH_MAX + 1], name[REPLICA_PATH_MAX + 2] = "a file with several names";
     struct replica_path path;
     if (replica_view_draft_path(view, event->draft, text, &path) == 0 && path.size > 0)
         snprintf(name, sizeof name, "/%s", path.text);
-    snprintf(ret_text, REASON_MAX, "%s (%llu MiB): %s", name,
-             (unsigned long long)((event->size + MIB - 1) / MIB), why_unsettled(code));
+    snprintf(ret_text, REASON_MAX, "%s (%llu MiB): %s%s", name,
+             (unsigned long long)((event->size + MIB - 1) / MIB), why_unsettled(code), advice);
 }
 
 int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -85,8 +86,12 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
     }
     if (event->code != 0) { /* BUSY, of a draft: readers hold the space that it needs */
         const int code = event->code == REPLICA_E_BUSY ? GOSSIP_COMMIT_NO_SPACE_YET : event->code;
-        char reason[REASON_MAX];
-        describe_unsettled(view, event, code, reason);
+        char reason[REASON_MAX], advice[GOSSIP_SPACE_ADVICE_SIZE] = "";
+        if (code == REPLICA_E_NOSPACE) {
+            quorum->space_refusals++;
+            gossip_space_advise(quorum_space_history_bytes(quorum), "this node", advice);
+        }
+        describe_unsettled(view, event, code, advice, reason);
         return quorum_writer_end_fail(quorum, commit, code, reason, update);
     }
     rv = replica_view_settle(view, event->draft, &event->blob, event->size, event->mtime_ns, &update->log);

@@ -1,6 +1,7 @@
 /* A commit's round of prepares: voters are asked to hold the closure, and what they answer is weighed. */
 #include "quorum/quorum_writer.h"
 
+#include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -8,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REASON_MAX     512
+#define REASON_MAX     768
 #define PROGRESS_SHARE 2 /* how often the bytes of a commit may come to one voter and still be progress */
 
 void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
@@ -104,14 +105,30 @@ static gossip_seat_set collect_codes(const struct commit *commit, bool definite,
     return all;
 }
 
-static void describe_refusal(int code, const struct gossip_volume *volume, char ret_text[REASON_MAX])
+static void describe_full_voters(const struct commit *commit, const struct gossip_volume *volume,
+                                 char ret_text[REASON_MAX])
+{
+    char advice[GOSSIP_SPACE_ADVICE_SIZE];
+    uint64_t history_bytes = 0;
+    for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
+        if (commit->answers[i].history_bytes > history_bytes)
+            history_bytes = commit->answers[i].history_bytes;
+    gossip_space_advise(history_bytes, "a voter", advice);
+    snprintf(
+        ret_text, REASON_MAX,
+        "no majority of the voters of \"%s\" has room for it; the drafts are kept: raise --capacity or free "
+        "disk space on the voters%s",
+        volume->name, advice);
+}
+
+static void describe_refusal(const struct commit *commit, int code, const struct gossip_volume *volume,
+                             char ret_text[REASON_MAX])
 {
     if (code == REPLICA_E_DENIED)
         snprintf(ret_text, REASON_MAX, "this node's credential may not write to the volume \"%s\"",
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
-        snprintf(ret_text, REASON_MAX,
-                 "no majority of the voters of \"%s\" has room for it; the drafts are kept", volume->name);
+        describe_full_voters(commit, volume, ret_text);
     else if (code == REPLICA_E_BUSY)
         snprintf(ret_text, REASON_MAX,
                  "the voters of \"%s\" keep too much that is not committed yet; the drafts are kept",
@@ -136,7 +153,7 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_volume *volume, int code, struct gossip_update *update)
 {
     char reason[REASON_MAX];
-    describe_refusal(code, volume, reason);
+    describe_refusal(commit, code, volume, reason);
     return quorum_writer_end_fail(quorum, commit, code == REPLICA_E_LIMIT ? REPLICA_E_NOSPACE : code, reason,
                                   update);
 }
@@ -293,6 +310,8 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
     }
     note_answer(commit, seat, &prepared, event->time, &again);
     quorum_writer_gone_note(quorum, commit, seat, reader);
+    if (reader->offset < reader->size) /* Earlier releases do not send this field. */
+        replica_pack_read_uint(reader, UINT64_MAX, &commit->answers[seat].history_bytes);
     if (reader->failed)
         return REPLICA_E_MALFORMED;
     if (again) /* what is ready at once needs no patience */

@@ -4,6 +4,7 @@
 #include "api/methods.h"
 #include "files/files.h"
 #include "mount/mount.h"
+#include "shell/node_full.h"
 
 #include "replica/contents_files.h"
 #include "replica/plural.h"
@@ -73,6 +74,7 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
     const struct node_capacity capacity = node_space_measure(api_node(call->api));
     const char *refused = node_files_refused(node_get_files(api_node(call->api)));
     struct gossip_member_record self;
+    char usage[NODE_FULL_TEXT];
     if (refused != NULL)
         doctor_say(
             report, "reads", DOCTOR_WRONG,
@@ -80,13 +82,18 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
             "--capacity); programs that read through a mount are told ENOSPC meanwhile",
             "in the last ten minutes there was %s", refused);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
-    if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 || capacity.free > 0)
+    if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
+        (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
         return;
-    doctor_say(report, "room", DOCTOR_WRONG,
-               "raise --capacity, free the disk, or give its seats to others (`remora volume voters --set`)",
-               "it votes, holds %llu MiB of contents, and has no room for more: without a majority that has, "
-               "nothing large can be put",
-               (unsigned long long)(capacity.held >> 20));
+    node_full_describe(api_node(call->api), usage);
+    doctor_say(
+        report, "room", DOCTOR_WRONG,
+        "raise --capacity, free disk space, lower --history (0 frees all history within two minutes), or "
+        "move volumes to other voters (`remora volume voters --set`)",
+        "this voter %s: %s",
+        capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
+                          : "has no room for more file data",
+        usage);
 }
 
 static void look_at_cluster(struct api_call *call, struct doctor_report *report)

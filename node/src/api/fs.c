@@ -1,5 +1,6 @@
 /* Edits of a view, versions of a path, and what callers are told of both. */
 #include "api/fs.h"
+#include "shell/node_full.h"
 
 #include "mount/mount.h"
 #include "process/loop.h"
@@ -88,12 +89,14 @@ static void show(struct replica_path path, char ret_text[SHOWN_TEXT])
 void api_fs_fail_path(struct api_call *call, struct replica_path path, int code, const uint8_t *result,
                       size_t n)
 {
-    char text[SHOWN_TEXT];
+    char text[SHOWN_TEXT], history[GOSSIP_SPACE_ADVICE_SIZE] = "";
     show(path, text);
+    if (code == REPLICA_E_NOSPACE)
+        node_full_advise(api_node(call->api), history);
     if (n > 0)
         api_call_fail_answer(call, text, code, result, n);
     else
-        api_call_fail(call, code, "%s: %s", text, advice(code));
+        api_call_fail(call, code, "%s: %s%s", text, advice(code), history);
 }
 
 void api_fs_fail_space(struct api_call *call, struct replica_path path,

@@ -11,6 +11,7 @@
  * A content that no name leads to is collected after a while. That is why not all is read first and named
  * then: each slice is small enough to be named before that. */
 #include "api/fs.h"
+#include "shell/node_full.h"
 
 #include "replica/contents_files.h"
 #include "replica/contents_files_source.h"
@@ -474,8 +475,10 @@ static void on_space(struct api_call *call, void *context, int code, const uint8
     (void)context;
     if (code == 0)
         begin_slice(call);
-    else if (!api_call_wait_for_space(call, &putting->space, code, begin_slice))
+    else if (!api_call_wait_for_space(call, &putting->space, code, begin_slice)) {
+        node_full_note_put(api_node(call->api));
         fail_put(call, REPLICA_E_NOSPACE, result, n);
+    }
 }
 
 /* A cache may be full, but only of what others have, too: then the peer lets go of some. */

@@ -22,6 +22,7 @@
  *   node_page.c      the page for browsers
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
+ *   node_full.c      reports that this voter refuses commits for lack of space
  *   node_tick.c      what is looked after every second
  *   node_shutdown.c  signals, the last commits */
 #ifndef NODE_NODE_INTERNAL_H
@@ -36,6 +37,7 @@
 #include "process/http.h"
 #include "process/log.h"
 #include "shell/node.h"
+#include "shell/node_full.h"
 #include "store/store.h"
 
 #include <pthread.h>
@@ -155,6 +157,7 @@ struct node_space {
     bool low, critical;
     bool restoring; /* a job makes the reserve anew */
     bool no_files;  /* none can be opened: the process has as many open as it may */
+    struct node_full full;
 };
 
 struct node {

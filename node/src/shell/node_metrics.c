@@ -230,6 +230,8 @@ static void write_store(struct replica_buffer *page, struct node *node)
     gauge(page, "remora_disk_full", "1 while writes end with NOSPACE.", node->space.low);
     gauge(page, "remora_store_failed", "1 after a write or sync failed: the node votes no more.",
           node->failed != 0);
+    counter(page, "remora_space_refusals_total",
+            "Commits and puts that this voter refused for lack of space.", node_full_refusals(node));
     counter(page, "remora_syncs_total", "Times that the disk was told to keep what was written.",
             node->syncs);
     counter(page, "remora_damaged_contents_total", "Found damaged or missing, and set aside.",

@@ -47,13 +47,23 @@ static int resolve(const char *written, char ret_path[PATH_MAX])
     return errno == ENOTCONN || errno == ECONNABORTED ? resolve_parent(written, ret_path) : errno;
 }
 
+/* The attribute cannot be used here: reading it blocks if the node is stalled. gVisor reports every FUSE mount with the
+ * type "fuse" and the source "none". */
+static bool may_be_volume(const struct mntent *entry)
+{
+    const char *source = entry->mnt_fsname;
+    if (strcmp(entry->mnt_type, "fuse") == 0)
+        return strcmp(source, "none") == 0 || strncmp(source, "remora:", strlen("remora:")) == 0;
+    return strcmp(entry->mnt_type, "fuse.remora") == 0;
+}
+
 static bool is_mounted(const char *path)
 {
     FILE *file = setmntent("/proc/self/mounts", "re");
     const struct mntent *entry;
     bool found = false;
     while (file != NULL && !found && (entry = getmntent(file)) != NULL)
-        found = strcmp(entry->mnt_dir, path) == 0 && strcmp(entry->mnt_type, "fuse.remora") == 0;
+        found = strcmp(entry->mnt_dir, path) == 0 && may_be_volume(entry);
     if (file != NULL)
         endmntent(file);
     return found;

@@ -1,4 +1,4 @@
-"""Writes the reference in docs/python.md anew, from the docstrings: python3 node/python/reference.py"""
+"""Regenerates the reference in docs/python.md from the docstrings: python3 node/python/reference.py"""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(HERE, "src"))
 
 
 def _signature(name: str, function: Any) -> str:
-    """As somebody would call it."""
+    """Returns the signature without annotations."""
     parameters = [
         parameter.replace(annotation=inspect.Parameter.empty)
         for parameter in inspect.signature(function).parameters.values()
@@ -34,7 +34,7 @@ def _described(name: str, thing: Any) -> list[str]:
     has_twin = hasattr(thing, "aio") or type(thing).__name__ in ("method", "iterator_method")
     words, _, example = text.rpartition("\n\n")
     text = f"{words}\n\n```python\n{textwrap.dedent(example)}\n```"
-    return [f"### {_signature(name, function)}", *(["*Also for asyncio: `.aio`.*", ""] if has_twin else [""]), text, ""]
+    return [f"### {_signature(name, function)}", *(["*asyncio variant: `.aio`.*", ""] if has_twin else [""]), text, ""]
 
 
 def reference() -> str:

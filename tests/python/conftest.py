@@ -4,7 +4,9 @@
 """
 import importlib
 import importlib.util
+import itertools
 import os
+import re
 import sys
 
 import pytest
@@ -18,6 +20,8 @@ _spec = importlib.util.spec_from_file_location("nodes", os.path.join(HERE, "../i
 nodes = importlib.util.module_from_spec(_spec)
 sys.modules["nodes"] = nodes
 _spec.loader.exec_module(nodes)
+
+_numbers = itertools.count()
 
 
 @pytest.fixture(scope="module")
@@ -36,5 +40,14 @@ def node(shared_node, monkeypatch):
 @pytest.fixture
 def volume(node, request):
     """An empty volume."""
-    name = request.node.name.replace("[", "-").replace("]", "")[:60]
+    name = re.sub(r"[^\w-]", "-", request.node.name)[:50] + f"-{next(_numbers)}"
     return package.Volume.from_name(name, create_if_missing=True)
+
+
+@pytest.fixture
+def fs(volume):
+    """An fsspec file system for remora:// URLs."""
+    fsspec = pytest.importorskip("fsspec")
+    fsspec.register_implementation("remora", "remora.fsspec.RemoraFileSystem", clobber=True)  # An installed package registers itself.
+    fsspec.get_filesystem_class("remora").clear_instance_cache()  # A cached instance has the socket of an earlier node.
+    return fsspec.filesystem("remora", skip_instance_cache=True)

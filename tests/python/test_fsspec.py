@@ -6,12 +6,6 @@ import remora
 fsspec = pytest.importorskip("fsspec")
 
 
-@pytest.fixture
-def fs(volume):
-    fsspec.register_implementation("remora", "remora.fsspec.RemoraFileSystem", clobber=True)  # an installed package says so itself
-    return fsspec.filesystem("remora", skip_instance_cache=True)
-
-
 def test_urls(fs, volume):
     url = f"remora://{volume.name}"
     with fsspec.open(f"{url}/d/table.csv", "w") as file:
@@ -79,6 +73,26 @@ def test_volumes_of_a_node_that_tells_the_first_page_only(fs, monkeypatch):
     assert fs.ls("", detail=False) == ["a", "b"]
 
 
+def test_open_files_have_a_size(fs, volume):
+    path = f"{volume.name}/f"
+    fs.pipe(path, b"0123456789")
+    for mode in ("rb", "r+b", "ab"):
+        with fs.open(path, mode) as file:
+            assert file.size == 10
+    assert [fs.cat_file(path, start=-4), fs.cat_file(path, end=-8), fs.cat_file(path, 5, 4), fs.tail(path, 2)] == [b"6789", b"01", b"", b"89"]
+
+
+def test_a_sharded_zarr_array(fs, volume):
+    """zarr reads the index of a shard from the shard's end."""
+    zarr, numpy = pytest.importorskip("zarr", minversion="3"), pytest.importorskip("numpy")
+    url, values = f"remora://{volume.name}/array", numpy.arange(64 * 64).reshape(64, 64)
+    zarr.create_array(url, shape=values.shape, dtype=values.dtype, chunks=(8, 8), shards=(32, 32))[:] = values
+    zarr.open_array(url, mode="r+")[3, 5] = values[3, 5] = -1
+    array = zarr.open_array(url, mode="r")
+    assert (array[:10, 4:12] == values[:10, 4:12]).all()
+    assert (array[:] == values).all()
+
+
 def test_tables_of_pandas(fs, volume):
     pandas = pytest.importorskip("pandas")
     table = pandas.DataFrame({"x": range(1000)})
@@ -87,13 +101,13 @@ def test_tables_of_pandas(fs, volume):
 
 
 try:  # fsspec's own suite of what every file system does; Debian 12's version has none yet
-    from fsspec.tests.abstract import AbstractCopyTests, AbstractFixtures, AbstractGetTests, AbstractPipeTests, AbstractPutTests
+    from fsspec.tests import abstract
 except ImportError:
     pass
 else:
 
-    class Fixtures(AbstractFixtures):
-        @pytest.fixture(scope="class")
+    class Fixtures(abstract.AbstractFixtures):
+        @pytest.fixture
         def fs(self, shared_node):
             fsspec.register_implementation("remora", "remora.fsspec.RemoraFileSystem", clobber=True)
             remora.Volume.from_name("abstract", create_if_missing=True, socket=shared_node.socket)
@@ -103,14 +117,6 @@ else:
         def fs_path(self):
             return "abstract"
 
-    class TestCopy(AbstractCopyTests, Fixtures):
-        pass
-
-    class TestGet(AbstractGetTests, Fixtures):
-        pass
-
-    class TestPut(AbstractPutTests, Fixtures):
-        pass
-
-    class TestPipe(AbstractPipeTests, Fixtures):
-        pass
+    # Every class of the suite runs, including those that later versions add.
+    globals().update({f"Test{name}": type(f"Test{name}", (suite, Fixtures), {})
+                      for name, suite in vars(abstract).items() if name.startswith("Abstract") and name.endswith("Tests")})

@@ -1,4 +1,6 @@
 """A program that works in mounted directories, and publishes them by the volume's calls."""
+import contextlib
+import ctypes
 import os
 import subprocess
 import sys
@@ -51,6 +53,60 @@ def test_options_are_for_mounts(volume, node, tmp_path):
         put(node, volume, "/models/n", "more")
         part.reload()
         assert sorted(os.listdir(place)) == ["m", "n"]
+
+
+@contextlib.contextmanager
+def fuse_mount(path, kind="fuse", source="none"):
+    """Yields the descriptor of a FUSE mount that has no server yet. By default it is listed as gVisor lists mounts."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    path.mkdir()
+    fd = os.open("/dev/fuse", os.O_RDWR)
+    options = f"fd={fd},rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other"
+    assert libc.mount(source.encode(), bytes(path), kind.encode(), 0, options.encode()) == 0, os.strerror(ctypes.get_errno())
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+        libc.umount2(bytes(path), 2)  # MNT_DETACH
+
+
+@pytest.fixture
+def own_mounts_only(tmp_path, monkeypatch):
+    """Hides the mounts of other tests that run on this machine."""
+    candidates = remora.mounts._candidates
+    monkeypatch.setattr("remora.mounts._candidates", lambda: [one for one in candidates() if one.path.startswith(str(tmp_path))])
+
+
+def test_a_mount_without_a_subtype(volume, node, tmp_path, own_mounts_only, caplog):
+    """It is found by its attribute, although a foreign mount does not answer."""
+    place = tmp_path / "data"
+    with node.api() as api, fuse_mount(tmp_path / "stalled"), fuse_mount(place) as fd:
+        view = api.call("view.open", volume=volume.name, label="plain")["view"]
+        api.call("mount.create", fds=[fd], view=view, path=str(place), fd=0)
+        (place / "mine").write_text("mine")
+        assert volume.commit().paths == 1
+        put(node, volume, "/theirs", "theirs")
+        volume.reload()
+        assert sorted(os.listdir(place)) == ["mine", "theirs"]
+        api.call("mount.remove", view=view)
+    assert caplog.text == ""
+
+
+def test_unrelated_mounts_do_not_block_a_commit(volume, node, tmp_path, own_mounts_only, monkeypatch, caplog):
+    monkeypatch.setattr("remora.mounts.PROBE_S", 0.2)
+    with fuse_mount(tmp_path / "plain"), fuse_mount(tmp_path / "other-node", "fuse.remora", "remora:other"), \
+            fuse_mount(tmp_path / "sshfs", "fuse.sshfs"), node.api() as api:
+        volume.commit()
+        assert caplog.text == ""  # The node has no view that could be mounted, so nothing was probed.
+        api.call("view.open", volume=volume.name, label="mounted elsewhere")
+        volume.commit()
+        assert sorted(os.path.basename(record.args[0]) for record in caplog.records) == ["other-node", "plain"]
+
+
+def test_a_stalled_mount_without_a_subtype_is_unmounted(node, tmp_path):
+    with fuse_mount(tmp_path / "data"):
+        assert b"does not answer" in node.cli("umount", "--timeout", "1", str(tmp_path / "data")).stderr
+        assert not os.path.ismount(tmp_path / "data")
 
 
 PROGRAM = """

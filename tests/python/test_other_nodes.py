@@ -51,6 +51,7 @@ def test_a_part_is_read_without_the_rest(place):
     with fsspec.open("remora://v/in-parts", "rb", socket=second.socket) as file:
         file.seek(SIZE // 2)
         assert file.read(1000) == data[SIZE // 2 :][:1000]
+        assert file.size == SIZE
         assert not is_here(second, "in-parts")
         file.seek(-10, os.SEEK_END)
         assert file.read() == data[-10:]

@@ -2,6 +2,7 @@
 import io
 import mmap
 import os
+import tempfile
 
 import pytest
 
@@ -101,6 +102,40 @@ def test_a_pipe_is_read_to_its_end(volume):
         sink.write(b"y" * 1000)
         sink.close()
     assert volume.open("rest").read() == "x" * 999 + "y" * 1000
+
+
+@pytest.mark.parametrize("size", [10, 100_000])
+def test_a_file_object_at_its_end_is_uploaded_from_the_start(volume, size):
+    data = os.urandom(size)
+    with tempfile.TemporaryFile() as file, tempfile.SpooledTemporaryFile() as spooled, volume.batch_upload() as batch:
+        sources = {"buffer": io.BytesIO(), "file": file, "spooled": spooled, "middle": io.BytesIO()}
+        for name, source in sources.items():
+            source.write(data)
+            batch.put_file(source, name)
+        sources["middle"].seek(4)
+        batch.put_file(sources["buffer"], "again", mode=0o100600)  # Modal's client also accepts an st_mode.
+        batch.put_file(io.BytesIO(), "empty")
+    assert {entry.path: volume.open(entry.path, "rb").read() for entry in volume.listdir()} == {
+        "buffer": data, "file": data, "spooled": data, "again": data, "middle": data[4:], "empty": b""}
+
+
+def test_a_batch_drops_nothing(volume, tmp_path):
+    with volume.batch_upload() as batch:
+        batch.put_directory(tmp_path, "/empty")
+    with pytest.raises(remora.Invalid, match="has ended"):
+        batch.put_file(io.BytesIO(b"late"), "/late")
+    assert [entry.path for entry in volume.listdir()] == ["empty"]
+
+
+def test_a_file_object_that_accepts_little_at_a_time(volume):
+    class Slow(io.BytesIO):
+        def write(self, data):
+            return super().write(data[:4])
+
+    put(volume, f=b"0123456789")
+    copy, progress = Slow(), []
+    assert volume.read_file_into_fileobj("f", copy, progress_cb=lambda advance: progress.append(advance)) == 10
+    assert (copy.getvalue(), progress) == (b"0123456789", [4, 4, 2])
 
 
 def test_files_are_pythons_own(volume):

@@ -7,7 +7,7 @@
         notes.write("seen by everybody after the commit")
     volume.commit()
 
-A node has to run beside the program (`remora node`). docs/python.md is the manual.
+A node must run on the same machine (`remora node`). docs/python.md is the manual.
 """
 
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, VolumeInfo, Warmth

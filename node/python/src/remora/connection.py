@@ -1,8 +1,8 @@
-"""One connection to the node's socket, which all threads of a process share.
+"""The connection to the node's socket, which all threads of a process share.
 
-The node speaks MessagePack-RPC (docs/api.md). Calls of several threads overlap: whoever waits for an answer while
-nobody else reads the socket reads it for all. So there is no thread of our own, and a process may fork at any time;
-the child opens a connection of its own.
+The protocol is MessagePack-RPC (docs/api.md). Requests of several threads overlap. One of the waiting threads reads
+the socket and delivers the replies to all of them. The connection therefore needs no thread of its own, and the
+process can fork at any time. The child opens its own connection.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def _own_default() -> str:
 
 
 def default_socket() -> str:
-    """REMORA_SOCKET, or where this user's node has its socket by default."""
+    """Returns REMORA_SOCKET, or else the default socket of this user's node."""
     return os.environ.get("REMORA_SOCKET") or _own_default()
 
 
@@ -72,18 +72,18 @@ def _connect(path: str) -> socket.socket:
 
 
 class Call:
-    """A request whose answer has not come yet."""
+    """A request that is waiting for its reply."""
 
     def __init__(self, number: int) -> None:
         self.number = number
         self.answered = False
-        self.error: OSError | None = None
+        self.error: tuple[str, str] | None = None  # The symbol and the message.
         self.result: Any = None
         self.descriptor = -1
 
 
 class Connection:
-    """Raises Unavailable if no node answers. `lost` tells whether the node has gone since."""
+    """The constructor raises Unavailable if no node answers. `lost` tells whether the node has stopped since then."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -103,12 +103,12 @@ class Connection:
         self._last_number = 0
 
     def leave_to_parent(self) -> None:
-        """In a fork. The node must see the connection end with the parent, so the child may not keep it open."""
+        """Runs in a forked child. The connection must end when the parent exits, so the child closes its copy."""
         self.lost = True
         self._socket.close()
 
     def is_lost(self) -> bool:
-        """Looks whether the node has ended meanwhile, as far as that can be known."""
+        """Checks without blocking whether the node has closed the connection."""
         with self._changed:
             if not self.lost and not self._is_read:
                 try:
@@ -121,11 +121,11 @@ class Connection:
             return self.lost
 
     def forget_view(self, view: bytes) -> None:
-        """Closes a view with the next call. The garbage collector may say this at any moment, so it takes no lock."""
+        """Closes a view with the next request. The garbage collector can call this at any time, so it takes no lock."""
         self._unused_views.append(view)
 
     def begin(self, method: str, params: dict[str, Any], descriptors: Sequence[int] = ()) -> Call:
-        """Sends a request; `end` is to be called for it. The descriptors may be closed afterwards."""
+        """Sends a request. The caller must call `end` for it, and may close the descriptors at once."""
         with self._changed:
             closing = [(self._next_number(), self._unused_views.popleft()) for _ in range(len(self._unused_views))]
             call = Call(self._next_number())
@@ -136,14 +136,16 @@ class Connection:
         return call
 
     def end(self, call: Call) -> tuple[Any, int]:
-        """Waits for the answer: the result, and the descriptor that came with it, or -1."""
+        """Waits for the reply, and returns its result and its descriptor, or -1 if it has none."""
         try:
             self._wait(call)
         finally:
             with self._changed:
                 self._calls.pop(call.number, None)
         if call.error is not None:
-            raise call.error
+            # An exception that one of these frames referenced would form a cycle through its traceback. The cycle
+            # would keep the callers' variables alive, and delay the closing of files that they drop.
+            raise exception_of(*call.error)
         return call.result, call.descriptor
 
     def _send(self, message: list[Any], descriptors: Sequence[int]) -> None:
@@ -239,5 +241,5 @@ class Connection:
                 os.close(descriptor)
             return
         if error is not None:
-            call.error = exception_of(error[0], error[1])
+            call.error = (error[0], error[1])
         call.result, call.descriptor, call.answered = result, descriptor, True

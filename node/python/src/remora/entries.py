@@ -1,4 +1,4 @@
-"""What volumes and directories hold, as values."""
+"""The values that the calls of a volume return."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _TYPES = {
 
 @dataclass(frozen=True)
 class FileEntry:
-    """A file or directory of a volume; `path` begins at the volume's root, without a slash."""
+    """A file or directory. `path` is relative to the volume's root and has no leading slash."""
 
     path: str
     type: FileEntryType
@@ -84,7 +84,7 @@ class VolumeInfo:
 
 @dataclass(frozen=True)
 class Warmth:
-    """Files that a node was told to bring here. `missing` is how many bytes were not here when it began."""
+    """The files of a prefetch. `missing` is the number of bytes that were not on this node when it started."""
 
     files: int
     size: int
@@ -93,7 +93,7 @@ class Warmth:
 
 @dataclass(frozen=True)
 class Pin:
-    """A path of a volume that stays on this machine. `present` is how many of its bytes are here."""
+    """A path that is protected from eviction on this machine. `present` is the number of its bytes that are cached."""
 
     path: str
     files: int
@@ -103,8 +103,8 @@ class Pin:
 
 @dataclass(frozen=True)
 class Commit:
-    """A commit. `lost` names paths that somebody else committed as well: theirs or ours is the older one, and is
-    kept in the volume's history (`remora log VOL PATH`)."""
+    """The result of a commit. `lost` lists the paths that another writer committed concurrently. The older of the
+    two versions is kept in the volume's history (`remora log VOL PATH`)."""
 
     id: str
     paths: int
@@ -114,7 +114,7 @@ class Commit:
 
 @dataclass(frozen=True)
 class LogEntry:
-    """A commit as the volume's log tells it."""
+    """A commit in the volume's log."""
 
     id: str
     time: datetime

@@ -1,8 +1,8 @@
-"""What can go wrong, as Python names it.
+"""All errors are subclasses of OSError.
 
-Where Python has a class of its own for an error, that one is raised: FileNotFoundError, FileExistsError,
-IsADirectoryError, NotADirectoryError, PermissionError, or an OSError with its errno (ENOSPC, EFBIG, EROFS,
-ENOTEMPTY). The classes here are for what only a cluster has; they are OSErrors, too.
+If Python has a class for an error, the package raises that class: FileNotFoundError, FileExistsError,
+IsADirectoryError, NotADirectoryError, PermissionError, or OSError with an errno (ENOSPC, EFBIG, EROFS, ENOTEMPTY).
+The following classes cover the errors that are specific to a cluster.
 """
 
 from __future__ import annotations
@@ -18,25 +18,26 @@ class Error(OSError):
 
 
 class Unavailable(Error):
-    """No node answers, or no majority of a volume's voters. Nothing was changed; try again later. If the node ended
-    during a call, though, that call may have been carried out."""
+    """The node, or a majority of the volume's voters, does not answer. Nothing was changed, and the call can be
+    retried. The exception is a node that stopped during the call: that call may have taken effect."""
 
 
 class Gone(Unavailable):
-    """The node ended while it was asked: what was asked may have been done."""
+    """The node stopped during a request, which may have taken effect."""
 
 
 class Indeterminate(Error):
-    """A commit was under way, and how it ends is not known yet: the node goes on with it, `Volume.log` shows it."""
+    """The outcome of a commit is not known yet. The node continues the commit, and `Volume.log` shows the result."""
 
 
 class Conflict(Error):
-    """Somebody else's use or change is in the way: a file that changes while it is read, a volume that exists and
-    is another one than was asked for."""
+    """The call conflicts with another program's use or change. Examples are a file that changes while it is read,
+    and an existing volume that differs from the requested one."""
 
 
 class Invalid(Error, ValueError):
-    """An argument that cannot be: a name with a slash, a path that leads out of the volume."""
+    """An argument is invalid, such as a volume name with a slash, or a path or symbolic link that leads out of the
+    volume. This class is also a ValueError."""
 
 
 _ERRNOS = {
@@ -68,7 +69,7 @@ _CLASSES = {
 
 
 def exception_of(symbol: str, message: str, path: str | None = None) -> OSError:
-    """The exception for an error of the local API. OSError picks its own subclass by errno."""
+    """Returns the exception for an error of the local API. OSError selects its subclass by errno."""
     if symbol in _ERRNOS:
         number = _ERRNOS[symbol]
         return OSError(number, os.strerror(number), path) if path is not None else OSError(number, message)

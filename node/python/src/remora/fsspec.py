@@ -1,38 +1,66 @@
-"""remora://VOLUME/PATH, for pandas, pyarrow, Dask, zarr and whatever else reads URLs by fsspec.
+"""remora://VOLUME/PATH for pandas, pyarrow, Dask, zarr and every other library that opens URLs through fsspec.
 
     pandas.read_parquet("remora://tables/2026/part-0.parquet")
 
-There is no commit in fsspec, so each file that is written is one when it is closed, as are mkdir, rm, mv and cp. The
-files that a `with fs.transaction:` writes are one commit at its end (of each volume), and none if the block fails.
+fsspec has no commit call. Each written file is therefore committed when it is closed, and mkdir, rm, mv and cp commit
+before they return. The files that a `with fs.transaction:` block writes are committed at its end, with one commit per
+volume, and not at all if the block raises.
 """
 
 from __future__ import annotations
 
 import errno
-import io
-import os
+from collections.abc import Iterator
 from datetime import datetime, timezone
-from typing import IO, Any, cast
+from glob import has_magic
+from typing import Any
 
+from fsspec.compression import compr  # type: ignore
+from fsspec.core import get_compression  # type: ignore
 from fsspec.spec import AbstractFileSystem  # type: ignore
 from fsspec.utils import stringify_path  # type: ignore
 
 from .connection import default_socket
-from .entries import FileEntry, FileEntryType
-from .errors import Error
-from .streams import CHUNK, InPlace, open_file, open_local
+from .edits import Edits, Place, error_at
+from .errors import Error, Invalid
+from .publishing import Publication, RemoraTransaction
+from .streams import open_reader
 from .view import View, call, list_volumes
+from .writers import CompressingWriter, Mode, TextWriter, abandoning
 
-_KINDS = {FileEntryType.FILE: "file", FileEntryType.DIRECTORY: "directory", FileEntryType.SYMLINK: "link"}
+_TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
 
-def _split(path: str) -> tuple[str, str]:
-    volume, _, inside = path.partition("/")
-    return volume, inside
+def _is_outage(problem: OSError) -> bool:
+    """Whether an error says nothing about the path. fsspec would report such a path as missing or empty."""
+    return isinstance(problem, Error) and not isinstance(problem, Invalid)
+
+
+class _WalkFailed(Exception):
+    """Carries an outage through fsspec's `walk`, which ignores every OSError."""
+
+
+class _Pairing:
+    """Runs fsspec's `copy` without copying, to learn which target it assigns to each source. The rules for patterns,
+    lists and trailing slashes depend on the version of fsspec."""
+
+    def __init__(self, fs: RemoraFileSystem) -> None:
+        self._fs = fs
+        self.pairs: list[tuple[Place, Place]] = []
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._fs, name)
+
+    def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
+        self.pairs.append((self._fs._place(path1), self._fs._place(path2)))
+
+
+def _as_text(paths: Any) -> Any:
+    return [stringify_path(path) for path in paths] if isinstance(paths, (list, tuple)) else stringify_path(paths)
 
 
 class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no types
-    """`socket` is the node's, else REMORA_SOCKET, else this user's default."""
+    """`socket` is the node's socket. The default is REMORA_SOCKET, or else the user's default socket."""
 
     protocol = "remora"
     root_marker = ""
@@ -41,9 +69,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def __init__(self, socket: str | None = None, **options: Any) -> None:
         super().__init__(**options)
         self._socket = socket or default_socket()
-        self._views: dict[str, View] = {}
-        self._together: dict[str, _Commit] = {}  # by volume, of one transaction
-        self._together_files: Any = None  # fsspec's list of that transaction's files: each has another one
+        self._transaction: RemoraTransaction | None = None
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -53,137 +79,142 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         for prefix in ("remora://", "remora::"):
             if text.startswith(prefix):
                 text = text[len(prefix) :]
-        return text.strip("/")
+        return "/".join(name for name in text.split("/") if name not in ("", "."))
 
-    # Reading: one view a volume, always at the latest commit
+    @classmethod
+    def _place(cls, path: Any) -> Place:
+        volume, _, inside = cls._strip_protocol(path).partition("/")
+        return Place(volume, inside)
 
-    def _view(self, volume: str) -> View:
-        if not volume:
-            raise IsADirectoryError(21, "name a volume: remora://VOLUME/PATH")
-        view = self._views.setdefault(volume, View(self._socket, volume=volume, read_only=True))
-        view.refresh()
-        return view
+    # Reading
 
-    def _volumes(self) -> list[dict[str, Any]]:
-        return [{"name": one["name"], "size": 0, "type": "directory"} for one in list_volumes(self._socket)]
+    def _find(self, path: Any, follow: bool) -> tuple[View, str, dict[str, Any]]:
+        """Returns a view of the latest commit, the path without symbolic links, and its entry.
+
+        Views are not reused, because the name of a volume can pass to another volume at any time."""
+        place = self._place(path)
+        if not place.volume:
+            raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
+        view = View(self._socket, volume=place.volume, read_only=True)
+        found, entry = view.locate(place.path, follow)
+        if entry is None:
+            raise error_at(errno.ENOENT, place)
+        view.held = True  # A restart of the node is then an error, instead of another version in the middle of a read.
+        return view, found, entry
 
     @staticmethod
-    def _described(volume: str, entry: FileEntry) -> dict[str, Any]:
+    def _described(name: str, entry: dict[str, Any]) -> dict[str, Any]:
         return {
-            "name": f"{volume}/{entry.path}".rstrip("/"),
-            "size": entry.size if entry.type == FileEntryType.FILE else 0,
-            "type": _KINDS.get(entry.type, "other"),
-            "mode": entry.mode,
-            "mtime": entry.mtime_ns / 1e9,
+            "name": name,
+            "size": entry["size"] if entry["kind"] == "file" else 0,
+            "type": _TYPES.get(entry["kind"], "other"),
+            "mode": entry["mode"],
+            "mtime": entry["mtime_ns"] / 1e9,
         }
 
-    def info(self, path: str, **_options: Any) -> dict[str, Any]:
-        volume, inside = _split(self._strip_protocol(path))
-        if not volume:
+    def info(self, path: str, follow: bool = False, **_options: Any) -> dict[str, Any]:
+        """Describes a symbolic link itself, unless `follow` is set."""
+        name = self._strip_protocol(path)
+        if not name:
             return {"name": "", "size": 0, "type": "directory"}
-        found = self._view(volume).call("fs.stat", path=inside)[0]
-        return self._described(volume, FileEntry.of(inside, {**found, "name": ""}))
+        return self._described(name, self._find(name, follow)[2])
 
-    def ls(self, path: str, detail: bool = True, **_options: Any) -> list[Any]:
-        volume, inside = _split(self._strip_protocol(path))
-        if not volume:
-            found = self._volumes()
-        else:
-            view = self._view(volume)
-            first = view.call("fs.stat", path=inside)[0]
-            if first["kind"] == "directory":
-                found = [self._described(volume, FileEntry.of(inside, entry)) for entry in self._list(view, inside)]
-            else:
-                found = [self._described(volume, FileEntry.of(inside, {**first, "name": ""}))]
-        return found if detail else [entry["name"] for entry in found]
+    def _type(self, path: str, follow: bool) -> str | None:
+        try:
+            return str(self.info(path, follow)["type"])
+        except OSError as problem:
+            if _is_outage(problem):
+                raise
+            return None
 
-    @staticmethod
-    def _list(view: View, directory: str) -> list[dict[str, Any]]:
-        entries: list[dict[str, Any]] = []
-        while True:
-            after = {"after": entries[-1]["name"]} if entries else {}
-            answer, _ = view.call("fs.list", path=directory, limit=1000, **after)
-            entries += answer["entries"]
-            if not answer["more"]:
-                return entries
+    def exists(self, path: str, **_options: Any) -> bool:
+        return self._type(path, follow=False) is not None
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path, follow=True) == "file"
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path, follow=True) == "directory"
+
+    def size(self, path: str) -> int:
+        return int(self.info(path, follow=True)["size"])
 
     def modified(self, path: str) -> datetime:
-        return datetime.fromtimestamp(self.info(path)["mtime"], timezone.utc)
+        return datetime.fromtimestamp(self.info(path, follow=True)["mtime"], timezone.utc)
 
     def created(self, path: str) -> datetime:
-        """A volume keeps no time of creation: that of the last change."""
+        """Returns the modification time, because a volume stores no creation time."""
         return self.modified(path)
 
     def ukey(self, path: str) -> str:
-        volume, inside = _split(self._strip_protocol(path))
-        return str(self._view(volume).call("fs.stat", path=inside)[0]["stamp"])
+        return str(self._find(path, follow=True)[2]["stamp"])
 
-    # Writing: one commit each
-
-    def _change(self, volume: str, verb: str, **params: Any) -> None:
-        view = View(self._socket, volume=volume)
+    def ls(self, path: str, detail: bool = True, _walks: bool = False, **_options: Any) -> list[Any]:
+        """Lists a symbolic link itself, unless the path ends with a slash."""
         try:
-            view.call(verb, writes=True, **params)
-            view.commit()
-        finally:
-            view.close()
+            found = self._list(self._strip_protocol(path), follow=_walks or stringify_path(path).endswith("/"))
+        except OSError as problem:
+            if _walks and _is_outage(problem):
+                raise _WalkFailed from problem
+            raise
+        return found if detail else [entry["name"] for entry in found]
 
-    def mkdir(self, path: str, create_parents: bool = True, **_options: Any) -> None:
-        volume, inside = _split(self._strip_protocol(path))
-        if not inside:
-            call(self._socket, "volume.create", name=volume)
-        else:
-            self._make(volume, inside, False, create_parents)
+    def _list(self, name: str, follow: bool) -> list[dict[str, Any]]:
+        if not name:
+            return [{"name": one["name"], "size": 0, "type": "directory"} for one in list_volumes(self._socket)]
+        view, path, entry = self._find(name, follow)
+        if entry["kind"] != "directory":
+            return [self._described(name, entry)]
+        return [self._described(f"{name}/{entry['name']}", entry) for entry in view.entries(path)]
 
-    def _make(self, volume: str, inside: str, exist_ok: bool, parents: bool = True) -> None:
-        if not exist_ok and self.exists(f"{volume}/{inside}"):
-            raise FileExistsError(17, os.strerror(17), f"{volume}/{inside}")
-        self._change(volume, "fs.mkdir", path=inside, parents=parents)
+    def walk(self, path: str, *arguments: Any, **options: Any) -> Iterator[Any]:
+        """Follows a symbolic link at `path`, but no links below it."""
+        try:
+            yield from super().walk(path, *arguments, **{**options, "_walks": True})
+        except _WalkFailed as failure:
+            handler = options.get("on_error")
+            if callable(handler):
+                handler(failure.__cause__)
+            elif handler != "omit":
+                raise failure.__cause__ or failure from None
 
-    def makedirs(self, path: str, exist_ok: bool = False) -> None:
-        volume, inside = _split(self._strip_protocol(path))
-        if inside:
-            self._make(volume, inside, exist_ok)
-        else:
-            call(self._socket, "volume.create", name=volume, if_missing=exist_ok)
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
+        """`start` and `end` have the same meaning as in a slice."""
+        if options.get("compression"):
+            return bytes(super().cat_file(path, start, end, **options))
+        with self.open(path, "rb", **options) as file:
+            first, last, _ = slice(start, end).indices(file.size)
+            file.seek(first)
+            return bytes(file.read(max(0, last - first)))
 
-    def rmdir(self, path: str) -> None:
-        volume, inside = _split(self._strip_protocol(path))
-        if not inside:
-            raise PermissionError(1, "a volume is removed by `remora volume delete`", volume)
-        self._change(volume, "fs.remove", path=inside)
+    # Files
 
-    def rm_file(self, path: str) -> None:
-        self.rmdir(path)
-
-    def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
-        if maxdepth is not None:
-            super().rm(path, recursive=recursive, maxdepth=maxdepth)
-            return
-        for one in self.expand_path(path, recursive=False):
-            volume, inside = _split(one)
-            self._change(volume, "fs.remove", path=inside, recursive=recursive)
-
-    def mv(self, path1: str, path2: str, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
-        source, target = _split(self._strip_protocol(path1)), _split(self._strip_protocol(path2))
-        if source[0] == target[0] and not self.isdir(path2):
-            self._change(source[0], "fs.rename", **{"from": source[1], "to": target[1]})
-        else:
-            super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **options)
-
-    def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
-        source, target = _split(self._strip_protocol(path1)), _split(self._strip_protocol(path2))
-        if self.isdir(path1):
-            self.makedirs(path2, exist_ok=True)
-        elif source[0] == target[0]:  # no bytes are moved
-            parent = target[1].rpartition("/")[0]
-            if parent:
-                self._make(target[0], parent, True)
-            self._change(source[0], "fs.copy", **{"from": source[1], "to": target[1]})
-        else:
-            with self.open(path1, "rb") as reader, self.open(path2, "wb") as writer:
-                while data := reader.read(8 * CHUNK):
-                    writer.write(data)
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: int | None = None,
+        cache_options: dict[str, Any] | None = None,
+        compression: str | None = None,
+        **options: Any,
+    ) -> Any:
+        """The layers that fsspec puts around a file for text and compression cannot abandon or commit it."""
+        parsed = Mode.parse(mode)
+        if not parsed.writes:
+            return super().open(path, mode, block_size, cache_options, compression, **options)
+        compression = get_compression(self._strip_protocol(path), compression)
+        file = self._open(path, mode, autocommit=options.get("autocommit", not self._intrans))
+        publication = file.destination.publication
+        if compression is not None:
+            with abandoning(file):
+                file = CompressingWriter(file, compr[compression](file, mode=parsed.letter))
+        if not parsed.binary:
+            with abandoning(file):
+                file = TextWriter(file, **{key: options.get(key) for key in ("encoding", "errors", "newline")})
+        publication.files.add(file)
+        if not publication.autocommit and not self._intrans:
+            self.transaction.files.append(publication)
+        return file
 
     def _open(
         self,
@@ -193,104 +224,137 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         autocommit: bool = True,
         cache_options: dict[str, Any] | None = None,
         **_options: Any,
-    ) -> IO[bytes]:
-        volume, inside = _split(self._strip_protocol(path))
-        if mode != "rb":
-            return cast("IO[bytes]", _Published(self._commit_of(volume, autocommit), inside, mode, autocommit))
-        view = self._view(volume)
-        if view.call("fs.stat", path=inside)[0]["complete"]:
-            return io.BufferedReader(open_local(view, inside))
-        # Whoever reads a few columns of a large table needs no more of it here. The view is its own, and stands still.
-        still = View(self._socket, volume=volume, read_only=True)
-        still.refresh()
-        still.held = True  # a restart of the node is an error then, not another version in the middle of the file
-        return io.BufferedReader(InPlace(still, inside, False), CHUNK)
+    ) -> Any:
+        parsed = Mode.parse(mode)
+        if parsed.writes:
+            joins = self._intrans and not autocommit
+            publication = self.transaction.publication if joins else Publication(self._socket, autocommit)
+            return publication.open(self._place(path), parsed)
+        view, found, entry = self._find(path, follow=True)
+        if entry["kind"] == "directory":
+            raise error_at(errno.EISDIR, self._place(path))
+        # A program that reads a few columns of a large table does not need the rest of it on this node.
+        return open_reader(view, found, whole=entry["complete"])
 
-    def _commit_of(self, volume: str, autocommit: bool) -> _Commit:
-        """One for a file by itself; for all files of a transaction the same."""
-        if autocommit or not self._intrans:
-            return _Commit(View(self._socket, volume=volume))
-        if self._together_files is not self.transaction.files:
-            stale, self._together = self._together, {}
-            self._together_files = self.transaction.files
-            for commit in stale.values():  # open if the commit of another volume failed before its turn came
-                commit.end(False)
-        if volume not in self._together or self._together[volume].has_ended:
-            self._together[volume] = _Commit(View(self._socket, volume=volume))
-        return self._together[volume]
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
+            file.write(value)
 
+    @property
+    def transaction(self) -> RemoraTransaction:
+        if self._transaction is None:
+            self._transaction = RemoraTransaction(self, self._socket)
+        return self._transaction
 
-class _Commit:
-    """What is committed together. At the end of a transaction fsspec speaks to one file after the other: the first
-    one's word counts, since all of them have been closed by then."""
+    def start_transaction(self) -> RemoraTransaction:
+        self.transaction.start()
+        return self.transaction
 
-    def __init__(self, view: View) -> None:
-        self.view = view
-        self.has_ended = False
-        self.torn = ""  # a file that was being changed in place when its `with` block failed
+    def end_transaction(self) -> None:
+        self.transaction.complete()
 
-    def end(self, commits: bool) -> None:
-        if self.has_ended:
+    # Directories, removal, copies and moves
+
+    def mkdir(self, path: str, create_parents: bool = True, **_options: Any) -> None:
+        self._make(self._place(path), False, create_parents)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        self._make(self._place(path), exist_ok, True)
+
+    def _make(self, place: Place, exist_ok: bool, parents: bool) -> None:
+        if not place.path:
+            call(self._socket, "volume.create", name=place.volume, if_missing=exist_ok)
             return
-        self.has_ended = True
-        try:
-            if commits and self.torn:
-                raise Error(
-                    errno.ECANCELED,
-                    f"{self.torn}: changing it in place failed halfway, so nothing that the transaction wrote to "
-                    f"{self.view.options['volume']} is published",
-                )
-            if commits:
-                self.view.commit()
-        finally:
-            self.view.close()
+        with Edits(self._socket) as edits:
+            edits.make_directory(place, exist_ok, parents)
 
+    def _remove(self, paths: list[str], **options: Any) -> None:
+        places = [self._place(path) for path in paths]
+        with Edits(self._socket) as edits:
+            edits.remove(places, **options)
 
-class _Published:
-    """A file that is committed when it is closed, or with its transaction."""
+    def _remove_one(self, path: str, directory: bool) -> None:
+        volume, inside = self._place(path)
+        if not inside:
+            raise PermissionError(errno.EPERM, "use `remora volume delete` to remove a volume", volume)
+        self._remove([path], directory=directory)
 
-    def __init__(self, commit: _Commit, path: str, mode: str, autocommit: bool) -> None:
-        self._commit = commit
-        self._view = commit.view
-        self._autocommit = autocommit
-        self._path = path
-        self._mode = mode
-        self._file = open_file(self._view, path, mode, self._put)
+    def rmdir(self, path: str) -> None:
+        self._remove_one(path, directory=True)
 
-    def _put(self, descriptor: int) -> None:
-        entry = {"path": self._path, "kind": "file", "mode": 0o644, "fd": 0}
-        self._view.call("fs.put", [descriptor], writes=True, entries=[entry], parents=True)
+    def rm_file(self, path: str) -> None:
+        self._remove_one(path, directory=False)
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._file, name)
+    def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
+        if maxdepth is None:
+            self._remove(self.expand_path(_as_text(path)), recursive=recursive)
+            return
+        paths = self.expand_path(_as_text(path), recursive=recursive, maxdepth=maxdepth)
+        links = {self._place(one) for one in paths if self._type(one, follow=False) == "link"}
+        self._remove([one for one in paths if links.isdisjoint(self._place(one).parents())])
 
-    def __enter__(self) -> _Published:
-        return self
+    def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
+        pairing = _Pairing(self)
+        AbstractFileSystem.copy(pairing, path1, path2, recursive=recursive, maxdepth=maxdepth)
+        return pairing.pairs
 
-    def __exit__(self, kind: Any, *problem: Any) -> None:
-        if kind is None:
-            self.close()
+    def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
+        with Edits(self._socket) as edits:
+            edits.copy(self._place(path1), self._place(path2), follow=True)
+
+    def copy(
+        self,
+        path1: Any,
+        path2: Any,
+        recursive: bool = False,
+        maxdepth: int | None = None,
+        on_error: str | None = None,
+        **_options: Any,
+    ) -> None:
+        """Follows the symbolic links that the caller names. Links inside a copied tree stay links."""
+        path1, path2 = _as_text(path1), _as_text(path2)
+        named = {self._place(path) for path in (path1 if isinstance(path1, list) else [path1])}
+        links: set[Place] = set()
+        with Edits(self._socket) as edits:
+            for source, target in self._pair(path1, path2, recursive, maxdepth):
+                follow = source in named or not recursive
+                try:
+                    if links.isdisjoint(source.parents()) and edits.copy(source, target, follow) == "symlink":
+                        links.add(source)
+                except FileNotFoundError:
+                    # As in fsspec, a missing source can be ignored. A missing target volume cannot.
+                    if (on_error or ("ignore" if recursive else "raise")) == "raise" or not self.exists(target.volume):
+                        raise
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_options: Any) -> None:
+        """fsspec copies and then removes the source, including files that it has not copied. This method renames."""
+        path1, path2 = _as_text(path1), _as_text(path2)
+        is_pattern = isinstance(path1, str) and has_magic(path1) and not self.exists(path1)
+        recursive = recursive or not is_pattern  # A directory that the caller names always moves with its entries.
+        if isinstance(path1, list) and isinstance(path2, list):
+            if len(path1) != len(path2):
+                raise Invalid(f"cannot move {len(path1)} sources to {len(path2)} targets; pass lists of equal length")
+            pairs = [pair for one, to in zip(path1, path2) for pair in self._pair_move(f"{one}/", to, maxdepth, False)]
+        elif is_pattern or isinstance(path1, list) or isinstance(path2, list):
+            for path in path1 if isinstance(path1, list) else ():
+                if not has_magic(path):
+                    self.info(path)  # fsspec would skip a missing source.
+            pairs = self._pair(path1, path2, recursive, maxdepth)
         else:
-            if self._mode[0] in "ar":  # what was written is in the view already
-                self._commit.torn = self._path
-            self._file.__exit__(kind, *problem)
-            if self._autocommit:  # a transaction may go on without a new file
-                self.discard()
+            pairs = self._pair_move(path1, path2, maxdepth, path2.endswith("/") or self.isdir(path2))
+        with Edits(self._socket) as edits:
+            edits.move(pairs, whole=recursive and maxdepth is None)
 
-    def __iter__(self) -> Any:
-        return iter(self._file)
-
-    def close(self) -> None:
-        if self._file.closed:
-            return
-        self._file.close()
-        if self._autocommit:
-            self.commit()
-
-    def commit(self) -> None:
-        """fsspec calls this at the end of a transaction."""
-        self._commit.end(True)
-
-    def discard(self) -> None:
-        """And this if it failed."""
-        self._commit.end(False)
+    def _pair_move(self, path1: str, path2: str, maxdepth: int | None, into: bool) -> list[tuple[Place, Place]]:
+        """With `into`, a file keeps its name and moves into the directory `path2`."""
+        source, target = self._place(path1), self._place(path2)
+        if source == target:
+            return [(source, target)]
+        if self.info(path1)["type"] != "directory":
+            return [(source, self._place(f"{target}/{source.path.rpartition('/')[2]}") if into else target)]
+        if self.isdir(path2) or maxdepth is not None:
+            return self._pair(path1, path2, True, maxdepth)
+        if source.volume == target.volume:
+            return [(source, target)]
+        below = [path[len(str(source)) :] for path in self.find(path1, withdirs=True) if path != str(source)]
+        return [(self._place(f"{source}{path}"), self._place(f"{target}{path}")) for path in ["", *below]]

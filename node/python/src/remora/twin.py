@@ -1,6 +1,6 @@
-"""Each call that waits has a twin for asyncio: `volume.commit()` and `await volume.commit.aio()`.
+"""Gives each blocking call an asyncio variant: `volume.commit()` and `await volume.commit.aio()`.
 
-The twin runs the call in a thread of the event loop's pool, so that the loop goes on.
+The variant runs the call in the event loop's thread pool, so that it does not block the loop.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _END = object()
 
 
 class Call(Generic[P, R]):
-    """A function, and its twin under `aio`."""
+    """A function with its asyncio variant `aio`."""
 
     def __init__(self, function: Callable[P, R]) -> None:
         self._function = function
@@ -36,7 +36,7 @@ class Call(Generic[P, R]):
 
 
 class IteratorCall(Generic[P, R]):
-    """A function that gives one thing after another, and its twin for `async for`."""
+    """A generator function with its variant `aio` for `async for`."""
 
     def __init__(self, function: Callable[P, Iterator[R]]) -> None:
         self._function = function
@@ -52,7 +52,7 @@ class IteratorCall(Generic[P, R]):
 
 
 class method(Generic[P, R]):
-    """Decorates a method that has a twin."""
+    """Gives a method an asyncio variant."""
 
     def __init__(self, function: Callable[Concatenate[Any, P], R]) -> None:
         self.__wrapped__ = function
@@ -68,7 +68,7 @@ class method(Generic[P, R]):
 
 
 class iterator_method(Generic[P, R]):
-    """Decorates a generator that has a twin."""
+    """Gives a generator method an asyncio variant."""
 
     def __init__(self, function: Callable[Concatenate[Any, P], Iterator[R]]) -> None:
         self.__wrapped__ = function

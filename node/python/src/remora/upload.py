@@ -1,4 +1,4 @@
-"""Many files at once, as one commit."""
+"""Uploads many files as one commit."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Source = Union[str, "os.PathLike[str]", IO[bytes]]
 
 
 class _Sender:
-    """Puts entries into a view, several messages at a time."""
+    """Puts entries into a view, with several requests in flight."""
 
     def __init__(self, view: View, replace: bool) -> None:
         self._view = view
@@ -36,7 +36,7 @@ class _Sender:
         self._sent: deque[Call] = deque()
 
     def add(self, entry: dict[str, Any], descriptor: int = -1) -> None:
-        """Takes the descriptor."""
+        """Takes ownership of the descriptor."""
         if descriptor >= 0:
             entry["fd"] = len(self._descriptors)
             self._descriptors.append(descriptor)
@@ -64,6 +64,11 @@ class _Sender:
         for descriptor in self._descriptors:
             os.close(descriptor)
         self._entries, self._descriptors, self._bytes = [], [], 0
+
+    def make_directory(self, path: str) -> None:
+        """Unlike an entry, this keeps the attributes of an existing directory."""
+        self.finish()
+        self._view.call("fs.mkdir", writes=True, path=path, parents=True)
 
     def finish(self) -> None:
         if self._entries:
@@ -104,12 +109,21 @@ def _send_path(sender: _Sender, local: str, remote: str, mode: int | None, follo
     sender.add(entry, file)  # the node takes care that it has not changed meanwhile
 
 
+def _is_seekable(source: IO[bytes]) -> bool:
+    """In older versions of Python, mmap and SpooledTemporaryFile have no `seekable`."""
+    return source.seekable() if hasattr(source, "seekable") else hasattr(source, "seek")
+
+
 def _send_stream(sender: _Sender, source: IO[bytes], remote: str, mode: int | None) -> None:
-    """From where it stands to its end. What is small is sent as it is, the rest by way of a file."""
+    """Uploads from the current position, or from the start if the position is the end: a buffer that has just been
+    written is positioned there. Small data is sent inline, and larger data through a temporary file."""
     entry: dict[str, Any] = {"path": remote, "kind": "file", "mode": 0o644 if mode is None else mode}
-    data = b""
-    while len(data) <= INLINE_MAX:  # a pipe gives less than is asked for
-        more = source.read(INLINE_MAX + 1 - len(data))
+    data = source.read(INLINE_MAX + 1)
+    if not data and _is_seekable(source):
+        source.seek(0)
+        data = source.read(INLINE_MAX + 1)
+    while len(data) <= INLINE_MAX:  # A pipe can return less than was requested.
+        more = data and source.read(INLINE_MAX + 1 - len(data))
         if not more:
             sender.add({**entry, "data": data})
             return
@@ -118,7 +132,7 @@ def _send_stream(sender: _Sender, source: IO[bytes], remote: str, mode: int | No
 
 
 def _leads_out(directory: str, path: str) -> bool:
-    """Whether a link in it means another file, or none, to whoever has only the directory."""
+    """Whether a link would refer to another file, or to none, in a copy of the directory."""
     target = os.readlink(os.path.join(directory, path))
     beside = os.path.normpath(os.path.join(os.path.dirname(path), target))
     inside = os.path.realpath(directory) + "/"
@@ -126,7 +140,7 @@ def _leads_out(directory: str, path: str) -> bool:
 
 
 def _walk(directory: str, recursive: bool) -> Iterator[tuple[str, bool]]:
-    """What is in a directory: path below it, and whether that is a directory itself."""
+    """Yields the relative path of each entry of a directory, and whether the entry is a directory."""
     waiting = [""]
     while waiting:
         below = waiting.pop()
@@ -141,49 +155,61 @@ def _walk(directory: str, recursive: bool) -> Iterator[tuple[str, bool]]:
 
 
 class BatchUpload:
-    """What `Volume.batch_upload` gives: files are named in the `with` block, and sent and committed at its end. If the
-    block fails, or one of them cannot be read, nothing of it is in the volume."""
+    """The context manager that `Volume.batch_upload` returns. The block names the files, and its end uploads and
+    commits them. If the block raises or a file cannot be read, the volume does not change."""
 
     def __init__(self, open_view: Callable[[], View], force: bool) -> None:
         self._open_view = open_view
         self._force = force
         self._steps: list[Callable[[_Sender], None]] = []
+        self._has_ended = False
+
+    def _add(self, step: Callable[[_Sender], None]) -> None:
+        if self._has_ended:
+            raise Invalid("this batch has ended and uploads nothing more; add files inside its `with` block")
+        self._steps.append(step)
 
     def put_file(self, local_file: Source, remote_path: str | PurePosixPath, mode: int | None = None) -> None:
-        """A path, or a file object, which is read from where it stands. A remote path that ends in a slash gets the
-        local name appended. `mode` is the file's, else that of the local one."""
+        """Adds a local path or a binary file object. A file object is read from its current position, or from the
+        start if it is seekable and positioned at its end. If the remote path ends with a slash, the name of the
+        local path is appended. `mode` defaults to the mode of the local path, or 0o644 for a file object."""
         remote = str(remote_path)
+        mode = None if mode is None else stat.S_IMODE(mode)
         if isinstance(local_file, (str, os.PathLike)):
             local = os.fspath(local_file)
             if os.path.isdir(local):
                 raise IsADirectoryError(21, os.strerror(21), local)
             if remote.endswith("/"):
                 remote += os.path.basename(local)
-            self._steps.append(lambda sender: _send_path(sender, local, remote, mode, True))
+            self._add(lambda sender: _send_path(sender, local, remote, mode, True))
         else:
             source = local_file
-            self._steps.append(lambda sender: _send_stream(sender, source, remote, mode))
+            self._add(lambda sender: _send_stream(sender, source, remote, mode))
 
     def put_directory(
         self, local_path: str | os.PathLike[str], remote_path: str | PurePosixPath, recursive: bool = True
     ) -> None:
-        """All that is in a local directory appears in the remote one, which is made if it is missing. A link that leads
-        to a file elsewhere brings that file, so a snapshot in Hugging Face's cache can be given as it is; one to a
-        file of the same directory stays a link."""
+        """Adds the entries of a local directory to the remote directory, which is created if it is missing. A
+        symbolic link to a file outside the directory is uploaded as that file, so a snapshot in Hugging Face's cache
+        can be passed directly. All other links stay links."""
         local, remote = os.fspath(local_path), str(remote_path).rstrip("/")
         if not os.path.isdir(local):
             raise NotADirectoryError(20, os.strerror(20), local)
 
         def send(sender: _Sender) -> None:
+            is_empty = True
             for path, is_directory in _walk(local, recursive):
+                is_empty = False
                 source, target = os.path.join(local, path), f"{remote}/{path}"
                 if is_directory:
                     sender.add({"path": target, "kind": "directory", **_attributes(os.stat(source))})
                 else:
                     follow = os.path.islink(source) and os.path.isfile(source) and _leads_out(local, path)
                     _send_path(sender, source, target, None, follow)
+            if is_empty:
+                sender.make_directory(remote)
 
-        self._steps.append(send)
+        self._add(send)
 
     def _upload(self) -> None:
         view = self._open_view()
@@ -199,19 +225,23 @@ class BatchUpload:
             view.close()
 
     def __enter__(self) -> BatchUpload:
+        self._has_ended = False
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, _problem: BaseException | None, _trace: TracebackType | None
     ) -> None:
+        self._has_ended = True
         if kind is None:
             self._upload()
 
     async def __aenter__(self) -> BatchUpload:
+        self._has_ended = False
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, _problem: BaseException | None, _trace: TracebackType | None
     ) -> None:
+        self._has_ended = True
         if kind is None:
             await Twin(self._upload).aio()

@@ -1,26 +1,30 @@
-"""A view of a volume: the snapshot and the drafts that one handle works with, on the node.
+"""A view of a volume: the snapshot and the drafts that the node keeps for one handle.
 
-It ends with the connection. If the node was restarted meanwhile, or this process is a fork, the next call opens
-another view; what had been written and not committed is then gone, and that is said once.
+A view ends with its connection. After a restart of the node, or in a forked child, the next call opens a new view. A
+restart discards uncommitted changes, and the next call reports that once.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
+import posixpath
 import threading
 import weakref
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .connection import Connection
 from .errors import Gone, Indeterminate, Unavailable
+
+LIST_MAX = 1000  # The maximum number of entries in one reply.
 
 _connections: dict[str, Connection] = {}
 _lock = threading.Lock()
 
 
 def _forget() -> None:
-    """In a fork: the parent goes on using its connections, and another of its threads may have held the lock."""
+    """Runs in a forked child. The parent keeps its connections, and another of its threads may have held the lock."""
     global _lock
     _lock = threading.Lock()
     for connection in _connections.values():
@@ -40,14 +44,14 @@ def connection_to(socket_path: str) -> Connection:
 
 
 def call(socket_path: str, method: str, **params: Any) -> Any:
-    """A call that needs no view, made anew if the node was restarted since the last one."""
+    """Sends a request that needs no view. It reconnects if the node was restarted since the last request."""
     connection = connection_to(socket_path)
     return connection.end(connection.begin(method, params))[0]
 
 
 def list_volumes(socket_path: str) -> list[dict[str, Any]]:
-    """All of them, by name, however many answers that takes. A node of the first version tells the first ones only,
-    whatever it is asked for."""
+    """Returns all volumes, sorted by name. A node of the first release ignores `after`, so only its first page is
+    returned."""
     volumes: list[dict[str, Any]] = []
     while True:
         after = volumes[-1]["name"] if volumes else ""
@@ -60,7 +64,8 @@ def list_volumes(socket_path: str) -> list[dict[str, Any]]:
 
 
 class View:
-    """`options` are those of view.open (docs/api.md). The node keeps it until it is closed, or nobody here has it."""
+    """`options` are the parameters of view.open (docs/api.md). The node keeps the view until this object is closed
+    or garbage-collected."""
 
     def __init__(self, socket_path: str, **options: Any) -> None:
         self.socket_path = socket_path
@@ -98,7 +103,7 @@ class View:
                 connection.end(connection.begin("view.close", {"view": view}))
 
     def attach(self) -> tuple[Connection, bytes]:
-        """The connection and the view's id, opened if need be."""
+        """Returns the connection and the view's id, and opens the view if necessary."""
         self._leave_to_parent()
         with self._lock:
             if self._connection is not None and self._is_open():
@@ -116,7 +121,7 @@ class View:
             return connection, self._id
 
     def _open(self, connection: Connection) -> bytes:
-        """Also for somebody who may only read."""
+        """Falls back to a read-only view if the user may not write."""
         refusal = None
         try:
             opened, _ = connection.end(connection.begin("view.open", self.options))
@@ -127,20 +132,20 @@ class View:
         return bytes(opened["view"])
 
     def require_writable(self) -> None:
-        """PermissionError, with the node's reason: whoever asks may only read. This is known before anything is written.
+        """Raises PermissionError with the node's reason if the user may only read, before anything is written."""
+        self.attach()
+        self._check_refusal()
 
-        A view that is not open yet stays so, and one of its own finds out: what is written later is to follow the commit
-        that is the latest by then."""
+    @contextlib.contextmanager
+    def probe(self) -> Iterator[View]:
+        """Yields this view if it is open, and otherwise a temporary one. This view then stays closed, so that a later
+        write is based on the commit that is the latest at that time."""
         self._leave_to_parent()
         if self._is_open():
-            self._check_refusal()
-            return
-        probe = View(self.socket_path, volume=self.options["volume"])
-        try:
-            probe.attach()
-            probe._check_refusal()
-        finally:
-            probe.close()
+            yield self
+        else:
+            with contextlib.closing(View(self.socket_path, **self.options)) as temporary:
+                yield temporary
 
     def _check_refusal(self) -> None:
         if self._refusal is not None:
@@ -158,8 +163,36 @@ class View:
             if writes:
                 self.count_write()
 
+    def locate(self, path: str, follow: bool) -> tuple[str, dict[str, Any] | None]:
+        """Returns the path without symbolic links, and its entry, or None if the path does not exist. Links among the
+        parent directories are always followed, and a link at the end only with `follow`."""
+        self.attach()  # A missing volume is an error, not a missing path.
+        try:
+            entry = self.call("fs.stat", path=path, follow=follow)[0]
+            return entry["path"], entry
+        except FileNotFoundError:
+            path, entry = self.locate(path, False) if follow else (path, None)
+            if entry is not None:  # The link is dangling, and the node's message names its target.
+                raise
+            return path, None
+        except NotADirectoryError:
+            directory, name = posixpath.split(path.rstrip("/"))
+            resolved = directory if follow else self.locate(directory, True)[0]
+            if resolved == directory:
+                raise
+        return self.locate(posixpath.join(resolved, name), False)
+
+    def entries(self, directory: str) -> Iterator[dict[str, Any]]:
+        after: dict[str, Any] = {}
+        while True:
+            answer, _ = self.call("fs.list", path=directory, limit=LIST_MAX, **after)
+            yield from answer["entries"]
+            if not answer["more"]:
+                return
+            after = {"after": answer["entries"][-1]["name"]}
+
     def count_write(self) -> None:
-        """From here until the next commit, a restart of the node is an error: the view's changes went with it."""
+        """From now until the next commit, a restart of the node is an error, because it discards the view's changes."""
         with self._lock:
             self._writes += 1
 
@@ -168,7 +201,7 @@ class View:
         return self._writes > self._writes_committed
 
     def commit(self) -> dict[str, Any]:
-        """Also waits for a commit of another thread that is under way."""
+        """Commits the drafts. If another thread is committing, the call also waits for that commit."""
         connection, view = self.attach()
         covered = self._writes
         try:
@@ -180,7 +213,7 @@ class View:
         return dict(result)
 
     def commit_if_used(self) -> dict[str, Any] | None:
-        """None: nothing can have been written."""
+        """Returns None if the view was never opened, and so has no drafts."""
         self._leave_to_parent()
         return None if self._connection is None else self.commit()
 

@@ -1,4 +1,4 @@
-"""Volumes, with the calls that Modal's users know."""
+"""Volumes, with the same calls as Modal's client."""
 
 from __future__ import annotations
 
@@ -12,31 +12,30 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from pathlib import PurePosixPath
 from types import TracebackType
-from typing import IO, Any, Union
+from typing import IO, Any, Callable, Union, cast
 
-from . import entries, mounts, streams
+from . import entries, mounts, streams, writers
 from .connection import default_socket
-from .errors import Conflict
+from .errors import Conflict, Invalid
 from .twin import Call, iterator_method, method
 from .upload import BatchUpload
-from .view import View, call, list_volumes
+from .view import LIST_MAX, View, call, list_volumes
 
 Path = Union[str, PurePosixPath]
-_LIST_MAX = 1000  # entries of one answer
 
 
 def _rename(old_name: str, new_name: str, *, socket: str | None = None) -> None:
-    """Gives a volume another name; handles that exist go on under the new one once they are made again.
+    """Renames a volume. Existing handles keep the old name, so create them again with `from_name`.
 
-    remora.Volume.rename("draft", "release")
+        remora.Volume.rename("draft", "release")
     """
     call(socket or default_socket(), "volume.rename", name=old_name, new_name=new_name)
 
 
 def _delete(name: str, *, allow_missing: bool = False, socket: str | None = None) -> None:
-    """Deletes a volume; `remora volume undelete` brings it back for a day.
+    """Deletes a volume. `remora volume undelete` can restore it for one day.
 
-    remora.Volume.delete("draft", allow_missing=True)
+        remora.Volume.delete("draft", allow_missing=True)
     """
     try:
         call(socket or default_socket(), "volume.delete", name=name)
@@ -46,10 +45,10 @@ def _delete(name: str, *, allow_missing: bool = False, socket: str | None = None
 
 
 class Volume:
-    """A volume, worked with through the node beside this program.
+    """A handle to a volume, which is accessed through the node on this machine.
 
-    Each call that reads begins with the latest commit, except within `hold()`. What `open` writes is seen by others
-    after `commit()`; `batch_upload`, `remove_file` and `copy_files` are commits by themselves.
+    Every read sees the latest commit, except inside `hold()`. Other programs see the files that `open` writes after
+    `commit()`. `batch_upload`, `remove_file` and `copy_files` commit by themselves.
 
         volume = remora.Volume.from_name("weights", create_if_missing=True)
         with volume.batch_upload() as batch:
@@ -57,8 +56,8 @@ class Volume:
         for entry in volume.listdir("/"):
             print(entry.path, entry.size)
 
-    Every call that waits has a twin for asyncio: `await volume.commit.aio()`. Threads may share a volume, a fork may go
-    on using it, and it can be pickled: another process gets a handle of its own.
+    Every blocking call has an asyncio variant: `await volume.commit.aio()`. A handle is thread-safe, remains usable
+    after a fork, and can be pickled, which gives another process its own handle.
     """
 
     objects: VolumeObjects
@@ -83,9 +82,10 @@ class Volume:
     def from_name(
         name: str, *, create_if_missing: bool = False, version: int | None = None, socket: str | None = None
     ) -> Volume:
-        """The volume with this name. FileNotFoundError: there is none, and it was not to be created; Conflict: it has
-        another version. `socket=PATH` names the node's socket, here and in all calls that need no volume object; without
-        it, that is REMORA_SOCKET or the default.
+        """Returns the volume with this name. Raises FileNotFoundError if the volume does not exist and
+        `create_if_missing` is false, and Conflict if it has a different `version`. `socket=PATH` selects the node's
+        socket, here and in every call that needs no volume object. The default is REMORA_SOCKET, or else the default
+        socket.
 
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
@@ -101,18 +101,19 @@ class Volume:
 
     @staticmethod
     def ephemeral(*, version: int | None = None, socket: str | None = None) -> EphemeralVolume:
-        """A volume for the length of a `with` block. The node deletes it, also if this process is killed.
+        """Creates a volume that exists for the duration of a `with` block. The node deletes the volume even if this
+        process is killed.
 
-        with remora.Volume.ephemeral() as volume:
-            ...
+            with remora.Volume.ephemeral() as volume:
+                ...
         """
         return EphemeralVolume(version, socket or default_socket())
 
     @method
     def hydrate(self) -> Volume:
-        """Looks again whether the volume is there, and returns it. Only scripts written for Modal call this.
+        """Checks that the volume still exists, and returns it. Only scripts written for Modal need this call.
 
-        volume = remora.Volume.from_name("data").hydrate()
+            volume = remora.Volume.from_name("data").hydrate()
         """
         call(self._socket, "volume.info", name=self.name)
         return self
@@ -121,12 +122,13 @@ class Volume:
 
     @method
     def commit(self) -> entries.Commit:
-        """Makes what was written visible to everybody: through mounts of the volume that this process sees, and
-        through `open` in files that are closed by now. Others see all of it or nothing (of each, if it was written in
-        several ways). When this returns, it is kept.
+        """Publishes the changes in the mounts of the volume that this process sees, and the files that were written
+        with `open` and have been closed. Each mount is one atomic commit, and the files from `open` are another. The
+        data is durable when the call returns.
 
             volume.commit()
         """
+        writers.wait_for_dropped_files()
         commits = [call(self._socket, "view.commit", view=view) for view in self._mounted(writable=True)]
         if own := self._view.commit_if_used():
             commits.append(own)
@@ -142,8 +144,8 @@ class Volume:
 
     @method
     def reload(self) -> None:
-        """Shows what others have committed, in mounts of the volume that this process sees, and here. Files that are
-        open stay as they are.
+        """Updates this handle, and the mounts of the volume that this process sees, to the latest commit. Open files
+        keep their data.
 
             volume.reload()
         """
@@ -153,8 +155,8 @@ class Volume:
 
     @contextlib.contextmanager
     def hold(self) -> Iterator[Volume]:
-        """Keeps a set of files together: within the block nothing is committed in the background, and all calls read
-        the same commit.
+        """Keeps a set of files consistent. Inside the block, background commits are suspended and all calls read the
+        same commit.
 
             with volume.hold():
                 index = volume.open("index.json").read()
@@ -176,10 +178,11 @@ class Volume:
 
     @iterator_method
     def iterdir(self, path: Path = "/", *, recursive: bool = True) -> Iterator[entries.FileEntry]:
-        """What is in a directory, and below it, one entry after another; of a file, itself.
+        """Yields the entries of a directory and, with `recursive`, of its subdirectories. For a file or a symbolic
+        link it yields that entry.
 
-        for entry in volume.iterdir("/"):
-            print(entry.path)
+            for entry in volume.iterdir("/"):
+                print(entry.path)
         """
         self._view.refresh()
         start = str(path).strip("/")
@@ -190,47 +193,35 @@ class Volume:
         waiting = [start]
         while waiting:
             directory = waiting.pop()
-            for entry in self._list(directory):
+            for found in self._view.entries(directory):
+                entry = entries.FileEntry.of(directory, found)
                 yield entry
                 if recursive and entry.type == entries.FileEntryType.DIRECTORY:
                     waiting.append(entry.path)
 
-    def _list(self, directory: str) -> Iterator[entries.FileEntry]:
-        after: dict[str, Any] = {}
-        while True:
-            answer, _ = self._view.call("fs.list", path=directory, limit=_LIST_MAX, **after)
-            for entry in answer["entries"]:
-                yield entries.FileEntry.of(directory, entry)
-            if not answer["more"]:
-                return
-            after = {"after": answer["entries"][-1]["name"]}
-
     @method
     def listdir(self, path: Path = "/", *, recursive: bool = False) -> list[entries.FileEntry]:
-        """What is in a directory, as a list.
+        """Returns the entries of a directory as a list.
 
-        sizes = {entry.path: entry.size for entry in volume.listdir("/models")}
+            sizes = {entry.path: entry.size for entry in volume.listdir("/models")}
         """
         return list(self.iterdir(path, recursive=recursive))
 
     @iterator_method
     def read_file(self, path: Path) -> Iterator[bytes]:
-        """The bytes of a file, piece by piece, while they arrive.
+        """Yields the data of a file in chunks, as they arrive. Symbolic links are followed.
 
-        data = b"".join(volume.read_file("config.json"))
+            data = b"".join(volume.read_file("config.json"))
         """
         self._view.refresh()
         text = str(path)
-        if self._view.call("fs.stat", path=text)[0]["complete"]:
-            file: io.RawIOBase = streams.open_local(self._view, text)
-        else:
-            file = streams.InPlace(self._view_that_stands(), text, False)
-        with file:
+        whole = self._view.call("fs.stat", path=text, follow=True)[0]["complete"]
+        with streams.open_reader(self._view if whole else self._view_that_stands(), text, whole) as file:
             while data := file.read(streams.CHUNK):
                 yield data
 
     def _view_that_stands(self) -> View:
-        """One in which a file stays the same while it is read, whatever others commit."""
+        """Returns a view in which a file does not change during a read, whatever other writers commit."""
         if self._view.held or self._view.has_drafts:
             return self._view
         view = self._open_view()
@@ -239,13 +230,25 @@ class Volume:
         return view
 
     @method
-    def read_file_into_fileobj(self, path: Path, fileobj: IO[bytes]) -> int:
-        """Writes the bytes of a file to a file object; returns how many there were.
+    def read_file_into_fileobj(
+        self, path: Path, fileobj: IO[bytes], progress_cb: Callable[..., Any] | None = None
+    ) -> int:
+        """Writes the data of a file to a file object, and returns the number of bytes. `progress_cb` is called with
+        `advance=BYTES` after each write.
 
-        with open("copy", "wb") as copy:
-            volume.read_file_into_fileobj("model.bin", copy)
+            with open("copy", "wb") as copy:
+                volume.read_file_into_fileobj("model.bin", copy)
         """
-        return sum(fileobj.write(data) for data in self.read_file(path))
+        total = 0
+        for data in self.read_file(path):
+            while data:  # An unbuffered file can accept less than it is given.
+                count = fileobj.write(data)
+                if not count:
+                    raise OSError(errno.EIO, f"cannot copy {path}: the file object accepted no data")
+                data, total = data[count:], total + count
+                if progress_cb is not None:
+                    progress_cb(advance=count)
+        return total
 
     @method
     def open(
@@ -257,40 +260,38 @@ class Volume:
         errors: str | None = None,
         newline: str | None = None,
     ) -> IO[Any]:
-        """Opens a file as Python's own `open` does. What is only read is a real file, here in full: numpy.memmap and
-        mmap work on it without a copy, and its `name` is a path, as long as it is open, for what wants one:
-        safetensors, torch.load(mmap=True), numpy.load(mmap_mode="r"). What is written is a draft of this volume object
-        once the file is closed, and others see it after `commit()`; without that it is gone when the program ends.
-        A file that is larger than the node's cache is no real file: it is read piece by piece, and has no such path.
+        """Opens a file like Python's `open`. The default encoding is UTF-8.
+
+        A file that is opened for reading is fetched completely and is a real file. numpy.memmap and mmap use it
+        without a copy. While it is open, its `name` is a local path for libraries that need one, such as
+        safetensors, torch.load(mmap=True) and numpy.load(mmap_mode="r"). A file that is larger than the node's cache
+        is read in chunks instead, and has no local path.
+
+        A written file becomes a draft of this handle when it is closed. Other programs see it after `commit()`;
+        without a commit it is discarded when the program ends. In modes `w` and `x`, a `with` block that raises
+        creates no file. Modes `a` and `r+` modify the draft directly, so their writes remain.
 
             with volume.open("model.safetensors", "rb") as file:
                 weights = safetensors.torch.load_file(file.name)
         """
-        text = str(path)
-        if "w" not in mode:
+        parsed = writers.Mode.parse(mode)
+        text: dict[str, Any] = {"encoding": encoding or "utf-8", "errors": errors, "newline": newline}
+        if parsed.letter != "w":
             self._view.refresh()
-        if set(mode) & set("wxa+"):
-            self._view.require_writable()
-        if "x" in mode and self._exists(text):
-            raise FileExistsError(17, "File exists", text)
+        if not parsed.writes:
+            reader = self._open_reader(str(path))
+            return cast("IO[Any]", reader if parsed.binary else io.TextIOWrapper(reader, **text))
+        writer = writers.open_writer(writers.Destination(self._view, str(path), parsed))
+        with writers.abandoning(writer):
+            return cast("IO[Any]", writer if parsed.binary else writers.TextWriter(writer, **text))
 
-        def finish(descriptor: int) -> None:
-            entry = {"path": text, "kind": "file", "mode": 0o644, "fd": 0}
-            self._view.call("fs.put", [descriptor], writes=True, entries=[entry], parents=True)
-
+    def _open_reader(self, path: str) -> streams.Reader:
         try:
-            return streams.open_file(self._view, text, mode, finish, encoding, errors, newline)
+            return streams.open_reader(self._view, path, whole=True)
         except OSError as problem:
-            if problem.errno != errno.ENOSPC or set(mode) & set("wxa+"):
+            if problem.errno != errno.ENOSPC:
                 raise
-        return streams.open_pieces(self._view_that_stands(), text, mode, encoding, errors, newline)
-
-    def _exists(self, path: str) -> bool:
-        try:
-            self._view.call("fs.stat", path=path)
-        except FileNotFoundError:
-            return False
-        return True
+        return streams.open_reader(self._view_that_stands(), path, whole=False)
 
     # Writing, one commit each
 
@@ -298,8 +299,12 @@ class Volume:
         return View(self._socket, volume=self.name)
 
     def batch_upload(self, force: bool = False) -> BatchUpload:
-        """Uploads files and directories as one commit at the end of the block. Without `force`, a file that exists
-        already is a FileExistsError, and nothing is uploaded.
+        """Uploads files and directories as one commit at the end of the block. Without `force`, an existing file
+        raises FileExistsError and nothing is uploaded.
+
+        `put_file(local_file, remote_path, mode=None)` takes a path or a binary file object. A file object is read at
+        the end of the block, from its current position. A seekable object that is positioned at its end is read from
+        the start. `put_directory(local_path, remote_path, recursive=True)` uploads the entries of a directory.
 
             with volume.batch_upload() as batch:
                 batch.put_directory("checkpoints", "/run-7")
@@ -309,17 +314,18 @@ class Volume:
 
     @method
     def remove_file(self, path: Path, recursive: bool = False) -> None:
-        """Removes a file, or with `recursive` a directory and all that is in it.
+        """Removes a file or, with `recursive`, a directory with all its entries.
 
-        volume.remove_file("/run-6", recursive=True)
+            volume.remove_file("/run-6", recursive=True)
         """
         self._change("fs.remove", path=str(path), recursive=recursive)
 
     @method
     def copy_files(self, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False) -> None:
-        """Copies files inside the volume; no bytes are moved. Several sources need a directory to go to.
+        """Copies files inside the volume without transferring data. With several sources, the destination must be a
+        directory.
 
-        volume.copy_files(["/best.pt"], "/release.pt")
+            volume.copy_files(["/best.pt"], "/release.pt")
         """
         view = self._open_view()
         try:
@@ -352,9 +358,9 @@ class Volume:
 
     @method
     def warm(self, *paths: Path, wait: bool = True) -> entries.Warmth:
-        """Brings files to this machine before they are needed: those at the paths and below them, or all of the volume.
-        OSError with ENOSPC, before anything is fetched: the node has no room for all of them. Without `wait` the node
-        goes on by itself.
+        """Prefetches the files at and below the paths to this machine, or the whole volume if no path is given. If
+        the node has no space for all of them, the call raises OSError with ENOSPC before it fetches anything.
+        Without `wait`, the node continues in the background.
 
             volume.warm("/llama")
             model = llama_cpp.Llama("/models/llama/weights.gguf")
@@ -363,8 +369,8 @@ class Volume:
 
     @method
     def pin(self, *paths: Path, wait: bool = False) -> entries.Warmth:
-        """The same, and what lies there stays, whatever else the node caches, also after later commits and restarts.
-        This, `unpin` and `evict` are for the node's own users.
+        """Prefetches like `warm`, and protects the files at the paths from eviction, also after later commits and
+        restarts. `pin`, `unpin` and `evict` are restricted to the node's own users.
 
             volume.pin("/tokenizers", wait=True)
         """
@@ -380,9 +386,9 @@ class Volume:
 
     @method
     def pins(self) -> list[entries.Pin]:
-        """What is pinned of this volume.
+        """Returns the pins of this volume.
 
-        missing = sum(pin.size - pin.present for pin in volume.pins())
+            missing = sum(pin.size - pin.present for pin in volume.pins())
         """
         return [
             entries.Pin(path=pin["path"], files=pin["files"], size=pin["bytes"], present=pin["present"])
@@ -392,16 +398,17 @@ class Volume:
 
     @method
     def unpin(self, *paths: Path) -> None:
-        """Ends the pins of the paths and of all below them, or all of the volume's. FileNotFoundError: there are none.
+        """Removes the pins at and below the paths, or all pins of the volume if no path is given. Raises
+        FileNotFoundError if there are none.
 
-        volume.unpin("/tokenizers")
+            volume.unpin("/tokenizers")
         """
         call(self._socket, "volume.unpin", name=self.name, **self._at(paths))
 
     @method
     def evict(self, *paths: Path) -> int:
-        """Lets go of what lies here and need not, and returns how many bytes that were. What this node votes for stays,
-        what is pinned, what is in use, and what is not committed.
+        """Evicts cached data from this node, and returns the number of bytes freed. The node keeps data that it
+        stores as a voter, and data that is pinned, in use or not committed.
 
             volume.evict("/run-6")
         """
@@ -411,25 +418,25 @@ class Volume:
 
     @method
     def info(self) -> entries.VolumeInfo:
-        """Name, version, size, files, voters.
+        """Returns the volume's name, version, size, number of files and voters.
 
-        print(volume.info().size)
+            print(volume.info().size)
         """
         return entries.VolumeInfo.of(call(self._socket, "volume.info", name=self.name))
 
     @method
     def log(self, limit: int = 100) -> list[entries.LogEntry]:
-        """The latest commits, newest first.
+        """Returns the latest commits, newest first.
 
-        for commit in volume.log(limit=10):
-            print(commit.time, commit.node, commit.paths)
+            for commit in volume.log(limit=10):
+                print(commit.time, commit.node, commit.paths)
         """
-        answer = call(self._socket, "volume.log", name=self.name, limit=min(limit, _LIST_MAX))
+        answer = call(self._socket, "volume.log", name=self.name, limit=min(limit, LIST_MAX))
         return [entries.LogEntry.of(commit) for commit in answer["commits"]]
 
     def with_mount_options(self, *, read_only: bool | None = None, sub_path: Path | None = None) -> Volume:
-        """The same volume, of which `mount` shows only a directory, or which it lets nobody change. All other calls
-        go on as they were.
+        """Returns a handle to the same volume whose `mount` is read-only or shows only a subdirectory. The options
+        do not affect other calls.
 
             with volume.with_mount_options(read_only=True, sub_path="/models").mount("/models"):
                 ...
@@ -443,8 +450,9 @@ class Volume:
 
     @contextlib.contextmanager
     def mount(self, path: Path) -> Iterator[str]:
-        """Makes the volume a directory of this machine for the length of the block; what was written is committed at
-        its end. The node mounts it, so this is for the node's own user; `remora run` needs no right at all.
+        """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
+        node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
+        permissions.
 
             with volume.mount("/data") as data:
                 table = pandas.read_csv(f"{data}/table.csv")
@@ -459,7 +467,7 @@ class Volume:
 
 
 class VolumeObjects:
-    """All volumes, as `remora.Volume.objects`."""
+    """Operations on the set of all volumes, available as `remora.Volume.objects`."""
 
     @method
     def create(
@@ -480,10 +488,12 @@ class VolumeObjects:
         created_before: datetime | str | None = None,
         socket: str | None = None,
     ) -> builtins.list[Volume]:
-        """The volumes that there are, newest first. A time without a zone is one of this machine's.
+        """Returns the volumes, newest first. A time without a time zone is local time.
 
-        names = [volume.name for volume in remora.Volume.objects.list(created_before="2030-01-01")]
+            names = [volume.name for volume in remora.Volume.objects.list(created_before="2030-01-01")]
         """
+        if max_objects is not None and max_objects < 0:
+            raise Invalid("max_objects cannot be negative")
         path = socket or default_socket()
         volumes = list_volumes(path)
         if created_before is not None:
@@ -503,7 +513,7 @@ class VolumeObjects:
 
 
 class EphemeralVolume:
-    """What `Volume.ephemeral` gives."""
+    """The context manager that `Volume.ephemeral` returns."""
 
     def __init__(self, version: int | None, socket: str) -> None:
         self._version = version

@@ -1,0 +1,181 @@
+"""Copies, moves and removes files for fsspec. All changes of one call to one volume are a single commit, so a call that
+fails changes nothing."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import logging
+import os
+import posixpath
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .errors import Invalid
+from .streams import copy_to_disk, open_reader
+from .view import View
+
+_log = logging.getLogger("remora")
+
+
+class Place(NamedTuple):
+    """A canonical path in a volume. The root has the path ""."""
+
+    volume: str
+    path: str
+
+    def __str__(self) -> str:
+        return f"{self.volume}/{self.path}".rstrip("/")
+
+    def parents(self) -> list[Place]:
+        names = self.path.split("/") if self.path else []
+        return [Place(self.volume, "/".join(names[:count])) for count in range(len(names))]
+
+
+def error_at(number: int, place: Place) -> OSError:
+    return OSError(number, os.strerror(number), str(place))
+
+
+class Edits:
+    """Private views of the volumes that are being changed. As a context manager it commits them, unless the block
+    raises."""
+
+    def __init__(self, socket: str) -> None:
+        self.socket = socket
+        self._views: dict[str, View] = {}
+
+    def view(self, volume: str) -> View:
+        if not volume:
+            raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
+        return self._views.setdefault(volume, View(self.socket, volume=volume))
+
+    def commit(self) -> None:
+        for volume, view in self._views.items():
+            for path in view.commit()["lost"] if view.has_drafts else ():
+                _log.warning(
+                    "remora://%s/%s was changed by another writer at the same time, and only the newer version is "
+                    "visible; `remora log %s --lost` lists the other version",
+                    *(volume, path, volume),
+                )
+
+    def close(self) -> None:
+        while self._views:
+            self._views.popitem()[1].close()
+
+    def __enter__(self) -> Edits:
+        return self
+
+    def __exit__(self, kind: Any, *_problem: Any) -> None:
+        with contextlib.closing(self):
+            if kind is None:
+                self.commit()
+
+    def _locate(self, place: Place, follow: bool = False) -> tuple[Place, dict[str, Any] | None]:
+        path, entry = self.view(place.volume).locate(place.path, follow)
+        return Place(place.volume, path), entry
+
+    def _find(self, place: Place, follow: bool = False) -> tuple[Place, dict[str, Any]]:
+        found, entry = self._locate(place, follow)
+        if entry is None:
+            raise error_at(errno.ENOENT, place)
+        return found, entry
+
+    def _change(self, place: Place, method: str, **params: Any) -> None:
+        self.view(place.volume).call(method, writes=True, **params)
+
+    def make_directory(self, place: Place, exist_ok: bool = True, parents: bool = True) -> None:
+        if not exist_ok and self._locate(place)[1] is not None:
+            raise error_at(errno.EEXIST, place)
+        place, entry = self._locate(place, follow=True)
+        if entry is None or entry["kind"] != "directory":
+            self._change(place, "fs.mkdir", path=place.path, parents=parents)
+
+    def remove(self, places: Iterable[Place], recursive: bool = False, directory: bool | None = None) -> None:
+        """`directory` says whether each path must be a directory or must not be one."""
+        for place, entry in sorted(dict(self._find(place) for place in places).items(), reverse=True):
+            if directory is not None and directory != (entry["kind"] == "directory"):
+                raise error_at(errno.ENOTDIR if directory else errno.EISDIR, place)
+            self._change(place, "fs.remove", path=place.path, recursive=recursive)
+
+    def copy(self, source: Place, target: Place, follow: bool) -> str:
+        """Copies one entry; a directory is created empty. Without `follow` a symbolic link is copied as a link.
+        Returns the kind of the entry."""
+        source, entry = self._find(source, follow)
+        if entry["kind"] == "directory":
+            self.make_directory(target)
+            return "directory"
+        target, _ = self._locate(target)
+        self.make_directory(Place(target.volume, posixpath.dirname(target.path)))
+        if source.volume == target.volume:  # No data is transferred.
+            self._change(target, "fs.copy", **{"from": source.path, "to": target.path})
+        else:
+            self._transfer(source, entry, target)
+        return str(entry["kind"])
+
+    def _transfer(self, source: Place, entry: dict[str, Any], target: Place) -> None:
+        copy = {key: entry[key] for key in ("kind", "mode", "mtime_ns", "target", "major", "minor") if key in entry}
+        copy["path"] = target.path
+        if entry["kind"] != "file":
+            self._change(target, "fs.put", entries=[copy])
+            return
+        with open_reader(self.view(source.volume), source.path, whole=entry["complete"]) as reader:
+            descriptor = copy_to_disk(b"", reader)
+        try:
+            self.view(target.volume).call("fs.put", [descriptor], writes=True, entries=[{**copy, "fd": 0}])
+        finally:
+            os.close(descriptor)
+
+    def move(self, pairs: Iterable[tuple[Place, Place]], whole: bool) -> None:
+        """Moves each source to its target; a directory must precede its entries. With `whole` a directory can be
+        renamed with all its entries. Only what has arrived at its target is removed."""
+        done: set[Place] = set()  # Sources that need no further work, with everything below them.
+        moves = []
+        for named, target in pairs:
+            if done.isdisjoint(named.parents()):
+                (source, entry), (target, existing) = self._find(named), self._locate(target)
+                renames = source.volume == target.volume and (entry["kind"] != "directory" or (whole and not existing))
+                if renames or source == target or entry["kind"] != "directory":
+                    done.add(named)
+                if source != target:
+                    moves.append(_Move(source, target, renames, entry["kind"] == "directory"))
+        _check_moves(moves)
+        for move in moves:
+            if move.renames:
+                self.make_directory(Place(move.target.volume, posixpath.dirname(move.target.path)))
+                self._change(move.source, "fs.rename", **{"from": move.source.path, "to": move.target.path})
+            else:
+                self.copy(move.source, move.target, follow=False)
+        if any(move.source.volume != move.target.volume for move in moves):
+            self.commit()  # The copies must be durable before any original is removed.
+        targets = {move.target for move in moves}
+        for move in sorted(moves, reverse=True):
+            if not move.renames and move.source not in targets:
+                self._remove_unless_occupied(move.source)
+
+    def _remove_unless_occupied(self, place: Place) -> None:
+        try:
+            self._change(place, "fs.remove", path=place.path)
+        except OSError as problem:
+            if problem.errno != errno.ENOTEMPTY:  # A directory keeps the entries that were not selected.
+                raise
+
+
+class _Move(NamedTuple):
+    source: Place
+    target: Place
+    renames: bool  # Otherwise the source is copied and then removed.
+    is_directory: bool
+
+
+def _check_moves(moves: list[_Move]) -> None:
+    """Refuses moves that would overwrite each other's data."""
+    taken = {move.source for move in moves if move.renames or not move.is_directory}
+    for source, target, renames, is_directory in moves:
+        if not source.path:
+            raise Invalid(f"cannot move the volume {source}; use `remora volume rename`, or move {source}/*")
+        if is_directory and source in target.parents():
+            raise Invalid(f"cannot move {source} into itself, to {target}")
+        if renames or not is_directory:
+            if target in taken:
+                raise Invalid(f"cannot move {source} to {target}: this call also moves another file to or from there")
+            taken.add(target)

@@ -14,6 +14,8 @@ others=$PWD/build/ecosystem
 [ -x "$others/bin/python" ] ||
     micromamba create -y -q -p "$others" -c conda-forge python pip setuptools wheel pytest pyyaml msgpack-python fsspec numpy pandas pyarrow \
         pytorch-cpu transformers safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
+# The differential test and the abstract suite need the newest fsspec, also in an environment from an earlier run.
+"$others/bin/python" -m pip install -q --upgrade fsspec zarr
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin" REMORA_TEST_LONG=1
 for tests in python ecosystem; do

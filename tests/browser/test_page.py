@@ -36,6 +36,27 @@ class Page(unittest.TestCase):
         self.put("model/config.json", b"another")
         remora.wait_for(page.text, lambda: len(page.rows(".file")) == 2)
 
+    def test_symbolic_links_lead_to_their_targets(self):
+        self.node.cli("volume", "create", "linked")
+        self.addCleanup(self.node.cli, "volume", "delete", "-y", "linked")
+        self.put("blobs/aa", b"the weights", "linked")
+        with self.node.api() as api:
+            view = api.view("linked")
+            api.call("fs.put", view=view, entries=[{"path": path, "kind": "symlink", "mode": 0o777, "target": target}
+                                                   for path, target in {"latest": "blobs", "model": "latest/aa", "broken": "nothing"}.items()])
+            api.commit(view)
+        page = self.page
+        for name, text in [("model", "the weights"), ("broken", "is dangling"), ("latest", "Open /blobs")]:
+            page.open(link(self.node, "linked")[0])
+            page.click(name)
+            page.see(text, ".looked")
+        page.click("Open /blobs")
+        page.see("aa", "main table")
+        visitor = Visitor(self.node)
+        visitor.enter(link(self.node)[1])
+        for path in ["model", "latest/aa"]:
+            self.assertEqual(visitor.ask(f"/file?volume=linked&path={path}").body, b"the weights")
+
     def test_it_follows_what_happens(self):
         self.node.cli("volume", "create", "live")
         self.page.open(link(self.node)[0])

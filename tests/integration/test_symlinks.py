@@ -212,6 +212,11 @@ class Commands(OnOneNode):
         self.node.cli("get", "v", "-Lf", "hub/snapshots/s", f"{self.at}/merged")
         self.assertEqual(tree_of(f"{self.at}/merged"), {"s/model": b"weights", "s/d/config": b"{}"})
 
+    def test_ls_keeps_links_and_verify_follows_them(self):
+        self.assertEqual(self.node.cli("ls", "v", "latest").stdout, b"latest\n")
+        self.assert_refused("it is a symbolic link to checkpoint-10", "ls", "v", "latest/")
+        self.assertEqual(*(self.node.cli("volume", "verify", "v", path, "--json").stdout for path in ["latest", "checkpoint-10"]))
+
     def test_checkout_copies_the_targets_on_request(self):
         self.node.cli("checkout", "-L", "v:hub/snapshots/s", f"{self.at}/s")
         self.assertEqual(tree_of(f"{self.at}/s"), {"model": b"weights", "d/config": b"{}"})
@@ -268,6 +273,12 @@ class OnACache(unittest.TestCase):
         self.assertEqual(self.here(), {"checkpoint-10/model", "hub/blobs/aa", "hub/blobs/bb"})
         self.cache.cli("evict", "v", "latest/model", "hub/snapshots/s/d")
         self.assertEqual(self.here(), {"hub/blobs/aa"})
+
+    def test_a_sub_path_is_resolved_in_the_commit_that_the_view_waited_for(self):
+        with self.cache.api() as api:
+            for i in range(10):
+                publish(self.voter, {f"{i}/name": b"%d" % i, "newest": str(i)})
+                self.assertEqual(api.read(api.view("v", sub="newest"), "name"), b"%d" % i)
 
     def test_each_file_counts_once_whatever_leads_to_it(self):
         publish(self.voter, {"web/1": "../hub/blobs/aa", "web/2": "../hub", "web/3": "..", "web/4": "."})

@@ -1,6 +1,7 @@
 /* Pins that last, and those that a call holds while it works: neither takes the other's room. */
 #include "peer/peer.h"
 #include "replica/error.h"
+#include "replica/kv_memory.h"
 #include "replica_support.h"
 
 #include <stdio.h>
@@ -39,8 +40,53 @@ static void what_is_held_takes_no_room_from_what_lasts(void **state)
     peer_pins_close(&peer);
 }
 
+/* Pins path with one target, or only updates the target, and writes the result to the log. Returns the records written. */
+static size_t pin_with_target(struct gossip_peer *peer, const char *path, const char *target, bool updates)
+{
+    struct replica_path_set targets = {0};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
+                                                .token = 1,
+                                                .volume = support_id(1, 1),
+                                                .path = support_path(path),
+                                                .targets = &targets,
+                                                .updates = updates};
+    struct gossip_update update;
+    size_t written;
+    assert_int_equal(replica_path_set_add(&targets, support_path(target)), 0);
+    gossip_update_init(&update);
+    assert_int_equal(peer_pins_add(peer, &request, &update), 0);
+    assert_int_equal(replica_kv_write(peer->log, &update.log), 0);
+    written = update.log.count;
+    gossip_update_close(&update);
+    replica_path_set_close(&targets);
+    return written;
+}
+
+static void the_newest_targets_of_a_pin_survive_a_restart(void **state)
+{
+    static struct gossip_peer before, after;
+    const struct replica_path_set *targets;
+    (void)state;
+    assert_int_equal(replica_kv_memory_new(&before.log), 0);
+    assert_int_equal(pin_with_target(&before, "latest", "10", false), 1);
+    assert_int_equal(pin_with_target(&before, "latest", "11", true), 1);
+    assert_int_equal(pin_with_target(&before, "latest", "11", true), 0 /* nothing changed */);
+    assert_int_equal(pin_with_target(&before, "unpinned", "12", true), 0);
+    after.log = before.log;
+    assert_int_equal(peer_pins_load(&after), 0);
+    assert_int_equal(gossip_peer_pins(&after), 1);
+    targets = &after.pins.items[0]->targets;
+    assert_true(replica_path_set_covers(targets, targets->n, support_path("11/model")));
+    assert_false(replica_path_set_covers(targets, targets->n, support_path("110")));
+    assert_false(replica_path_set_covers(targets, targets->n, support_path("10/model")));
+    peer_pins_close(&before);
+    peer_pins_close(&after);
+    replica_kv_destroy(&before.log);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_held_takes_no_room_from_what_lasts)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_held_takes_no_room_from_what_lasts),
+                                       cmocka_unit_test(the_newest_targets_of_a_pin_survive_a_restart)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

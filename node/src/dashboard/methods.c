@@ -33,7 +33,7 @@ static const struct method {
     {"volume.changes", false, false, {{"name", TEXT}, {"seq", NUMBER}, {"from", NUMBER}, {"limit", NUMBER}}},
     {"volume.history", false, false, {{"name", TEXT}, {"local", SWITCH}, {"path", TEXT}, {"limit", NUMBER}}},
     {"fs.list", true, true, {{"path", TEXT}, {"after", TEXT}, {"limit", NUMBER}}},
-    {"fs.stat", true, false, {{"path", TEXT}, {"at", TEXT}}},
+    {"fs.stat", true, false, {{"path", TEXT}, {"at", TEXT}, {"follow", SWITCH}}},
 };
 
 struct query {

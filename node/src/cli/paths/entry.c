@@ -19,8 +19,10 @@ static int look_up_written(struct cli *cli, const struct cli_path *path, look_up
     struct remora_entry entry;
     int code = look_up(cli, path->text, &entry);
     if (code == 0 && path->slash && entry.kind != REMORA_DIRECTORY) {
+        code = cli_fail(CLI_FAILED, "%s/: Not a directory%s%s", path->text,
+                        entry.target != NULL ? "; it is a symbolic link to " : "",
+                        entry.target != NULL ? entry.target : "");
         remora_entry_free(&entry);
-        return cli_fail(CLI_FAILED, "%s/: Not a directory", path->text);
     }
     if (code == 0)
         *ret_entry = entry;

@@ -93,14 +93,14 @@ static int visit(void *context, enum cli_walk_when when, const char *path, const
 static int verify_below(struct fsck *fsck, const char *path)
 {
     struct remora_entry entry;
-    int code = cli_entry_stat(fsck->cli, path, &entry);
+    int code = cli_entry_resolve(fsck->cli, path, &entry);
     if (code != 0)
         return code;
     cli_progress_begin(&fsck->cli->progress, "verify", 0, fsck->cli->terminal && !fsck->cli->quiet);
     if (entry.kind == REMORA_DIRECTORY)
-        code = cli_walk(fsck->cli, path, true, visit, fsck);
+        code = cli_walk(fsck->cli, entry.path, true, visit, fsck);
     else
-        code = visit(fsck, CLI_WALK_ENTRY, path, &entry);
+        code = visit(fsck, CLI_WALK_ENTRY, entry.path, &entry);
     cli_progress_hide(&fsck->cli->progress);
     remora_entry_free(&entry);
     return code;

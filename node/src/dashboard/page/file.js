@@ -43,8 +43,9 @@ function asHex(data) {
  * @param {string} volume
  * @param {string} path
  * @param {any} entry of fs.stat; null: there is none any more
+ * @param {(path: string) => string} placeOf the address of another path's page
  */
-export function file(store, volume, path, entry) {
+export function file(store, volume, path, entry, placeOf) {
   const name = path.split("/").at(-1) ?? "";
   const title = h("h2", null, h("bdi", null, shown(name)));
   const about = h("p.quiet", { role: "status" });
@@ -137,6 +138,17 @@ export function file(store, volume, path, entry) {
     return answer.versions;
   }
 
+  /** Shows the file that a symbolic link leads to, a way to the directory, or why the link cannot be followed. */
+  async function followLink() {
+    try {
+      const target = await call("fs.stat", { volume, path, follow: true });
+      if (target.kind === "file") await look(null, target.size);
+      else looked.replaceChildren(h("p", null, h("a", { href: placeOf(target.path) }, `Open /${shown(target.path)}`)));
+    } catch (problem) {
+      looked.replaceChildren(h("p.problem", null, /** @type {Error} */ (problem).message));
+    }
+  }
+
   async function start() {
     get.hidden = true;
     try {
@@ -153,6 +165,7 @@ export function file(store, volume, path, entry) {
     look(null, entry.size);
   } else if (entry !== null) {
     say(about, entry.kind === "symlink" ? `A link to ${shown(entry.target)}` : `A ${entry.kind}, which has no bytes`);
+    if (entry.kind === "symlink") followLink();
   }
 
   return {

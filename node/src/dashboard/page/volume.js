@@ -139,7 +139,7 @@ export function volume(store, name, path) {
     }
     if (mine !== loads) return;
     leaf?.close();
-    leaf = file(store, name, path, entry);
+    leaf = file(store, name, path, entry, (other) => place(name, other));
     content.replaceChildren(/** @type {any} */ (leaf).element);
   }
 

@@ -46,6 +46,11 @@ systemctl stop remora
 systemctl start remora
 remora --socket /test/shared/remora.sock stat v /doc
 umount /test/shared
+if [ -e /dev/fuse ]; then                            # The service has its own /tmp.
+    remora mount v /tmp/x
+    grep Apache /tmp/x/doc/copyright
+    remora umount /tmp/x
+fi
 systemctl reload remora
 dpkg --no-triggers -i /test/remora_*.deb                           # as an upgrade: it is started anew
 [ "$(systemctl show -P ExecMainPID remora)" = "$(systemctl show -P MainPID remora)" ]
@@ -74,7 +79,8 @@ rm -rf "$1"/root/etc/systemd/system "$1"/root/lib/systemd/system/*.wants "$1"/ro
 mkdir -p "$1/root/etc/systemd/system" "$1/root/test"
 cp "$2"/*.deb "$2/script" "$1/root/test"
 cp "$2/test.service" "$1/root/etc/systemd/system"
-systemd-nspawn --quiet --directory="$1/root" --private-network --register=no --keep-unit --console=pipe --boot systemd.unit=test.service || failed=$?
+[ "${REMORA_FUSE:-1}" = 1 ] && [ -e /dev/fuse ] && fuse=--bind=/dev/fuse
+systemd-nspawn ${fuse:-} --quiet --directory="$1/root" --private-network --register=no --keep-unit --console=pipe --boot systemd.unit=test.service || failed=$?
 cat "$1/root/test/output"
 exit ${failed:-0}
 """

@@ -1,11 +1,11 @@
-# Alert rules for Prometheus over what nodes serve at --metrics (docs/monitoring.md, "Metrics"). In prometheus.yml:
+# Prometheus alerting rules for the metrics that nodes serve at --metrics (docs/monitoring.md, "Metrics"). Add this to prometheus.yml:
 #
 #   rule_files: [remora.yml]
 #   scrape_configs:
 #     - job_name: remora
 #       static_configs: [{targets: ["a:7414", "b:7414", "c:7414"]}]
 #
-# severity: critical – somebody waits now; warning – today. The last sentence of each description is what to do.
+# A critical alert means that users are affected now. A warning should be handled the same day. Each description ends with what to do.
 groups:
   - name: remora-nodes
     rules:

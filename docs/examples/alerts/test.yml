@@ -1,4 +1,4 @@
-# promtool test rules test.yml: that rules fire when they should, and not before.
+# These tests check that each rule fires when it should, and not earlier. Run them with: promtool test rules test.yml
 rule_files: [remora.yml]
 evaluation_interval: 1m
 tests:

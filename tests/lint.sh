@@ -7,6 +7,7 @@
 #   JavaScript  browser/lint.sh
 #   names       names.py: does the name of a function lead to its file?
 #   pages       references.py: is what names a page, a heading or a source right?
+#   terms       terms.py: do the user docs and the help use the field's standard terms?
 #
 # usage: lint.sh [FILE.c …]   without files: all C sources
 set -eu
@@ -18,6 +19,7 @@ grep -rlE --exclude-dir=build --exclude-dir=.git '^#! ?/bin/(ba)?sh|^# shellchec
 pyflakes3 tests node
 python3 tests/names.py
 python3 tests/references.py
+python3 tests/terms.py
 sh tests/browser/lint.sh
 find . -path ./build -prune -o -name py.typed -printf '%h\n' | xargs mypy --strict --no-error-summary --cache-dir build/mypy
 

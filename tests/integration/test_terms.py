@@ -1,0 +1,50 @@
+"""The lint check for retired terms finds them in prose, and accepts names that programs depend on."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+
+TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
+sys.path.insert(0, TESTS)
+import terms  # noqa: E402
+
+
+def found(page):
+    return [(line + 1, wording) for line, wording, _ in terms.retired_terms(terms.markdown_prose(page))]
+
+
+class Terms(unittest.TestCase):
+    def test_prose_is_checked_across_line_breaks(self):
+        self.assertEqual(found("# Verbs\nThe cache lets\ngo of contents.\n"), [(1, "Verbs"), (2, "lets go"), (3, "contents")])
+
+    def test_tables_link_texts_and_comments_in_examples_are_prose(self):
+        page = "| a | the seats |\n[holders](a.md)\n\n    remora node  # a candidate\n\n```sh\nls  # anew\n```\n"
+        self.assertEqual(found(page), [(1, "seats"), (2, "holders"), (4, "candidate"), (7, "anew")])
+
+    def test_names_and_code_are_accepted(self):
+        for page in ("`contents` and `no\nholder`", "remora_contents_bytes, contents_lost, node.contents, contents/ and --no-holder",
+                     "[data](a.md#contents)", 'text\n\n    {"contents": 1}\n\n    {"seat": 2}\n', "```python\nverb = 1\n```\n"):
+            self.assertEqual(found(page), [], page)
+
+    def test_ordinary_meanings_are_accepted(self):
+        self.assertEqual(found("It works as well. The page cache is well tested. Stop in order to upgrade; the error names the file."), [])
+
+    def test_help_strings_are_joined_and_comments_are_skipped(self):
+        source = '#include "cli/verbs.h"\n/* "a verb" */\nf(\'"\', "let "\n  "go\\nof it", cli_verb);\n'
+        self.assertEqual(list(terms.c_strings(source)), [(3, "let go of it")])
+
+    def test_the_help_of_commands_and_of_the_node_is_read(self):
+        texts = {text for _, _, text in terms.help_texts()}
+        self.assertLessEqual({"checkout", "quiet", "cache-size", "log-level"}, texts)
+
+    def test_a_finding_fails_the_check_and_names_the_replacement(self):
+        with tempfile.NamedTemporaryFile("w", suffix=".md") as page:
+            page.write("One line.\nTwo processors.\n")
+            page.flush()
+            result = subprocess.run([sys.executable, terms.__file__, page.name], capture_output=True, text=True, check=False)
+        self.assertEqual((result.returncode, result.stdout), (1, f'{page.name}:2: "processors": write CPU, core or CPU time\n'))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -71,7 +71,7 @@ class Clusters(unittest.TestCase):
         page = self.page(cluster[1])
         page.see("gpu-1", ".field")
         page.click("Transfers", "nav a")
-        page.see("Nothing is on its way")
+        page.see("No active transfers")
 
         def fetch(cache):
             def until_it_is_there(stop):
@@ -103,7 +103,7 @@ class Clusters(unittest.TestCase):
             page.see("llama/model-00001.safetensors", ".moving")
             for door in doors:
                 door.let(1 << 40)
-        page.see("Nothing is on its way", ".moving")
+        page.see("No active transfers", ".moving")
 
     def take_pictures(self, page, doors):
         """While all of them receive."""
@@ -121,20 +121,20 @@ class Clusters(unittest.TestCase):
         cluster = self.cluster(3)
         cluster[1].cli("volume", "create", "weights")
         page = self.page(cluster[1])
-        page.see("All is well", "#state")
+        page.see("Healthy", "#state")
         cluster[3].kill()
-        page.see("n3 does not answer", "#state")
+        page.see("n3 is not responding", "#state")
         page.see("2 of 3, without n3", ".volumes")
         cluster[2].kill()
-        page.see("Nothing can be committed to weights: a majority of the voters is gone", "#state")
-        page.see("This node is cut off", "#state")
+        page.see("Nothing can be committed to weights: a majority of the voters is offline", "#state")
+        page.see("This node is isolated", "#state")
         cluster[2].start()
         cluster[3].start()
-        page.see("All is well", "#state")
+        page.see("Healthy", "#state")
         cluster[1].kill()
-        page.see("The node does not answer", "#state")
+        page.see("The node is not responding", "#state")
         cluster[1].start()
-        page.see("Your link has ended")
+        page.see("Your link has expired")
         page.driver.get_log("browser")  # it has said that the node was gone, which is so
 
     def test_a_directory_of_many_files(self):
@@ -170,7 +170,7 @@ class Clusters(unittest.TestCase):
         page = self.page(cluster[1], "--write")
         page.see("weights", ".volumes")
         page.driver.execute_script(axe)
-        for place, text in (("/", "weights"), ("/nodes", "votes"), ("/transfers", "Nothing"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path")):
+        for place, text in (("/", "weights"), ("/nodes", "storage"), ("/transfers", "No active transfers"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path")):
             page.driver.execute_script("location.hash = arguments[0]", place)
             page.see(text, "main")
             for scheme, width in (("light", 1280), ("dark", 1280), ("light", 390)):

@@ -25,7 +25,7 @@ class Page(unittest.TestCase):
     def test_volumes_and_what_is_in_them(self):
         page = self.page
         page.open(link(self.node)[0])
-        page.see("All is well", "#state")
+        page.see("Healthy", "#state")
         page.see("n1", ".field")
         self.assertNotIn("link=", page.driver.current_url)
         page.click("weights")
@@ -79,13 +79,13 @@ class Page(unittest.TestCase):
         page.click("notes")
         page.see("second", "pre")
         page.click("Restore")
-        page.see("That version is back")
+        page.see("The version was restored")
         page.see("first", "pre")
         self.assertEqual(self.node.cli("cat", "weights", "/notes").stdout, b"first")
         self.node.cli("rm", "weights", "/notes")
         page.driver.refresh()
-        page.see("It is not there any more")
-        page.click("Look")
+        page.see("This path was deleted")
+        page.click("Preview")
         page.see("first", "pre")
 
     def test_a_directory_comes_back(self):
@@ -95,7 +95,7 @@ class Page(unittest.TestCase):
         self.page.click("Commits")
         remora.wait_for(self.page.text, lambda: self.page.driver.execute_script("document.querySelector('.commits summary')?.click(); return document.querySelector('.commits details[open]') !== null"))
         self.page.click("Restore gone")
-        self.page.see("is back")
+        self.page.see("restored")
         self.assertEqual(self.node.cli("cat", "weights", "/gone/deep/file").stdout, b"found")
 
     def test_what_lost_to_another_writer(self):
@@ -108,10 +108,10 @@ class Page(unittest.TestCase):
                 api.commit(view)
         self.page.open(link(self.node, "both")[0])
         self.page.click("Commits")
-        self.page.see("Lost to another writer")
+        self.page.see("Versions that lost a conflict")
         self.page.click("file")
         self.page.see("of writer 1", "pre")
-        self.page.see("lost to another writer", "table")
+        self.page.see("lost a conflict", "table")
 
     def test_names_are_text(self):
         page = self.page
@@ -133,7 +133,7 @@ class Page(unittest.TestCase):
     def test_without_a_link(self):
         with Browser() as stranger:
             stranger.open(f"http://127.0.0.1:{self.node.page_port}/")
-            stranger.see("You see what everybody may see")
+            stranger.see("This is the public summary")
             stranger.see("remora dashboard")
             stranger.see("weights", "table")
             self.assertFalse(stranger.driver.execute_script("return document.getElementById('nav').checkVisibility()"))
@@ -145,14 +145,14 @@ class Page(unittest.TestCase):
         url, secret = link(self.node)
         with Browser() as page:
             page.open(url)
-            page.see("All is well", "#state")
+            page.see("Healthy", "#state")
             visitor = Visitor(self.node)
             visitor.enter(secret)
             visitor.ask("/session", "DELETE", Origin=f"http://{visitor.host}")
-            page.see("Your link has ended")
+            page.see("Your link has expired")
             page.driver.get_log("browser")  # the browser says that the stream was ended, which is so
             page.paste(link(self.node)[0])
-            page.see("All is well", "#state")
+            page.see("Healthy", "#state")
             page.see("weights", ".volumes")
             page.paste(link(self.node, "weights")[0])  # another one, though this one is good
             page.see("model", "main table")
@@ -191,7 +191,7 @@ class Page(unittest.TestCase):
                      for i, (name, _, _) in enumerate(stalls)]
         page = self.page
         page.open(link(self.node)[0])
-        page.see("All is well", "#state")
+        page.see("Healthy", "#state")
         for shown in (transfers, transfers, transfers[1:]):
             page.driver.execute_async_script("""
                 const [transfers, done] = arguments;

@@ -16,7 +16,7 @@ export function chart(store) {
     "div.flow",
     null,
     canvas,
-    h("dl", null, h("div.in", null, h("dt", null, "In"), received), h("div.out", null, h("dt", null, "Out"), sent), h("div", null, h("dt", null, "Held here"), held)),
+    h("dl", null, h("div.in", null, h("dt", null, "In"), received), h("div.out", null, h("dt", null, "Out"), sent), h("div", null, h("dt", null, "Stored here"), held)),
   );
 
   /** Bytes a second between two looks. @param {"received" | "sent"} which */

@@ -34,7 +34,7 @@ export function commits(store, name) {
       button.disabled = true;
       try {
         await restore({ volume: name, path: change.path, at: commit.commit, directory: true });
-        button.replaceWith(h("span", { role: "status" }, "is back"));
+        button.replaceWith(h("span", { role: "status" }, "restored"));
       } catch (problem) {
         button.replaceWith(h("span.problem", { role: "status" }, /** @type {Error} */ (problem).message));
       }
@@ -44,7 +44,7 @@ export function commits(store, name) {
 
   /** @param {any} commit @param {HTMLElement} into @param {number} from */
   function moreChanges(commit, into, from) {
-    const button = h("button", { type: "button" }, "Show more of it");
+    const button = h("button", { type: "button" }, "Show more changes");
     button.addEventListener("click", () => {
       button.disabled = true; // twice would show them twice
       showChanges(commit, into, from);
@@ -70,7 +70,7 @@ export function commits(store, name) {
   /** @param {any} commit */
   function item(commit) {
     const changes = h("div.changes", null, h("p.quiet", null, "Reading …"));
-    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.node)), h("span", null, plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), commit.state === "pending" && h("em", null, "under way"));
+    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.node)), h("span", null, plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), commit.state === "pending" && h("em", null, "pending"));
     return h("li", null, h("details", { ontoggle: (/** @type {Event} */ event) => /** @type {HTMLDetailsElement} */ (event.target).open && showChanges(commit, changes, 0) }, summary, changes));
   }
 
@@ -89,7 +89,7 @@ export function commits(store, name) {
       last = answer.commits.at(-1)?.seq ?? 0;
       more.hidden = !answer.more;
       if (before === 0) seen = applied;
-      say(message, answer.cut ? "Earlier commits are not in the log of this node any more." : list.children.length === 0 ? "Nothing was committed yet." : "");
+      say(message, answer.cut ? "Earlier commits were truncated from this node's log." : list.children.length === 0 ? "There are no commits yet." : "");
     } catch (problem) {
       if (mine !== loads) return;
       sayMarked(message, /** @type {Error} */ (problem).message);
@@ -103,7 +103,7 @@ export function commits(store, name) {
       const answer = await call("volume.history", { name, local: true, limit: PAGE });
       lost.hidden = answer.versions.length === 0;
       lost.append(
-        h("h2", null, "Lost to another writer"),
+        h("h2", null, "Versions that lost a conflict"),
         h(
           "ul",
           null,

@@ -51,7 +51,7 @@ export function file(store, volume, path, entry, placeOf) {
   const about = h("p.quiet", { role: "status" });
   const get = h("a.button", { download: "" }, "Download");
   const looked = h("div.looked");
-  const versions = table("Versions", [["When"], ["Size", "number"], ["From"], ["What became of it"], ["Actions", "number"]]);
+  const versions = table("Versions", [["Time"], ["Size", "number"], ["From"], ["Status"], ["Actions", "number"]]);
   const history = h("section", { hidden: true }, h("h3", null, "Versions"), h("div.wide", null, versions.element));
   let pictureUrl = "";
   let seen = statusOf(store, volume)?.applied ?? -1;
@@ -81,7 +81,7 @@ export function file(store, volume, path, entry, placeOf) {
       const text = asText(data);
       if (isPicture) {
         pictureUrl = URL.createObjectURL(new Blob([data], { type: picture[0] }));
-        looked.replaceChildren(h("img", { src: pictureUrl, alt: `The picture ${shown(name)}` }));
+        looked.replaceChildren(h("img", { src: pictureUrl, alt: `Preview of ${shown(name)}` }));
       } else {
         const rest = text === null ? HEX_MAX : LOOK;
         looked.replaceChildren(h("pre", { tabindex: "0", "aria-label": "Content" }, text ?? asHex(data)));
@@ -95,16 +95,16 @@ export function file(store, volume, path, entry, placeOf) {
   /** @param {any} version @param {boolean} current */
   function fate(version, current) {
     if (version.deleted) return "removed";
-    if (version.lost) return "lost to another writer";
-    return current ? "current" : version.same ? "same bytes as before" : "replaced";
+    if (version.lost) return "lost a conflict";
+    return current ? "current" : version.same ? "same data as before" : "replaced";
   }
 
   /** @param {string} at */
   async function bringBack(at) {
-    say(about, "Bringing it back …");
+    say(about, "Restoring …");
     try {
       await restore({ volume, path, at });
-      say(about, "That version is back, as a new commit.");
+      say(about, "The version was restored as a new commit.");
       entry = await call("fs.stat", { volume, path });
       await Promise.all([look(null, entry.size), loadHistory()]);
     } catch (problem) {
@@ -127,7 +127,7 @@ export function file(store, volume, path, entry, placeOf) {
         const actions = version.deleted
           ? []
           : [
-              h("button", { type: "button", "aria-label": `Look at the version of ${when}`, onclick: () => look(version.current ? null : at, version.size) }, "Look"),
+              h("button", { type: "button", "aria-label": `Preview the version of ${when}`, onclick: () => look(version.current ? null : at, version.size) }, "Preview"),
               store.writes && !version.current && h("button", { type: "button", "aria-label": `Restore the version of ${when}`, onclick: () => bringBack(at) }, "Restore"),
             ];
         return h("tr", null, h("th", { scope: "row" }, when), h("td.number", null, version.deleted ? "" : bytes(version.size)), h("td", null, shown(version.node)), h("td", null, fate(version, version.current)), h("td.actions", null, ...actions));
@@ -153,7 +153,7 @@ export function file(store, volume, path, entry, placeOf) {
     get.hidden = true;
     try {
       const found = await loadHistory();
-      if (entry === null) say(about, found.length === 0 ? "There is nothing of that name, and nothing is kept of it." : "It is not there any more. These versions are kept:");
+      if (entry === null) say(about, found.length === 0 ? "This path does not exist, and has no earlier versions." : "This path was deleted. The history has these versions:");
     } catch (problem) {
       say(about, /** @type {Error} */ (problem).message);
     }
@@ -164,7 +164,7 @@ export function file(store, volume, path, entry, placeOf) {
     say(about, `${bytes(entry.size)}, changed ${time(entry.mtime_ns / 1e6)}, mode ${entry.mode.toString(8).padStart(4, "0")}, owner ${entry.uid}:${entry.gid}`);
     look(null, entry.size);
   } else if (entry !== null) {
-    say(about, entry.kind === "symlink" ? `A link to ${shown(entry.target)}` : `A ${entry.kind}, which has no bytes`);
+    say(about, entry.kind === "symlink" ? `A symbolic link to ${shown(entry.target)}` : `A ${entry.kind}, which has no data`);
     if (entry.kind === "symlink") followLink();
   }
 

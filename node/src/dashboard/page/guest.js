@@ -17,7 +17,7 @@ function parse(text) {
 
 /** @param {HTMLElement} state @param {boolean} ended @returns {import("./main.js").View} */
 export function guest(state, ended) {
-  const { element, body } = table("Volumes", [["Name"], ["Files", "number"], ["Size", "number"], ["Behind", "number"], ["Voters alive", "number"]]);
+  const { element, body } = table("Volumes", [["Name"], ["Files", "number"], ["Size", "number"], ["Lag", "number"], ["Voters alive", "number"]]);
   const facts = h("p.quiet");
   let closed = false;
 
@@ -32,7 +32,7 @@ export function guest(state, ended) {
     } catch {
       if (closed) return;
       mark(state, "data-level", "bad");
-      say(state, "The node does not answer");
+      say(state, "The node is not responding");
     }
   }
 
@@ -40,8 +40,8 @@ export function guest(state, ended) {
   function draw(figure, volumes) {
     const dead = figure("remora_members", "dead") + figure("remora_members", "suspect");
     mark(state, "data-level", figure("remora_ready") === 1 && dead === 0 ? "well" : "warn");
-    say(state, figure("remora_ready") !== 1 ? "The node is in no cluster yet" : dead > 0 ? `${plural(dead, "node")} cannot be reached` : "The node is here");
-    say(facts, `${plural(figure("remora_members", "alive"), "node")} alive, ${plural(figure("remora_volumes"), "volume")}, ${bytes(figure("remora_contents_bytes"))} held here`);
+    say(state, figure("remora_ready") !== 1 ? "The node is not in a cluster yet" : dead > 0 ? `${plural(dead, "node")} cannot be reached` : "The node is running");
+    say(facts, `${plural(figure("remora_members", "alive"), "node")} alive, ${plural(figure("remora_volumes"), "volume")}, ${bytes(figure("remora_contents_bytes"))} stored here`);
     each(
       body,
       volumes,
@@ -64,9 +64,9 @@ export function guest(state, ended) {
     element: h(
       "section",
       null,
-      h("h1", null, ended ? "Your link has ended" : "You see what everybody may see"),
-      ended && h("p", null, "A link ends by its time, and when the node is started again."),
-      h("p", null, "Nodes, files and transfers are for who may use this node. On its machine, run ", h("code", null, "remora dashboard"), " and open the link that it prints."),
+      h("h1", null, ended ? "Your link has expired" : "This is the public summary"),
+      ended && h("p", null, "A link is valid for a limited time, and only until the node restarts."),
+      h("p", null, "To see nodes, files and transfers, you need access to this node. On its machine, run ", h("code", null, "remora dashboard"), " and open the link that it prints."),
       facts,
       element,
     ),

@@ -32,12 +32,12 @@ export function problems(store) {
   const others = members.filter((member) => !member.self && member.state !== "left");
   const gone = others.filter((member) => member.state !== "alive");
   const stopped = status.volumes.filter((/** @type {any} */ volume) => lack(volume) === "stopped");
-  if (status.waiting !== "") found.push({ bad: true, text: `This node is in no cluster yet: ${status.waiting}` });
-  if (others.length > 0 && gone.length === others.length) found.push({ bad: true, text: "This node is cut off: it reaches none of the others" });
+  if (status.waiting !== "") found.push({ bad: true, text: `This node is not in a cluster yet: ${status.waiting}` });
+  if (others.length > 0 && gone.length === others.length) found.push({ bad: true, text: "This node is isolated: it cannot reach any peer" });
   if (stopped.length > 0)
-    found.push({ bad: true, text: `Nothing can be committed to ${list(stopped.map((/** @type {any} */ volume) => volume.name))}: a majority of the voters is gone` });
-  if (status.waiting === "" && status.leader === null) found.push({ bad: true, text: "No volume can be created or deleted: a majority of the cluster's log is gone" });
-  if (gone.length > 0 && gone.length < others.length) found.push({ bad: false, text: `${list(gone.map((member) => member.name))} ${gone.length === 1 ? "does" : "do"} not answer` });
-  if (status.fetches.stalled > 0) found.push({ bad: false, text: `${plural(status.fetches.stalled, "file")} on the way here gets no bytes` });
+    found.push({ bad: true, text: `Nothing can be committed to ${list(stopped.map((/** @type {any} */ volume) => volume.name))}: a majority of the voters is offline` });
+  if (status.waiting === "" && status.leader === null) found.push({ bad: true, text: "No volume can be created or deleted: a majority of the control log's members is offline" });
+  if (gone.length > 0 && gone.length < others.length) found.push({ bad: false, text: `${list(gone.map((member) => member.name))} ${gone.length === 1 ? "is" : "are"} not responding` });
+  if (status.fetches.stalled > 0) found.push({ bad: false, text: `This node has ${plural(status.fetches.stalled, "stalled transfer")}` });
   return found;
 }

@@ -66,8 +66,8 @@ function route() {
 
 function tell() {
   const seconds = Math.round((Date.now() - heardAt) / 1000);
-  const found = stream === "live" ? (refusal === "" ? problems(store) : [{ bad: true, text: refusal }]) : [{ bad: true, text: heardAt === 0 ? "The node does not answer" : "The node does not answer: this is how things were" }];
-  sayMarked(state, found.length === 0 ? "All is well" : found.map((problem) => problem.text).join(". "));
+  const found = stream === "live" ? (refusal === "" ? problems(store) : [{ bad: true, text: refusal }]) : [{ bad: true, text: heardAt === 0 ? "The node is not responding" : "The node is not responding; this is its last known state" }];
+  sayMarked(state, found.length === 0 ? "Healthy" : found.map((problem) => problem.text).join(". "));
   mark(state, "data-level", found.some((problem) => problem.bad) ? "bad" : found.length > 0 ? "warn" : "well");
   mark(document.body, "data-stale", stream !== "live" && heardAt > 0 ? String(seconds > 0) : null);
 }
@@ -126,7 +126,7 @@ async function start() {
   } catch (problem) {
     if (mine !== starts) return;
     mark(state, "data-level", "bad");
-    say(state, problem instanceof NodeError ? problem.message : "The node does not answer");
+    say(state, problem instanceof NodeError ? problem.message : "The node is not responding");
     setTimeout(() => mine === starts && start(), AGAIN_MS);
     return;
   }

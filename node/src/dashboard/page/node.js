@@ -23,7 +23,7 @@ async function ask(url, options) {
   try {
     response = await fetch(url, { credentials: "same-origin", ...options });
   } catch {
-    throw new NodeError("GONE", "The node does not answer.");
+    throw new NodeError("GONE", "The node is not responding.");
   }
   const answer = await response.json();
   if (answer.error) throw new NodeError(answer.error[0], answer.error[1]);

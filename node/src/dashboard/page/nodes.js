@@ -2,7 +2,7 @@
 import { each, h, mark, say, table } from "./dom.js";
 import { rate, shown } from "./text.js";
 
-const WORDS = /** @type {Record<string, string>} */ ({ alive: "alive", suspect: "does not answer", dead: "dead", left: "has left" });
+const WORDS = /** @type {Record<string, string>} */ ({ alive: "alive", suspect: "not responding", dead: "dead", left: "has left" });
 const ORDER = ["dead", "suspect", "alive", "left"]; // what needs somebody comes first
 
 /** @param {any[]} members */
@@ -53,7 +53,7 @@ export function nodes(store) {
             shown(member.name) + (member.self ? " (this node)" : ""),
             WORDS[member.state] ?? member.state,
             shown(member.zone),
-            member.roles.includes("vote") ? "votes" : "cache",
+            member.roles.includes("vote") ? "storage" : "cache",
             member.version,
             figure?.answered ? rate(figure.receive_rate) : "",
             figure?.answered ? rate(figure.send_rate) : "",

@@ -50,7 +50,7 @@ function votersText(volume) {
 function lagText(volume) {
   const behind = volume.committed - volume.applied;
   if (behind > 0) return `${count(behind)} behind`;
-  return volume.pending > 0 ? `${count(volume.pending)} under way` : "none";
+  return volume.pending > 0 ? `${count(volume.pending)} pending` : "none";
 }
 
 /** @param {import("./main.js").Store} store */
@@ -82,7 +82,7 @@ function volumeTable(store) {
       const volumes = store.status.volumes;
       element.hidden = volumes.length === 0;
       empty.hidden = volumes.length > 0;
-      sayMarked(empty, store.status.waiting === "" ? "There is no volume yet. `remora volume create NAME` makes one." : "There can be volumes once this node is in a cluster.");
+      sayMarked(empty, store.status.waiting === "" ? "There are no volumes yet. Create one with `remora volume create NAME`." : "You can create volumes once this node is in a cluster.");
       each(
         body,
         volumes,

@@ -105,7 +105,7 @@ function stalled(transfers) {
 
 /** A short list for the overview. @param {import("./main.js").Store} store @param {number} most */
 export function arrivals(store, most) {
-  const { element, body } = table("Transfers", [["File"], ["To", "number"], ["How far they are"], ["Share"], ["Rate", "number"], ["Stalled"]]);
+  const { element, body } = table("Transfers", [["File"], ["To", "number"], ["Progress"], ["Share"], ["Rate", "number"], ["Stalled"]]);
   const quiet = h("p.quiet");
   return {
     element: h("div.wide", null, element, quiet),
@@ -113,7 +113,7 @@ export function arrivals(store, most) {
       const groups = grouped(store.transfers);
       element.hidden = groups.length === 0;
       quiet.hidden = groups.length > 0 && groups.length <= most;
-      say(quiet, groups.length > most ? `and ${plural(groups.length - most, "other file")}` : store.transfers === undefined ? "" : "Nothing is on its way.");
+      say(quiet, groups.length > most ? `and ${plural(groups.length - most, "other file")}` : store.transfers === undefined ? "" : "No active transfers.");
       each(
         body,
         groups.slice(0, most),
@@ -135,7 +135,7 @@ export function arrivals(store, most) {
 
 /** @param {any} group */
 function makeGroup(group) {
-  const rows = table(`To whom ${title(group)} goes`, [["Node"], ["Has"], ["Rate", "number"], ["From"], ["Waits"]]);
+  const rows = table(`Nodes that receive ${title(group)}`, [["Node"], ["Received"], ["Rate", "number"], ["From"], ["Stall cause"]]);
   return h("section.content", null, h("h2"), h("p.quiet"), tide(), h("div.wide", null, rows.element), h("ul.remedies"));
 }
 
@@ -157,9 +157,9 @@ function showRemedies(list, transfers) {
 function updateGroup(section, group) {
   const [heading, about, far] = section.children;
   const body = /** @type {Element} */ (section.querySelector("tbody"));
-  const missing = group.copies === undefined ? "" : group.copies === 0 ? ". A part of it is at no node that answered" : `. Every part is at ${plural(group.copies, "node")} or more`;
+  const missing = group.copies === undefined ? "" : group.copies === 0 ? ". Some chunks are on none of the nodes that responded" : `. Every chunk is on at least ${plural(group.copies, "node")}`;
   say(heading, title(group));
-  say(about, `${bytes(group.size)} of ${group.volume === "" ? "a volume" : group.volume}, on its way to ${plural(group.to.length, "node")}${missing}`);
+  say(about, `${bytes(group.size)} of ${group.volume === "" ? "a volume" : group.volume}, in transit to ${plural(group.to.length, "node")}${missing}`);
   /** @type {HTMLElement} */ (far).hidden = group.to.length <= FEW;
   if (group.to.length > FEW) drawTide(/** @type {HTMLCanvasElement} */ (far), group.to);
   each(
@@ -188,9 +188,9 @@ export function transfers(store) {
     element: h("div", null, h("h1", null, "Transfers"), quiet, groups),
     update() {
       const found = grouped(store.transfers);
-      const sampled = store.transfers?.more ? `More is on its way than is shown here: ${plural(store.transfers.sampled, "node")} answered.` : "";
+      const sampled = store.transfers?.more ? `Not all transfers are shown: ${plural(store.transfers.sampled, "node")} responded.` : "";
       if (store.transfers === undefined) return;
-      say(quiet, store.transfers === null ? "This node does not tell of transfers." : found.length === 0 ? "Nothing is on its way. A file that a node fetches appears here, with who gives it." : sampled);
+      say(quiet, store.transfers === null ? "This node does not report transfers." : found.length === 0 ? "No active transfers. When a node fetches a file, the file appears here with its sources." : sampled);
       quiet.hidden = quiet.textContent === "";
       each(groups, found, (group) => group.content, makeGroup, updateGroup);
     },

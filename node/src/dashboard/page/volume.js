@@ -29,7 +29,7 @@ export function head(store, name, current) {
     h("h1", null, name),
     h(
       "nav.tabs",
-      { "aria-label": "Of this volume" },
+      { "aria-label": "Volume sections" },
       h("a", { href: place(name, ""), "aria-current": current === "files" ? "page" : null }, "Files"),
       h("a", { href: `#/commits/${encode(name)}`, "aria-current": current === "commits" ? "page" : null }, "Commits"),
     ),
@@ -41,7 +41,7 @@ export function head(store, name, current) {
       const volume = statusOf(store, name);
       if (volume === null) return;
       const last = volume.last_commit_ms ? `, last commit ${ago(volume.last_commit_ms, store.now())}` : "";
-      const voters = `${alive(volume.voters)} of ${plural(volume.voters.length, "voter")} alive${lack(volume) === "stopped" ? ": what you see is what this node knows" : ""}`;
+      const voters = `${alive(volume.voters)} of ${plural(volume.voters.length, "voter")} alive${lack(volume) === "stopped" ? ": showing this node's local state" : ""}`;
       say(facts, volume.files === null ? voters : `${plural(volume.files, "file")}, ${bytes(volume.size)}${last}, ${voters}`);
     },
   };
@@ -68,7 +68,7 @@ function row(volume, path) {
 function updateRow(element, entry) {
   say(element.children[1], kindText(entry));
   say(element.children[2], time(entry.mtime_ns / 1e6));
-  say(element.children[3], entry.kind !== "file" || entry.complete ? "" : "not here yet");
+  say(element.children[3], entry.kind !== "file" || entry.complete ? "" : "not cached");
 }
 
 /** @param {import("./main.js").Store} store @param {string} name @param {string} path @returns {import("./main.js").View} */
@@ -77,8 +77,8 @@ export function volume(store, name, path) {
   const { element, body } = table("Files", [["Name"], ["Size", "number"], ["Changed", "number"], ["On this node"]]);
   const message = h("p.quiet", { role: "status" });
   const more = h("button", { type: "button", hidden: true, onclick: () => load(true) }, "Show more");
-  const newer = h("button.newer", { type: "button", hidden: true, onclick: () => load(false) }, "This directory has changed. Show it as it is now");
-  const jump = h("input", { type: "search", placeholder: "Names from …", "aria-label": "Show names from here on", onchange: () => load(false) });
+  const newer = h("button.newer", { type: "button", hidden: true, onclick: () => load(false) }, "This directory has changed. Refresh");
+  const jump = h("input", { type: "search", placeholder: "Jump to name …", "aria-label": "List entries starting at this name", onchange: () => load(false) });
   const listing = h("div", null, h("div.tools", null, jump, newer), element, message, more);
   const content = h("div", null, listing);
   element.hidden = jump.hidden = true; // until there is something to show
@@ -122,7 +122,7 @@ export function volume(store, name, path) {
     more.hidden = !goesOn;
     newer.hidden = true;
     jump.hidden = !goesOn && jump.value === "" && pages === 1;
-    say(message, entries.length === 0 ? "There is nothing here." : goesOn ? `${count(entries.length)} shown; there are more.` : "");
+    say(message, entries.length === 0 ? "There are no entries to show." : goesOn ? `${count(entries.length)} shown; there are more.` : "");
   }
 
   /** What is no directory is a file, or was one. @param {import("./node.js").NodeError} problem @param {number} mine of loads */

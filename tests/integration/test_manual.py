@@ -51,7 +51,7 @@ class Completion(unittest.TestCase):
         self.assertEqual(self.complete("vol"), ["volume"])
         self.assertEqual(self.complete("volume", "un"), ["undelete", "unpin"])
         self.assertEqual(self.complete("--timeout", "3", "volume", "un"), ["undelete", "unpin"])
-        self.assertEqual(self.complete("get", "--f"), ["--force"])
+        self.assertEqual(self.complete("get", "--f"), ["--force", "--follow-links"])
         self.assertEqual(self.complete("node", "--fr"), ["--free-space"])
         self.assertEqual(self.complete("volume", "create", "--version", ""), ["1", "2"])
         self.assertEqual(self.complete("volume", "create", "--version="), ["1", "2"])

@@ -37,9 +37,8 @@
 #define MEMBER_PAGE_MAX    256 /* records of one page: at most 160 KB, below the message limit */
 #define MEMBER_HELPERS_MAX 8   /* indirect probes at once; more would be a flood at each lost packet */
 #define MEMBER_FANOUT_MAX  8   /* members told in one round */
-#define MEMBER_PROBES_MAX                                                                                    \
-    16 /* members probed in one period during a mass failure; a helper relays them all */
-#define MEMBER_RELAYS_MAX 64 /* probes under way for others; a further one replaces the oldest */
+#define MEMBER_PROBES_MAX  16  /* members probed in one period during a mass failure */
+#define MEMBER_RELAYS_MAX  64  /* probes under way for others; a further one replaces the oldest */
 /* Who suspects: the first and three that confirm, after which more change nothing */
 #define MEMBER_SUSPECTORS_MAX 4
 #define MEMBER_SUMS           64 /* parts of the table that are compared; 5,000 members: 78 in each */

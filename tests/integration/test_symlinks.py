@@ -25,7 +25,7 @@ def content(name, size=MIB):
 def publish(node, files=(), **links):
     """One commit in volume v. files: path -> bytes, or path -> str for a symbolic link."""
     entries = [{"path": path, "kind": "symlink", "mode": 0o777, "target": value} if isinstance(value, str) else
-               {"path": path, "kind": "file", "mode": 0o644, "data": value} for path, value in {**dict(files), **links}.items()]
+               {"path": path, "kind": "file", "mode": 0o644, "mtime_ns": 10**18, "data": value} for path, value in {**dict(files), **links}.items()]
     with node.api() as api:
         api.call("volume.create", name="v", if_missing=True)
         view = api.view("v")
@@ -221,6 +221,13 @@ class Commands(OnOneNode):
         self.node.cli("checkout", "-L", "v:hub/snapshots/s", f"{self.at}/s")
         self.assertEqual(tree_of(f"{self.at}/s"), {"model": b"weights", "d/config": b"{}"})
         self.assert_refused(BROKEN["bad/dangling"][1], "checkout", "v:bad/dangling", f"{self.at}/none")
+
+    def test_checkout_tells_apart_targets_that_differ_only_in_their_bytes(self):
+        publish(self.node, {"one": b"1", "two": b"2", "d/link": "../one"})
+        self.node.cli("checkout", "-L", "v:d", f"{self.at}/d")
+        publish(self.node, {"d/link": "../two"})
+        self.node.cli("checkout", "-L", "v:d", f"{self.at}/d")
+        self.assertEqual(tree_of(f"{self.at}/d"), {"link": b"2"})
 
     def test_checkout_follows_a_link_that_moves(self):
         publish(self.node, serving="latest")

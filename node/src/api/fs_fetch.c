@@ -269,7 +269,12 @@ static void go_on(struct api_call *call)
         return; /* there was no memory for a request */
     if (rv == 0)
         fetching->walked = true;
-    if (!fetching->walked && rv != REPLICA_E_AGAIN) {
+    if (rv == REPLICA_E_LIMIT) {
+        api_call_fail(
+            call, REPLICA_E_TOOBIG,
+            "/%s: its symbolic links have too many different targets; fetch its subdirectories one by one",
+            fetching->path.text);
+    } else if (!fetching->walked && rv != REPLICA_E_AGAIN) {
         api_fs_fail_path(call, fetching->walk.at.path, rv, NULL, 0);
     } else if (!fetching->walked && fetching->busy < FETCHES_MAX) {
         fetching->turning = true;

@@ -40,7 +40,9 @@ static bool reuse(void *context, int dir, const char *name, const char *path,
 {
     struct checkout *checkout = context;
     const char *below = checkout->root[0] == '\0' ? path : path + strlen(checkout->root) + 1;
-    bool taken = cli_generations_take(&checkout->generations, dir, name, below, path, entry);
+    /* Path and stamp identify the bytes of a file without a content ID, but not if the path is a link that has moved. */
+    const bool is_identified = entry->content[0] != '\0' || !cli_flag(checkout->cli, "follow-links");
+    bool taken = is_identified && cli_generations_take(&checkout->generations, dir, name, below, path, entry);
     if (taken)
         cli_generations_note(&checkout->generations, path, entry);
     return taken;

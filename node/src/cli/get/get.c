@@ -183,6 +183,8 @@ int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
     cli_result_close(&result);
     if (code == REPLICA_E_NOSPACE)
         return 0; /* not all fits into the node's cache at once: each file, or piece, is fetched when it is its turn */
+    if (code == REPLICA_E_TOOBIG && cli_flag(cli, "follow-links"))
+        return 0; /* The same happens if the links have more targets than the node keeps track of. */
     return code == 0 ? 0 : cli_call_fail(cli, code, cli_path_shown(path));
 }
 

@@ -149,11 +149,11 @@ target_link_options(remora-next PRIVATE LINKER:--wrap=node_transport_start LINKE
                                         LINKER:--wrap=gossip_swarm_options_default)
 target_link_libraries(remora-next PRIVATE remora_node remora_client)
 
-# A node with something wrong about its bulk channel or its kernel.
+# A node with something wrong about its bulk channel.
 add_executable(remora-faulty ../node/src/main_node.c integration/faulty.c)
 target_compile_options(remora-faulty PRIVATE -Wno-missing-prototypes)
 target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LINKER:--wrap=node_bulk_new
-                                        LINKER:--wrap=node_bulk_record_write_piece LINKER:--wrap=write)
+                                        LINKER:--wrap=node_bulk_record_write_piece)
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)
 
 # tests/integration/test_NAME.py drives real nodes as processes. Sanitizers see a slice of them, through which most of a node's code runs.

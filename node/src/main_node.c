@@ -1,6 +1,7 @@
 /* main of `remora node`, which `remora` hands its arguments to; and of `remora doctor`, where no node
  * answers. */
 #include "doctor/doctor.h"
+#include "mount/notifier.h"
 #include "process/memory.h"
 #include "process/standard_streams.h"
 #include "shell/node_main.h"
@@ -9,6 +10,7 @@
 
 int main(int argc, char **argv)
 {
+    mount_notifier_enter(argc, argv);
     standard_streams_take();
     memory_keep();
     if (argc > 1 && strcmp(argv[1], "doctor") == 0)

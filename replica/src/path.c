@@ -65,6 +65,20 @@ void replica_path_split(struct replica_path path, struct replica_path *ret_paren
     ret_name->size = path.size - slash;
 }
 
+bool replica_path_shift(struct replica_path *path, struct replica_path *ret_name)
+{
+    const char *slash;
+    size_t taken;
+    if (path->size == 0)
+        return false;
+    slash = memchr(path->text, '/', path->size);
+    *ret_name = (struct replica_path){path->text, slash == NULL ? path->size : (size_t)(slash - path->text)};
+    taken = ret_name->size + (slash != NULL);
+    path->text += taken;
+    path->size -= taken;
+    return true;
+}
+
 int replica_path_join(struct replica_path dir, struct replica_path below, char *ret_text,
                       struct replica_path *ret_path)
 {

@@ -1,21 +1,16 @@
-/* What makes remora-faulty of this program: a node with something wrong about its bulk channel or its kernel, as the
+/* What makes remora-faulty of this program: a node with something wrong about its bulk channel, as the
  * variable REMORA_FAULT says. Linked with --wrap.
  *
  *   none      there is none, as with nodes of the first version
  *   closed    its port is announced, and refuses everybody
- *   corrupt   one piece in four is changed on its way out
- *   old       the kernel is older than 6.16: it cannot be told that all names are to be looked up again */
+ *   corrupt   one piece in four is changed on its way out */
 #include "transport/bulk.h"
 
-#include <errno.h>
-#include <linux/fuse.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #define PIECES_WHOLE 3 /* between two that are changed */
-#define INC_EPOCH    8 /* FUSE_NOTIFY_INC_EPOCH */
 
 int __real_node_transport_listen(const struct node_transport_options *options,
                                  struct node_transport **ret_transport, char **ret_message);
@@ -29,8 +24,6 @@ int __real_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struc
 int __wrap_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
                                         const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
                                         size_t n, uint8_t *scratch);
-ssize_t __real_write(int fd, const void *bytes, size_t n);
-ssize_t __wrap_write(int fd, const void *bytes, size_t n);
 
 static bool is(const char *fault)
 {
@@ -77,14 +70,4 @@ int __wrap_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struc
     const struct node_bulk_wire changing = {.context = (void *)wire, .write = write_changed};
     bool changes = is("corrupt") && atomic_fetch_add(&pieces, 1) % (PIECES_WHOLE + 1) == PIECES_WHOLE;
     return __real_node_bulk_record_write_piece(changes ? &changing : wire, cipher, head, bytes, n, scratch);
-}
-
-ssize_t __wrap_write(int fd, const void *bytes, size_t n)
-{
-    const struct fuse_out_header epoch = {.len = sizeof epoch, .error = INC_EPOCH};
-    if (is("old") && n == sizeof epoch && memcmp(bytes, &epoch, n) == 0) {
-        errno = EINVAL;
-        return -1;
-    }
-    return __real_write(fd, bytes, n);
 }

@@ -1,5 +1,6 @@
 """Volumes as directories: what a mount shows, to programs that know nothing of Remora."""
 import contextlib
+import errno
 import hashlib
 import importlib.machinery
 import mmap
@@ -50,14 +51,13 @@ def put_tree(node, volume):
 
 class Reading(unittest.TestCase):
     def test_a_name_that_was_missing_is_there_after_a_reload(self):
-        """With kernels that can be told of it at once, and with older ones; from the first moment of a mount on."""
+        """On a voter and on a cache; from the first moment of a mount on."""
         with Cluster(1) as cluster:
-            old = cluster.add("old")
-            old.program, old.environment = os.environ["REMORA_FAULTY"], {"REMORA_FAULT": "old"}
-            old.start().wait_cluster()
+            cache = cluster.add("cache")
+            cache.start().wait_cluster()
             cluster[1].cli("volume", "create", "v")
             look = 'for name; do ! [ -e $name ] && echo $name | remora put v - /$name && remora reload . && cat $name || exit 1; done'
-            for i, node in enumerate((cluster[1], old)):
+            for i, node in enumerate((cluster[1], cache)):
                 names = [f"{i}-{n}" for n in range(5)]
                 for name in names:  # each in a mount of its own
                     place = os.path.join(node.directory, "place")
@@ -232,7 +232,8 @@ class Reading(unittest.TestCase):
                 with open(os.path.join(path, "put"), "rb") as file:
                     self.assertEqual(file.read(), b"new")
 
-                # Nor is anything refused that is written to a file which has gone.
+                # A file that an app removes takes writes like an unlinked one. One that a reload removes refuses them: it may
+                # have been renamed, and the writes would be missing there.
                 node.cli("commit", path)
                 with open(os.path.join(path, "put"), "rb+", 0) as file, open(os.path.join(path, "committed"), "rb+", 0) as other:
                     api.call("fs.remove", view=view, path="put")
@@ -241,8 +242,9 @@ class Reading(unittest.TestCase):
                     node.cli("commit", path)
                     node.cli("rm", "v", "/committed")
                     node.cli("reload", path)
-                    other.write(b"as")
-                    self.assertEqual(os.pread(other.fileno(), 9, 0), b"as IT WaS")
+                    with self.assertRaises(OSError) as refused:
+                        other.write(b"as")
+                    self.assertEqual((refused.exception.errno, os.pread(other.fileno(), 9, 0)), (errno.ESTALE, b"AS IT WaS"))
                 self.assertEqual(os.listdir(path), [])
 
     def test_a_program_opens_what_an_app_makes_at_that_moment(self):

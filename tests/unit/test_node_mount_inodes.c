@@ -82,12 +82,13 @@ static void names_move_and_inodes_stay(void **state)
     d = bind(&inodes, &inodes.root, "d", directory(100));
     f = bind(&inodes, d, "f", file(200, 22));
     g = bind(&inodes, &inodes.root, "g", file(300, 33));
-    assert_int_equal(mount_inodes_names_move(&inodes, &inodes.root, "d", &inodes.root, "e", false), 0);
+    assert_int_equal(
+        mount_inodes_names_move(&inodes, &inodes.root, "d", &inodes.root, "e", MOUNT_TARGET_UNLINKED), 0);
     assert_string_equal(path_of(&inodes, f), "e/f");
-    assert_int_equal(mount_inodes_names_move(&inodes, d, "f", &inodes.root, "g", true), 0);
+    assert_int_equal(mount_inodes_names_move(&inodes, d, "f", &inodes.root, "g", MOUNT_TARGET_EXCHANGED), 0);
     assert_string_equal(path_of(&inodes, f), "g");
     assert_string_equal(path_of(&inodes, g), "e/f");
-    assert_int_equal(mount_inodes_names_move(&inodes, &inodes.root, "g", d, "f", false), 0);
+    assert_int_equal(mount_inodes_names_move(&inodes, &inodes.root, "g", d, "f", MOUNT_TARGET_UNLINKED), 0);
     assert_string_equal(path_of(&inodes, f), "e/f");
     assert_string_equal(path_of(&inodes, g), "none");
     /* What comes to the old name is another file, though it would have the same number. */
@@ -103,12 +104,14 @@ static void a_removed_directory_never_comes_back(void **state)
     (void)state;
     assert_int_equal(mount_inodes_init(&inodes), 0);
     d = bind(&inodes, &inodes.root, "d", directory(100));
-    mount_inodes_names_remove(&inodes, &inodes.root, "d");
+    mount_inodes_names_remove(&inodes, &inodes.root, "d", true);
     e = bind(&inodes, &inodes.root, "d", directory(100));
     assert_ptr_not_equal(d, e);
     (void)bind(&inodes, &inodes.root, "other", directory(200));
-    assert_int_equal(mount_inodes_names_move(&inodes, &inodes.root, "other", &inodes.root, "d", false), 0);
-    assert_int_equal(mount_inodes_names_move(&inodes, &inodes.root, "d", &inodes.root, "other", false), 0);
+    assert_int_equal(
+        mount_inodes_names_move(&inodes, &inodes.root, "other", &inodes.root, "d", MOUNT_TARGET_UNLINKED), 0);
+    assert_int_equal(
+        mount_inodes_names_move(&inodes, &inodes.root, "d", &inodes.root, "other", MOUNT_TARGET_UNLINKED), 0);
     d = bind(&inodes, &inodes.root, "d", directory(100));
     assert_ptr_not_equal(d, e);
     mount_inodes_close(&inodes);
@@ -124,9 +127,9 @@ static void a_file_with_several_names_is_one_inode(void **state)
     assert_int_equal(mount_inodes_init(&inodes), 0);
     a = bind(&inodes, &inodes.root, "a", found);
     assert_ptr_equal(bind(&inodes, &inodes.root, "b", found), a);
-    mount_inodes_names_remove(&inodes, &inodes.root, "b");
+    mount_inodes_names_remove(&inodes, &inodes.root, "b", false);
     assert_string_equal(path_of(&inodes, a), "a");
-    mount_inodes_names_remove(&inodes, &inodes.root, "a");
+    mount_inodes_names_remove(&inodes, &inodes.root, "a", true);
     assert_string_equal(path_of(&inodes, a), "none");
     mount_inodes_close(&inodes);
 }
@@ -197,15 +200,15 @@ static void an_older_picture_replaces_nothing(void **state)
     assert_int_equal(mount_inodes_init(&inodes), 0);
     f = bind(&inodes, &inodes.root, "f", old);
     assert_int_equal(mount_inodes_bind_anew(&inodes, f, &draft), REPLICA_E_STALE);
-    f->beginning = 1;
+    mount_inodes_published(&inodes, 2);
+    mount_inodes_bind_draft(&inodes, f, draft.bytes);
     assert_int_equal(mount_inodes_bind_anew(&inodes, f, &draft), 0);
     assert_int_equal(mount_inodes_bind_anew(&inodes, f, &old), REPLICA_E_AGAIN);
-    f->beginning = 0;
     assert_ptr_equal(bind(&inodes, &inodes.root, "f", old), f);
     assert_int_equal(f->found.bytes, 22);
     assert_string_equal(path_of(&inodes, f), "f");
     mount_inodes_published(&inodes, 3);
-    mount_inodes_names_remove(&inodes, &inodes.root, "f");
+    mount_inodes_names_remove(&inodes, &inodes.root, "f", true);
     assert_int_equal(mount_inodes_bind(&inodes, &inodes.root, "f", 1, &draft, &inode), REPLICA_E_AGAIN);
     assert_string_equal(path_of(&inodes, f), "none");
     (void)bind(&inodes, &inodes.root, "f", seen(file(300, 33), 3));

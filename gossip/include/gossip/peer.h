@@ -93,6 +93,11 @@ struct gossip_peer_request {
     struct replica_id volume;
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
+    /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies
+     * the commits, leaves the view alone, and answers with nothing. The second has mode LOCAL and `up_to` (borrowed for
+     * the step): a state that the volume has had since, to which the view moves */
+    bool stays;
+    const struct gossip_snapshot *up_to;
     uint32_t timeout_ms; /* CONTROL, VIEW_OPEN, COMMIT, RELOAD: without progress; 0: the module's default */
     struct replica_content_id content;
     uint32_t first, count;

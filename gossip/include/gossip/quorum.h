@@ -19,6 +19,12 @@ int gossip_token_parse(const char *text, struct gossip_token *ret_token);
 /* Contents up to this size travel in their commit's record; larger ones go through the swarm. */
 #define GOSSIP_CARRIED_MAX (64 * 1024)
 
+/* A state of a volume in this store: a place in its order of application, and the commits that it stands for. */
+struct gossip_snapshot {
+    uint64_t apply_seq;
+    struct replica_vector vector;
+};
+
 enum gossip_reload_mode { GOSSIP_RELOAD_QUORUM, GOSSIP_RELOAD_AT_LEAST, GOSSIP_RELOAD_LOCAL };
 
 struct gossip_quorum_options {

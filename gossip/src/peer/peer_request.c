@@ -126,6 +126,8 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .timeout_ms = request->timeout_ms,
                                     .view = request->view,
                                     .mode = request->mode,
+                                    .stays = request->stays,
+                                    .up_to = request->up_to,
                                     .at_least = &request->at_least};
     return gossip_quorum_step(&peer->quorum, &e, update);
 }

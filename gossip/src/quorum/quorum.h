@@ -87,7 +87,9 @@ struct reload {
     struct replica_vector held[GOSSIP_SEATS_MAX];
     struct replica_vector join; /* what this reload must show; valid once joined */
     bool joined, asked_again;   /* asked_again: the voters were told to bring the join to a majority */
-    bool moved;                 /* the snapshot has begun to move from `before` */
+    bool stays, has_target;     /* gossip_peer_request */
+    struct gossip_snapshot target;
+    bool moved; /* the snapshot has begun to move from `before` */
     uint64_t before;
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */
@@ -185,6 +187,8 @@ struct gossip_quorum_event {
     const struct replica_view_options *options;
     enum gossip_reload_mode mode;
     const struct gossip_token *at_least;
+    bool stays;
+    const struct gossip_snapshot *up_to;
     uint64_t draft, size;
     const int64_t *mtime_ns;
     struct replica_blob blob;

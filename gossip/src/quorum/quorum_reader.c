@@ -376,6 +376,10 @@ static struct reload *add_reload(struct gossip_quorum *quorum, const struct goss
     reload->view = event->view;
     reload->volume = *volume;
     reload->mode = event->mode;
+    reload->stays = event->stays;
+    reload->has_target = event->up_to != NULL;
+    if (reload->has_target)
+        reload->target = *event->up_to;
     reload->timeout_ms = event->timeout_ms > 0 ? event->timeout_ms : quorum->options.deadline_ms;
     reload->retry_ms = quorum->options.retry_ms;
     reload->progress_at_ms = event->time.now_ms;

@@ -74,14 +74,13 @@ static void pack_changed(struct gossip_quorum *quorum, const struct attached_vol
                          struct replica_buffer *payload)
 {
     const uint64_t before = reload->before;
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
     struct replica_buffer paths, record, ops;
     struct changed_context context = {.paths = &paths, .sub = view->sub};
     uint64_t bytes = 0;
     replica_buffer_init(&paths);
     replica_buffer_init(&record);
     replica_buffer_init(&ops);
-    for (uint64_t seq = before + 1; seq <= state->applied_seq && !context.more; seq++) {
+    for (uint64_t seq = before + 1; seq <= view->snapshot && !context.more; seq++) {
         struct replica_delta delta;
         struct replica_dot dot;
         const uint8_t *list;
@@ -187,13 +186,25 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
     return 0;
 }
 
+/* The caller's target counts only while it lies between the view's snapshot and the volume's newest state. */
+static void choose_target(const struct reload *reload, const struct replica_volume_state *state,
+                          const struct replica_view_options *view, struct gossip_snapshot *ret_target)
+{
+    if (reload->has_target && reload->target.apply_seq >= view->snapshot &&
+        reload->target.apply_seq <= state->applied_seq &&
+        replica_vector_covers(&state->applied, &reload->target.vector))
+        *ret_target = reload->target;
+    else
+        *ret_target = (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};
+}
+
 int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload,
                              const struct attached_volume *attached, struct gossip_update *update)
 {
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
     struct replica_view *view = replica_view_find(quorum->views, &reload->view);
+    struct gossip_snapshot target;
     struct covers_context context = {
-        .volume = attached->volume, .pending = &update->log, .applied = &state->applied, .own = &reload->own};
+        .volume = attached->volume, .pending = &update->log, .applied = &target.vector, .own = &reload->own};
     const struct replica_view_info *info;
     struct replica_buffer payload;
     int rv;
@@ -203,12 +214,18 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
         quorum_reader_end_fail(quorum, reload, REPLICA_E_NOTFOUND, "the view was closed", update);
         return 0;
     }
+    if (reload->stays) {
+        gossip_update_answer(update, reload->token, 0, NULL, false);
+        quorum_reader_end_remove(quorum, reload);
+        return 0;
+    }
     info = replica_view_info(view);
+    choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
     if (!reload->moved) {
         reload->before = info->options.snapshot;
         reload->moved = true;
     }
-    rv = replica_view_reload(view, state->applied_seq, &state->applied, BUILD_OPS_MAX, covers, &context,
+    rv = replica_view_reload(view, target.apply_seq, &target.vector, BUILD_OPS_MAX, covers, &context,
                              &update->log);
     if (rv == REPLICA_E_AGAIN) {
         update->again = true;
@@ -219,7 +236,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 5);
     replica_pack_uint(&payload, reload->before);
-    replica_pack_uint(&payload, state->applied_seq);
+    replica_pack_uint(&payload, target.apply_seq);
     replica_pack_cstr(&payload, reload->mode == GOSSIP_RELOAD_LOCAL      ? "local"
                                 : reload->mode == GOSSIP_RELOAD_AT_LEAST ? "at-least"
                                                                          : "quorum");

@@ -25,7 +25,8 @@
 
 static bool is_finished(const struct api_call *call)
 {
-    return call->answered && call->requests == NULL && !call->later && !call->job_running;
+    return call->answered && call->requests == NULL && !call->later && !call->job_running &&
+           call->mount_waiter.at == NULL;
 }
 
 static void close_fds(const struct node_api *api, const int *fds, size_t n)
@@ -42,6 +43,8 @@ void api_call_destroy(struct api_call *call)
         call->free_state(call->state);
     close_fds(call->api, call->fds, call->fds_n);
     api_request_free_all(call);
+    node_mounts_wait_cancel(&call->mount_waiter);
+    replica_buffer_close(&call->held_reply);
     replica_buffer_close(&call->message);
     free(call);
 }
@@ -90,19 +93,42 @@ void api_call_reply_begin(const struct api_call *call, struct replica_buffer *re
     replica_pack_nil(reply);
 }
 
+static void send_held_reply(void *context)
+{
+    struct api_call *call = context;
+    if (call->session != NULL) {
+        api_connection_send(api_session_connection(call->session), &call->held_reply, NULL, 0);
+        api_bound_queued(call->api);
+    }
+    destroy_if_finished(call);
+}
+
+/* Programs in a mount must see what a call has changed as soon as its client has the reply. Returns true if the reply
+ * has been taken, to be sent once the kernel has dropped what it had cached. */
+static bool hold_reply(struct api_call *call, struct replica_buffer *reply)
+{
+    call->mount_waiter = (struct node_mounts_waiter){.done = send_held_reply, .context = call};
+    if (replica_id_is_zero(&call->changed_view) ||
+        !node_mounts_wait(node_get_mounts(api_node(call->api)), &call->changed_view, &call->mount_waiter))
+        return false;
+    call->held_reply = *reply;
+    replica_buffer_init(reply);
+    return true;
+}
+
 static void send_reply(struct api_call *call, struct replica_buffer *reply, int *fds, size_t fds_n)
 {
     assert(node_loop_is_here(node_get_loop(api_node(call->api))));
     assert(!call->answered || api_call_is_gone(call)); /* once; who has gone is told nothing */
     call->answered = true;
     call->later = false; /* nothing is told any more */
-    if (call->session != NULL) {
-        api_connection_send(api_session_connection(call->session), reply, fds, fds_n);
-        api_bound_queued(call->api);
-    } else {
+    if (call->session == NULL) {
         for (size_t i = 0; i < fds_n; i++)
             close(fds[i]);
         replica_buffer_close(reply);
+    } else if (fds_n > 0 || !hold_reply(call, reply)) {
+        api_connection_send(api_session_connection(call->session), reply, fds, fds_n);
+        api_bound_queued(call->api);
     }
     api_request_cancel_all(call);
     destroy_if_finished(call);

@@ -13,6 +13,7 @@
 #include "api/connection.h"
 #include "config/policy.h"
 #include "gossip/peer.h"
+#include "mount/mount.h"
 #include "process/guess.h"
 
 #include <stdatomic.h>
@@ -81,6 +82,9 @@ struct api_call {
     bool edit_durable; /* the edit is answered once it is synced */
     bool looked_up;    /* the volume that it names was asked for through the control log */
     char lookup_name[GOSSIP_VOLUME_NAME_MAX + 1];
+    struct replica_id changed_view;         /* that the call has edited or reloaded; zero: none */
+    struct node_mounts_waiter mount_waiter; /* While it waits, … */
+    struct replica_buffer held_reply;       /* … this is not sent. */
     bool later, job_running;
     uint64_t later_ms;
     void (*continuation)(struct api_call *call); /* of later or job */

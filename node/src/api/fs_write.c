@@ -163,7 +163,9 @@ static void on_changed(struct api_call *call);
 
 static void change(struct api_call *call)
 {
-    ((struct writing *)call->state)->is_changing = true;
+    struct writing *writing = call->state;
+    writing->is_changing = true;
+    call->changed_view = writing->origin.view;
     api_job(call, run_change, on_changed);
 }
 
@@ -193,6 +195,7 @@ static void on_changed(struct api_call *call)
         writing->beginning =
             (struct node_file_beginning){.file = writing->file,
                                          .path = writing->path.path,
+                                         .tracker = node_mounts_share_tracker(writing->share),
                                          .keep = writing->truncates ? writing->new_size : UINT64_MAX,
                                          .offset = writing->truncates ? writing->new_size : writing->offset,
                                          .n = writing->n,
@@ -200,10 +203,7 @@ static void on_changed(struct api_call *call)
                                          .progress = on_progress,
                                          .done = on_begun,
                                          .context = call};
-        if (writing->share != NULL)
-            node_mounts_share_begin(writing->share, &writing->beginning);
-        else
-            node_file_begin(&writing->beginning);
+        node_file_begin(&writing->beginning);
         return;
     }
     tell_mounts(writing);

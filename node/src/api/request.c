@@ -180,6 +180,8 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
     struct api_request *item = add_request(call, done, context);
     if (item == NULL)
         return;
+    if (request->kind == GOSSIP_PEER_RELOAD || request->kind == GOSSIP_PEER_VIEW_EDIT)
+        call->changed_view = request->view;
     item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
                        request->kind == GOSSIP_PEER_FETCH ||
                        (request->kind == GOSSIP_PEER_PIN && request->held);

@@ -34,6 +34,7 @@ struct file_begin {
     struct file_version *base;
     struct replica_draft *draft; /* new, not the file's yet */
     uint64_t keep, generation;
+    bool is_unlinked; /* The file had no name when its draft was to get one. */
     unsigned attempts;
     int code;
     size_t path_n;
@@ -123,22 +124,43 @@ static bool names(const struct replica_blob *blob, struct file_version *version)
     return false;
 }
 
-static int name_draft(void *context, struct replica_view *view, struct replica_kv_batch *log)
+static int write_entry(const struct file_begin *begin, struct replica_view *view, struct replica_path path,
+                       struct replica_kv_batch *log)
 {
-    struct file_begin *begin = context;
     struct replica_version version;
     int rv;
     replica_version_init(&version);
-    rv = replica_view_lookup(view, path_of(begin), &version);
+    rv = replica_view_lookup(view, path, &version);
     if (rv == 0 && (version.entry.kind != REPLICA_KIND_FILE || !names(&version.entry.blob, begin->base)))
         rv = REPLICA_E_STALE;
     if (rv == 0) {
         version.entry.blob =
             (struct replica_blob){.kind = REPLICA_BLOB_DRAFT, .draft = replica_draft_number(begin->draft)};
         replica_draft_look(begin->draft, &version.entry.size, &version.entry.mtime_ns);
-        rv = replica_view_write(view, path_of(begin), &version.entry, log);
+        rv = replica_view_write(view, path, &version.entry, log);
     }
     replica_version_close(&version);
+    return rv;
+}
+
+static int name_draft(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct file_begin *begin = context;
+    struct replica_path path = path_of(begin);
+    struct node_file_tracker *tracker;
+    char text[REPLICA_PATH_MAX + 1];
+    int rv;
+    if (begin->beginning == NULL)
+        return REPLICA_E_CANCELLED;
+    tracker = begin->beginning->tracker;
+    rv = tracker == NULL ? 0 : tracker->locate(tracker, text, &path);
+    begin->is_unlinked = rv == REPLICA_E_NOTFOUND;
+    if (begin->is_unlinked)
+        return 0;
+    if (rv == 0)
+        rv = write_entry(begin, view, path, log);
+    if (rv == 0 && tracker != NULL)
+        tracker->named(tracker, replica_draft_number(begin->draft));
     begin->generation = replica_view_info(view)->generation;
     return rv;
 }
@@ -149,7 +171,7 @@ static int take_draft(struct file_begin *begin)
 {
     struct node_file *file = begin->file;
     const struct replica_view *view = view_of(file);
-    bool unnamed = begin->path_n == 0;
+    const bool unnamed = begin->is_unlinked;
     struct file_version *before, *version;
     assert(begin->draft != NULL && file->begins == begin);
     version = files_version_of_draft(file->files, begin->draft, unnamed);
@@ -223,8 +245,6 @@ static void made(struct node_job *job)
         look(begin);
     } else if (begin->code != 0 || begin->beginning == NULL) {
         finish(begin, begin->code);
-    } else if (begin->path_n == 0) {
-        finish(begin, take_draft(begin));
     } else {
         begin->state = BEGIN_NAMING;
         node_request(begin->file->files->node, &request, named, begin);
@@ -343,14 +363,6 @@ void node_file_begin_cancel(struct node_file_beginning *beginning)
         file_base_cancel(&begin->fetch);
         finish(begin, REPLICA_E_CANCELLED);
     }
-}
-
-bool node_file_begin_give_up(struct node_file_beginning *beginning)
-{
-    if (beginning->begin == NULL || beginning->begin->state == BEGIN_NAMING) /* NULL: it is being refused */
-        return false;
-    node_file_begin_cancel(beginning);
-    return true;
 }
 
 /* The loop has ended: no answer comes any more. */

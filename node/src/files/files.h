@@ -135,15 +135,25 @@ int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool
 /* utimens(2) of a file whose entry names a draft: what the entry itself says does not count then. */
 int node_file_set_mtime(struct node_file *file, int64_t mtime_ns);
 
+/* Tracks the name of a file that may be renamed at any time. Both functions are called in the step that
+ * writes the new draft into the view, so no rename can come between them. */
+struct node_file_tracker {
+    /* Returns the file's path. ret_text: REPLICA_PATH_MAX + 1 bytes. Errors: NOTFOUND (the file was unlinked,
+     * so its draft gets no name and ends with the file); any other error ends the beginning. */
+    int (*locate)(struct node_file_tracker *tracker, char *ret_text, struct replica_path *ret_path);
+    void (*named)(struct node_file_tracker *tracker,
+                  uint64_t draft); /* The path references this draft now. */
+};
+
 /* Gives the file a draft over what it is now, and names it in its view; or the one that it has takes writes
  * again. */
 struct node_file_beginning {
     /* the caller's; all of it but the path's text lives until done */
     struct node_file *file;   /* kept meanwhile */
-    struct replica_path path; /* the file's name in the view now. Empty: it has none any more (it was unlinked
-                                 while open): its writes are seen through the object, and go with it */
-    uint64_t keep;            /* bytes of what it is now that are wanted: 0 for O_TRUNC, else UINT64_MAX */
-    uint64_t offset, n;       /* the range that is about to change; for a truncation, the new size and 0 */
+    struct replica_path path; /* the file's name in the view, unless there is a tracker */
+    struct node_file_tracker *tracker;
+    uint64_t keep;      /* bytes of what it is now that are wanted: 0 for O_TRUNC, else UINT64_MAX */
+    uint64_t offset, n; /* the range that is about to change; for a truncation, the new size and 0 */
     uint32_t timeout_ms;
     /* While bytes of what it is now are fetched; may be NULL */
     void (*progress)(struct node_file_beginning *beginning, uint64_t bytes, uint64_t total);
@@ -161,8 +171,6 @@ struct node_file_beginning {
 void node_file_begin(struct node_file_beginning *beginning);
 void node_file_begin_cancel(
     struct node_file_beginning *beginning); /* loop only; done is not called any more */
-/* The same for who has to know whether the view names a new draft. False: it may do so already, and done is called. */
-bool node_file_begin_give_up(struct node_file_beginning *beginning);
 
 /* A new, empty file that takes writes at once. entry: mode, owner, times, as they are to be; its blob and
  * size are set here. The caller names it by an edit of the view (GOSSIP_PEER_VIEW_EDIT): replica_view_put

@@ -1,5 +1,5 @@
 /* What the kernel is told of an inode, and the errors that programs see. */
-#include "mount/session.h"
+#include "mount/cache.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -12,10 +12,6 @@
 
 #define BLOCK_SIZE 512        /* of st_blocks */
 #define HOLE_MIN   (64 << 10) /* contents have no smaller ones */
-/* How long the kernel may believe attributes: of a file they change with its inode, or through the mount. Those of
- * a directory change by reloads, too, and who stands in it does not look its name up again. */
-#define FILE_S      86400.0
-#define DIRECTORY_S 1.0
 
 int mount_attributes_errno(int code)
 {
@@ -127,12 +123,21 @@ static uint64_t number_of(const struct node_mount *mount, struct replica_path pa
     return number;
 }
 
-static uint64_t hash_object(const struct replica_id *volume, const struct replica_id *object)
+uint64_t mount_attributes_hash_object(const struct replica_id *volume, const struct replica_id *object)
 {
     uint64_t hash;
     if (replica_id_is_zero(object))
         return 0;
     crypto_shorthash((uint8_t *)&hash, object->bytes, REPLICA_ID_SIZE, volume->bytes);
+    return hash | 1;
+}
+
+static uint64_t hash_xattrs(const struct replica_id *volume, const struct replica_entry *entry)
+{
+    uint64_t hash;
+    if (entry->xattrs == NULL)
+        return 0;
+    crypto_shorthash((uint8_t *)&hash, entry->xattrs, entry->xattrs_size, volume->bytes);
     return hash | 1;
 }
 
@@ -156,9 +161,12 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
         .size = entry.kind == REPLICA_KIND_SYMLINK ? entry.target_size : entry.size,
         .bytes = bytes,
         .number = number_of(mount, path, version, bytes),
-        .has_xattrs = entry.xattrs != NULL,
+        .xattrs = hash_xattrs(&mount->origin.volume, &entry),
+        .object_id = version->object,
+        .apply_seq = version->apply_seq,
+        .commit_ms = version->time_ms,
         .gives_acl = entry.kind == REPLICA_KIND_DIRECTORY && mount_xattr_gives_acl(&entry),
-        .object = hash_object(&mount->origin.volume, &version->object),
+        .object = mount_attributes_hash_object(&mount->origin.volume, &version->object),
         .draft = is_draft,
     };
 }
@@ -222,22 +230,17 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         .st_blocks = count_blocks(&found),
         .st_mtim = time_of(found.mtime_ns),
         .st_atim = time_of(atime_ns != 0 ? atime_ns : found.mtime_ns),
-        .st_ctim = time_of(ctime_ns != 0 ? ctime_ns : found.mtime_ns),
+        .st_ctim = time_of(ctime_ns),
     };
 }
 
-double mount_attributes_s(const struct stat *status)
+void mount_attributes_entry(struct node_mount *mount, struct mount_inode *inode, const char *name,
+                            uint64_t term, struct fuse_entry_param *ret_entry)
 {
-    return S_ISDIR(status->st_mode) ? DIRECTORY_S : FILE_S;
-}
-
-void mount_attributes_entry(struct node_mount *mount, struct mount_inode *inode,
-                            struct fuse_entry_param *ret_entry)
-{
-    *ret_entry =
-        (struct fuse_entry_param){.ino = inode->number, .entry_timeout = mount_session_names_s(mount)};
+    *ret_entry = (struct fuse_entry_param){.ino = inode->number};
     mount_attributes_stat(mount, inode, &ret_entry->attr);
-    ret_entry->attr_timeout = mount_attributes_s(&ret_entry->attr);
+    ret_entry->entry_timeout = mount_cache_name_s(mount, term, name);
+    ret_entry->attr_timeout = mount_cache_attributes_s(mount, term, &ret_entry->attr);
 }
 
 void mount_attributes_brief(const struct mount_inode *inode, struct fuse_entry_param *ret_entry)

@@ -200,7 +200,6 @@ static void begin_session(struct node_mount *mount)
         fail(mount, rv);
         return;
     }
-    mount->snapshot = replica_view_info(view)->options.snapshot;
     mounts_count_space(mount);
     take_former(mount);
     mount->job = (struct node_job){.run = run_begin, .done = begun};

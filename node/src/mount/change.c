@@ -1,4 +1,5 @@
 /* Changing what a file or directory is: its size, mode, owner, times and extended attributes. */
+#include "mount/cache.h"
 #include "mount/draft.h"
 #include "mount/edit.h"
 #include "mount/opened.h"
@@ -38,13 +39,11 @@ int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struc
 {
     struct replica_version version;
     struct replica_path path;
-    int rv = mount_edit_path(edit, &path);
-    assert(edit->inode != NULL);
-    if (rv == REPLICA_E_STALE)
-        return 0; /* removed while it is open: nobody will see it */
+    int rv;
     replica_version_init(&version);
-    if (rv == 0)
-        rv = replica_view_lookup(view, path, &version);
+    rv = mount_edit_locate(edit, &version, &path);
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = REPLICA_E_STALE;
     if (rv == 0)
         rv = change(edit, &version.entry);
     if (rv == 0)
@@ -102,40 +101,44 @@ static int set_attributes(struct mount_edit *edit, struct replica_entry *entry)
 
 static int run_setattr(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
 {
-    struct replica_path path;
-    if (edit->flags & FUSE_SET_ATTR_MTIME && mount_edit_path(edit, &path) == REPLICA_E_STALE)
-        return NEEDS_DRAFT; /* removed while it is open: only the file itself has its time */
-    return mount_change_entry(edit, view, log, set_attributes);
+    if (edit->inode->standing != MOUNT_UNLINKED)
+        return mount_change_entry(edit, view, log, set_attributes);
+    /* Only the inode keeps the attributes of an unlinked file, and its draft keeps the time. */
+    return edit->flags & FUSE_SET_ATTR_MTIME && mount_file_is_open(edit->mount, edit->inode) ? NEEDS_DRAFT
+                                                                                             : 0;
 }
 
 /* What only this mount knows, and what the entry does not tell of a file without a name. */
 void mount_change_remember(struct node_mount *mount, struct mount_inode *inode, unsigned what,
                            const struct stat *status)
 {
+    const bool is_unlinked = inode->standing == MOUNT_UNLINKED;
     pthread_mutex_lock(&mount->inodes.lock);
-    inode->ctime_ns = mount_inodes_now_ns();
-    inode->told = 0;
+    mount_inodes_ctime_touch(&mount->inodes, inode);
     if (what & FUSE_SET_ATTR_ATIME)
         inode->atime_ns = new_time(what, FUSE_SET_ATTR_ATIME_NOW, &status->st_atim);
     if (what & FUSE_SET_ATTR_MTIME)
         inode->changed_ns = inode->reloaded_ns = 0;
-    if (inode->names == NULL && what & FUSE_SET_ATTR_MODE)
+    if (is_unlinked && what & FUSE_SET_ATTR_MTIME)
+        inode->found.mtime_ns = new_time(what, FUSE_SET_ATTR_MTIME_NOW, &status->st_mtim);
+    if (is_unlinked && what & FUSE_SET_ATTR_MODE)
         inode->found.mode = status->st_mode & 07777;
-    if (inode->names == NULL && what & TAKE_PRIVILEGES)
+    if (is_unlinked && what & TAKE_PRIVILEGES)
         inode->found.mode = without_privileges(inode->found.mode);
-    if (inode->names == NULL && what & FUSE_SET_ATTR_UID)
+    if (is_unlinked && what & FUSE_SET_ATTR_UID)
         inode->found.uid = status->st_uid;
-    if (inode->names == NULL && what & FUSE_SET_ATTR_GID)
+    if (is_unlinked && what & FUSE_SET_ATTR_GID)
         inode->found.gid = status->st_gid;
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 static void reply_attributes(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode)
 {
+    const uint64_t term = mount_cache_term(mount);
     struct stat status;
     (void)mount_lookup_at(mount, inode, NULL);
     mount_attributes_stat(mount, inode, &status);
-    fuse_reply_attr(req, &status, mount_attributes_s(&status));
+    fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, &status));
 }
 
 static void begin_dating(const struct mount_edit *edit);
@@ -160,7 +163,7 @@ static void privileges_taken(struct mount_edit *edit, int code)
         mount_change_remember(edit->mount, edit->inode, TAKE_PRIVILEGES, &edit->status);
         (void)mount_lookup_at(edit->mount, edit->inode, NULL);
         /* After a write the kernel asks for the size and the time again, but not for the mode. */
-        (void)fuse_lowlevel_notify_inval_inode(edit->mount->session, edit->inode->number, -1, 0);
+        (void)mount_session_expire(edit->mount, edit->inode->number);
     }
     edit->then(edit->context, code);
 }

@@ -5,9 +5,9 @@
  * so an answer never reaches beyond the page; or it begins anew. From any other place (seekdir) the names before
  * it are counted through. A page is thrown away once anything in the view has changed: the kernel takes each
  * name that it is told for one that is there. */
+#include "mount/cache.h"
 #include "mount/opened.h"
 #include "mount/operations.h"
-#include "mount/session.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -133,15 +133,13 @@ static int add(void *context, struct replica_path name, const struct replica_ver
 /* The names after `after`, which `first` others come before. */
 static int fill(struct node_mount *mount, struct listing *listing)
 {
-    char text[REPLICA_PATH_MAX + 1];
     struct page page = {.mount = mount, .listing = listing};
     struct mount_reader reader;
     size_t reads = 0;
-    int rv = mount_inodes_path(&mount->inodes, listing->inode, NULL, text, &page.dir);
-    if (rv == 0)
-        rv = mount_picture_read(mount, &reader);
+    int rv = mount_picture_read_at(mount, listing->inode, NULL, false, &reader);
     if (rv != 0)
         return rv;
+    page.dir = reader.path;
     listing->n = 0;
     replica_buffer_clear(&listing->names);
     listing->picture = reader.picture->number;
@@ -197,6 +195,7 @@ struct answer {
     char *data;
     size_t size, used;
     bool plus;
+    uint64_t term; /* cache.h */
 };
 
 /* False: it does not fit. */
@@ -219,7 +218,7 @@ static bool is_known(struct node_mount *mount, const struct mount_inode *inode)
     bool known;
     pthread_mutex_lock(&mount->inodes.lock);
     known = inode->lookups > 1 /* beside this one */ && inode->told != 0 &&
-            inode->told == mount_session_epoch(mount) && inode->found.kind != REPLICA_KIND_DIRECTORY &&
+            inode->told == mount_cache_term(mount) && inode->found.kind != REPLICA_KIND_DIRECTORY &&
             inode->names != NULL && inode->names->next_of_inode == NULL;
     pthread_mutex_unlock(&mount->inodes.lock);
     return known;
@@ -250,12 +249,12 @@ static int put_item(struct node_mount *mount, struct listing *listing, size_t i,
         return rv;
     is_told = answer->plus && !is_known(mount, inode);
     if (is_told)
-        mount_attributes_entry(mount, inode, &entry);
+        mount_attributes_entry(mount, inode, name, answer->term, &entry);
     else
         mount_attributes_brief(inode, &entry);
     *ret_fits = put(answer, name, &entry, (off_t)(DOTS + listing->first + i + 1));
     if (*ret_fits && is_told)
-        atomic_store(&inode->told, mount_session_epoch(mount));
+        atomic_store(&inode->told, answer->term);
     else
         mount_inodes_forget(&mount->inodes, inode->number, 1);
     return 0;
@@ -282,7 +281,8 @@ static void reply(fuse_req_t req, size_t size, off_t offset, const struct fuse_f
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct listing *listing = (struct listing *)(uintptr_t)info->fh;
-    struct answer answer = {.req = req, .size = size, .plus = plus, .data = malloc(size)};
+    struct answer answer = {
+        .req = req, .size = size, .plus = plus, .term = mount_cache_term(mount), .data = malloc(size)};
     int rv = answer.data == NULL ? REPLICA_E_NOMEM : 0;
     if (rv == 0) {
         pthread_mutex_lock(&listing->lock);

@@ -3,11 +3,12 @@
  *
  *   ask ──the loop has a draft made──▸ on_begun ──▸ begin_act ──a worker acts──▸ acted ──▸ end
  *
- * Before the worker comes to it, a commit may freeze the new draft, or a rename move the file: then it goes back to ask.
+ * Before the worker comes to it, a commit may freeze the new draft: then it goes back to ask.
  * If the mount is left to the next node meanwhile, the change ends: the kernel asks that node for it again (carry.c).
  * Whatever happens, `done` is called once. */
 #include "mount/draft.h"
 #include "mount/edit.h"
+#include "mount/opened.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -18,14 +19,21 @@
 #include <string.h>
 
 #define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
-/* Of these, those that find nothing under the file's name before that counts as removed by an app or a reload. Who renames it
- * in the mount tells the inode right after the step that does so, and each attempt takes a step of its own. */
-#define MISSING_MAX 10
+
+/* Before the kernel gets its reply. */
+static void reply_to(struct mount_change *change, int code)
+{
+    if (code == 0)
+        mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
+    if (code == REPLICA_E_STALE)
+        mount_stale_report(change->mount, change->inode);
+    change->done(change, code);
+}
 
 static void end(struct mount_change *change, int code)
 {
     node_files_release(&change->file);
-    change->done(change, code);
+    reply_to(change, code);
     mounts_let_go(change->mount);
     if (change->copied)
         free((char *)(uintptr_t)change->data);
@@ -83,23 +91,10 @@ static void on_begun(struct node_file_beginning *beginning, int code)
         code = EINTR;
     if (is_carried(change))
         code = REPLICA_E_CANCELLED;
-    if (code == 0)
-        (void)mount_lookup_at(change->mount, change->inode, NULL); /* its bytes have the draft's name now */
-    pthread_mutex_lock(&change->mount->inodes.lock);
-    assert(change->inode->beginning > 0);
-    change->inode->beginning--;
-    pthread_mutex_unlock(&change->mount->inodes.lock);
-    if (code == REPLICA_E_STALE) /* its name is another file's: what is written goes with this one */
-        change->is_nameless = true;
-    if (code == REPLICA_E_NOTFOUND && ++change->missing >= MISSING_MAX)
-        change->is_nameless = true;
-    if (code == REPLICA_E_NOTFOUND || code == REPLICA_E_STALE) {
-        ask(change);
-    } else if (code != 0) {
+    if (code != 0)
         end(change, code);
-    } else {
+    else
         begin_act(change);
-    }
 }
 
 static bool is_interrupted(struct node_file_beginning *beginning)
@@ -112,6 +107,7 @@ static void ask(struct mount_change *change)
 {
     struct node_file_beginning *beginning = &change->beginning;
     *beginning = (struct node_file_beginning){.file = change->file,
+                                              .tracker = &change->tracker.base,
                                               .keep = change->keep,
                                               .offset = change->offset,
                                               .n = change->n,
@@ -123,12 +119,7 @@ static void ask(struct mount_change *change)
         end(change, REPLICA_E_BUSY);
         return;
     }
-    if (change->is_nameless ||
-        mount_inodes_path(&change->mount->inodes, change->inode, NULL, change->text, &beginning->path) != 0)
-        beginning->path = (struct replica_path){"", 0}; /* removed or replaced while it is open */
-    pthread_mutex_lock(&change->mount->inodes.lock);
-    change->inode->beginning++;
-    pthread_mutex_unlock(&change->mount->inodes.lock);
+    mount_tracker_init(&change->tracker, change->mount, change->inode);
     node_file_begin(beginning);
 }
 
@@ -160,12 +151,12 @@ void mount_draft_change(const struct mount_change *change)
     int code = REPLICA_E_AGAIN;
     assert(now.act != NULL && now.done != NULL);
     now.file = now.inode->file;
-    if (now.file == NULL)
-        code = REPLICA_E_STALE; /* carry.c */
+    if (now.file == NULL /* carry.c */ || now.inode->standing == MOUNT_STALE)
+        code = REPLICA_E_STALE;
     else if (!now.takes_privileges)
         code = now.act(&now);
     if (code != REPLICA_E_AGAIN) {
-        now.done(&now, code);
+        reply_to(&now, code);
         return;
     }
     later = malloc(sizeof *later);

@@ -5,6 +5,7 @@
 
 #include "mount/inside.h"
 #include "mount/interrupt.h"
+#include "mount/tracker.h"
 
 struct mount_change {
     struct node_mount *mount;
@@ -30,9 +31,9 @@ struct mount_change {
     struct node_file_beginning beginning;
     struct mount_interrupt interrupt;
     struct node_job job;
-    int attempts, missing, code;
-    bool copied, is_nameless;
-    char text[REPLICA_PATH_MAX + 1];
+    struct mount_tracker tracker;
+    int attempts, code;
+    bool copied;
 };
 
 /* change is copied. The inode stays held and open until done has returned. */

@@ -81,10 +81,19 @@ bool mount_edit_target(struct mount_edit *edit, fuse_ino_t number, const char *n
     return false;
 }
 
+static void apply_edit(void *context)
+{
+    struct mount_edit *edit = context;
+    edit->apply(edit);
+}
+
 static int run(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct mount_edit *edit = context;
-    return edit->run(edit, view, log);
+    const int rv = edit->run(edit, view, log);
+    if (rv == 0 && edit->apply != NULL)
+        mount_picture_with_next(edit->mount, apply_edit, edit);
+    return rv;
 }
 
 static void answered(void *context, int code, const uint8_t *result, size_t n, bool final)
@@ -124,12 +133,16 @@ void mount_edit_begin(struct mount_edit *edit)
     node_loop_post(node_get_loop(edit->mount->node), &edit->post);
 }
 
+int mount_edit_locate(struct mount_edit *edit, struct replica_version *version, struct replica_path *ret_path)
+{
+    assert(edit->inode != NULL);
+    return mount_lookup_locate(edit->mount, edit->inode, version, edit->text, ret_path);
+}
+
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path)
 {
-    assert((edit->parent == NULL) != (edit->inode == NULL)); /* it is about a name, or about an inode */
-    return edit->parent == NULL
-               ? mount_inodes_path(&edit->mount->inodes, edit->inode, NULL, edit->text, ret_path)
-               : mount_inodes_path(&edit->mount->inodes, edit->parent, edit->name, edit->text, ret_path);
+    assert(edit->parent != NULL);
+    return mount_inodes_path(&edit->mount->inodes, edit->parent, edit->name, edit->text, ret_path);
 }
 
 int mount_edit_target_path(struct mount_edit *edit, struct replica_path *ret_path)

@@ -11,6 +11,8 @@ struct mount_edit {
     /* In a step of the peer, until it does not return AGAIN. Errors: codes of the replica library, or an errno
      * where they cannot say it. */
     int (*run)(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log);
+    /* Updates the inodes to what `run` has changed, as mount_picture_with_next describes. May be NULL. */
+    void (*apply)(struct mount_edit *edit);
     /* On the loop, once what was written is seen by every reader. Answers the kernel; the edit is freed after it. */
     void (*done)(struct mount_edit *edit, int code);
     bool durable; /* only then */
@@ -26,6 +28,7 @@ struct mount_edit {
     unsigned flags; /* of rename, setattr, setxattr */
     struct stat status;
     bool sets_mtime, takes_acl;
+    bool has_other_names;                  /* The file that loses its name has further hard links. */
     void (*then)(void *context, int code); /* of mount_change_drop_privileges */
     void *context;
     char text[REPLICA_PATH_MAX + 1], new_text[REPLICA_PATH_MAX + 1];
@@ -47,13 +50,18 @@ void mount_edit_begin(struct mount_edit *edit);
 /* For whoever gives up before that. */
 void mount_edit_free(struct mount_edit *edit);
 
-/* In run: where things are now. Errors: those of mount_inodes_path. */
+/* In run: the current path of edit->inode, and what is there (version may be NULL). Errors: those of
+ * mount_lookup_locate. */
+int mount_edit_locate(struct mount_edit *edit, struct replica_version *version,
+                      struct replica_path *ret_path);
+/* In run: the current paths of name and new_name. Errors: those of mount_inodes_path. */
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path);
 int mount_edit_target_path(struct mount_edit *edit, struct replica_path *ret_path);
 
 /* change.c */
 /* In run: the entry of edit->inode is looked up, changed, and put back under all names of the file. change: the entry is
- * what the view has; its pointers may be exchanged for others that live as long as edit. */
+ * what the view has; its pointers may be exchanged for others that live as long as edit. Errors: STALE (the inode is
+ * not in the view any more), those of `change`. */
 int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log,
                        int (*change)(struct mount_edit *edit, struct replica_entry *entry));
 /* What only this mount knows, and what the entry does not tell of a file without a name. what: as of setattr. */

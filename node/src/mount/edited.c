@@ -1,11 +1,13 @@
 /* What apps change through the API in a view that is mounted. The kernel sees nothing of that, so it is told, before the app
  * has its answer:
  *
- *   names and attributes   as after a reload: it looks all names up again
+ *   names and attributes   it drops those that have changed (cache.h)
  *   the bytes of a file    who opens it next has the kernel drop the pages that it knows
  *
- * Who has the file open learns of both by a job on a worker, since the kernel does not return from that before reads of
- * the file that are under way are answered. Nobody waits for the job (mount_session_enter). */
+ * For a file that is open, a worker has the kernel drop the pages at once. That waits for the reads of the file that are
+ * under way, so the app does not wait for it. */
+#include "mount/cache.h"
+#include "mount/notifier.h"
 #include "mount/opened.h"
 #include "mount/session.h"
 #include "mount/shown.h"
@@ -25,10 +27,11 @@ struct telling {
 static void run_tell(struct node_job *job)
 {
     const struct telling *telling = (struct telling *)job;
-    if (!mount_session_enter(telling->mount))
-        return;
-    (void)fuse_lowlevel_notify_inval_inode(telling->mount->session, telling->inode->number, 0, 0);
-    mount_session_leave(telling->mount);
+    struct replica_buffer notices;
+    replica_buffer_init(&notices);
+    mount_notifier_add_inode(&notices, telling->inode->number, true);
+    mount_session_notify(telling->mount, &notices);
+    replica_buffer_close(&notices);
 }
 
 static void told(struct node_job *job)
@@ -50,7 +53,7 @@ static void told(struct node_job *job)
 static struct telling *begin_telling(struct node_mount *mount, struct mount_inode *inode)
 {
     struct telling *telling;
-    if (mount_session_epoch(mount) == 0 || !mount_file_is_open(mount, inode))
+    if (!mount_file_is_open(mount, inode))
         return NULL;
     if (inode->is_being_told) { /* one job for a file: many would all wait for the same read */
         inode->is_told_again = true;
@@ -61,8 +64,7 @@ static struct telling *begin_telling(struct node_mount *mount, struct mount_inod
     return telling;
 }
 
-/* Kernels that cannot be told of names cannot be made to give up waiting either: there who has a file open goes on with what
- * the kernel knows. Without memory, too. */
+/* Without memory, a program that has the file open goes on with the pages that the kernel has. */
 static void tell_open(struct node_mount *mount, struct replica_path path)
 {
     struct mount_inode *inode = mount_inodes_find(&mount->inodes, path);
@@ -79,11 +81,16 @@ static void tell_open(struct node_mount *mount, struct replica_path path)
 
 /* Names and attributes */
 
-static int tell_path(void *context, struct replica_path path)
+struct edited {
+    struct node_mount *mount;
+    struct replica_buffer numbers;
+};
+
+static int add_path(void *context, struct replica_path path)
 {
-    struct node_mount *mount = context;
-    mount_session_expire(mount, mount_inodes_names_reloaded(&mount->inodes, &path));
-    tell_open(mount, path);
+    struct edited *edited = context;
+    mount_inodes_names_reloaded(&edited->mount->inodes, &path);
+    mount_inodes_cached_path(&edited->mount->inodes, path, &edited->numbers);
     return 0;
 }
 
@@ -97,44 +104,78 @@ static struct node_mount *find_told(const struct node_mounts *mounts, const stru
 void node_mounts_edited(struct node_mounts *mounts, const struct replica_id *view)
 {
     struct node_mount *mount = find_told(mounts, view);
-    if (mount != NULL)
-        mount->is_edited = true;
+    if (mount == NULL)
+        return;
+    assert(!mount->is_edited); /* A step carries out one edit. */
+    mount->is_edited = true;
+    mount_inodes_ctime_touch(&mount->inodes, NULL);
+    mount_cache_begin_change(mount);
+}
+
+static void split_name(struct replica_path path, struct replica_path *ret_parent,
+                       char ret_name[REPLICA_NAME_MAX + 1])
+{
+    struct replica_path name;
+    replica_path_split(path, ret_parent, &name);
+    memcpy(ret_name, name.text, name.size);
+    ret_name[name.size] = '\0';
+}
+
+static void apply_renaming(void *context)
+{
+    struct node_mount *mount = context;
+    const struct mount_renaming *renaming = &mount->renaming;
+    mount_inodes_cached_outdate(&mount->inodes, renaming->from, renaming->name);
+    mount_inodes_cached_outdate(&mount->inodes, renaming->to, renaming->new_name);
+    (void)mount_inodes_names_move(&mount->inodes, renaming->from, renaming->name, renaming->to,
+                                  renaming->new_name,
+                                  MOUNT_TARGET_LINKED /* mount_stale_find settles that */);
+}
+
+/* Programs that have the file open go on writing to it under its new name. The picture does not show the rename yet. */
+void node_mounts_renamed(struct node_mounts *mounts, const struct replica_id *view, struct replica_path from,
+                         struct replica_path to)
+{
+    struct node_mount *mount = find_told(mounts, view);
+    struct replica_path from_in, to_in;
+    if (mount == NULL || (from.size == to.size && memcmp(from.text, to.text, to.size) == 0))
+        return;
+    split_name(from, &from_in, mount->renaming.name);
+    split_name(to, &to_in, mount->renaming.new_name);
+    mount->renaming.from = mount_lookup_path(mount, from_in);
+    mount->renaming.to = mount_lookup_path(mount, to_in);
+    if (mount->renaming.from != NULL && mount->renaming.to != NULL)
+        mount_picture_with_next(mount, apply_renaming, mount);
+}
+
+/* A directory may become visible at its new place by a step that writes no record for any path. */
+static void end_renaming(struct edited *edited, struct mount_inode **directory, const char *name)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    if (*directory == NULL)
+        return;
+    if (mount_inodes_path(&edited->mount->inodes, *directory, name, text, &path) == 0)
+        (void)add_path(edited, path);
+    mount_inodes_leave(&edited->mount->inodes, *directory);
+    *directory = NULL;
 }
 
 void mount_edited_tell(struct node_mount *mount, const struct replica_kv_batch *log)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    struct edited edited = {.mount = mount};
     assert(mount->is_edited);
     mount->is_edited = false;
-    mount_look_at_writable(mount);
-    mount_session_expire_names(mount);
-    (void)replica_view_reader_each_path(log, replica_view_info(view), tell_path, mount);
-}
-
-/* Who has it open goes on writing to it under its new name. */
-void node_mounts_renamed(struct node_mounts *mounts, const struct replica_id *view, struct replica_path from,
-                         struct replica_path to)
-{
-    struct node_mount *mount = find_told(mounts, view);
-    struct replica_path from_in, from_name, to_in, to_name;
-    char old_name[REPLICA_NAME_MAX + 1], new_name[REPLICA_NAME_MAX + 1];
-    struct mount_inode *before, *after;
-    if (mount == NULL)
-        return;
-    replica_path_split(from, &from_in, &from_name);
-    replica_path_split(to, &to_in, &to_name);
-    memcpy(old_name, from_name.text, from_name.size);
-    old_name[from_name.size] = '\0';
-    memcpy(new_name, to_name.text, to_name.size);
-    new_name[to_name.size] = '\0';
-    before = mount_inodes_find(&mount->inodes, from_in);
-    after = mount_inodes_find(&mount->inodes, to_in);
-    if (before != NULL && after != NULL)
-        (void)mount_inodes_names_move(&mount->inodes, before, old_name, after, new_name, false);
-    if (before != NULL)
-        mount_inodes_leave(&mount->inodes, before);
-    if (after != NULL)
-        mount_inodes_leave(&mount->inodes, after);
+    replica_buffer_init(&edited.numbers);
+    end_renaming(&edited, &mount->renaming.from, mount->renaming.name);
+    end_renaming(&edited, &mount->renaming.to, mount->renaming.new_name);
+    if (log != NULL && view != NULL) {
+        (void)replica_view_reader_each_path(log, replica_view_info(view), add_path, &edited);
+        mount_stale_find(mount, true);
+    }
+    mount_cache_end_change(mount, &edited.numbers);
+    replica_buffer_close(&edited.numbers);
 }
 
 /* Bytes */
@@ -142,13 +183,19 @@ void node_mounts_renamed(struct node_mounts *mounts, const struct replica_id *vi
 void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path)
 {
     struct node_mount *mount = find_told(mounts, view);
-    struct mount_inode *inode = mount == NULL ? NULL : mount_inodes_find(&mount->inodes, path);
+    struct replica_buffer numbers;
+    struct mount_inode *inode;
     if (mount == NULL)
         return;
+    mount_cache_begin_change(mount);
+    inode = mount_inodes_find(&mount->inodes, path);
     if (inode != NULL) {
         mount_file_outdate(mount, inode);
         mount_inodes_leave(&mount->inodes, inode);
     }
-    mount_session_expire_names(mount); /* its size and times come with its name */
+    replica_buffer_init(&numbers);
+    mount_inodes_cached_path(&mount->inodes, path, &numbers);
+    mount_cache_end_change(mount, &numbers);
+    replica_buffer_close(&numbers);
     tell_open(mount, path);
 }

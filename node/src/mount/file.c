@@ -147,8 +147,7 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     inode->pages = PAGES_OLD;
     pthread_mutex_unlock(&mount->inodes.lock);
-    atomic_store(&inode->ctime_ns, 0);
-    atomic_store(&inode->told, 0);
+    mount_inodes_ctime_touch(&mount->inodes, inode);
 }
 
 /* Of one that the kernel opens: else it drops them, once it has the answer. */
@@ -177,6 +176,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     /* Whoever mounted it may have made it writable since, and what the kernel reads itself it would write, too. */
     if (mount->options.read_only && mount_file_may_write(info))
         rv = REPLICA_E_READONLY;
+    if (rv == 0 && mount_file_may_write(info) && inode->standing == MOUNT_STALE)
+        rv = REPLICA_E_STALE;
     if (rv == 0)
         rv = mount_file_open(mount, inode, mount_file_may_write(info));
     if (rv == 0) {

@@ -22,35 +22,6 @@
 /* Files open at once for that; more come in further rounds */
 #define ROUND_MAX 256
 
-/* Those that may be mapped for writing; held. */
-struct writable {
-    struct mount_inode **inodes;
-    size_t n;
-};
-
-/* Errors: NOMEM. */
-static int hold_writable(struct node_mount *mount, struct writable *ret_files)
-{
-    struct mount_inodes *inodes = &mount->inodes;
-    pthread_mutex_lock(&inodes->lock);
-    *ret_files = (struct writable){.inodes = calloc(inodes->writable_n + 1, sizeof(struct mount_inode *))};
-    for (struct mount_inode *inode = inodes->writable; ret_files->inodes != NULL && inode != NULL;
-         inode = inode->next_writable) {
-        assert(ret_files->n < inodes->writable_n);
-        inode->users++;
-        ret_files->inodes[ret_files->n++] = inode;
-    }
-    pthread_mutex_unlock(&inodes->lock);
-    return ret_files->inodes == NULL ? REPLICA_E_NOMEM : 0;
-}
-
-static void let_go_writable(struct node_mount *mount, struct writable *files)
-{
-    for (size_t i = 0; i < files->n; i++)
-        mount_inodes_leave(&mount->inodes, files->inodes[i]);
-    free(files->inodes);
-}
-
 /* As the kernel encodes an inode of a FUSE file system that it knows. */
 #define HANDLE_TYPE 0x81
 
@@ -86,7 +57,7 @@ static void send_some(struct node_mount *mount, int root, struct mount_inode *co
     }
 }
 
-static void send_all(struct node_mount *mount, const struct writable *files)
+static void send_all(struct node_mount *mount, const struct mount_writable *files)
 {
     int root;
     if (files->n == 0 || !mount_session_enter(mount))
@@ -101,22 +72,11 @@ static void send_all(struct node_mount *mount, const struct writable *files)
 
 void mount_flush_pages(struct node_mount *mount)
 {
-    struct writable files;
-    if (hold_writable(mount, &files) != 0)
+    struct mount_writable files;
+    if (mount_inodes_hold_writable(&mount->inodes, &files) != 0)
         return;
     send_all(mount, &files);
-    let_go_writable(mount, &files);
-}
-
-/* Else what is written there goes to a name that is gone, or is not seen under a name that is new. */
-void mount_look_at_writable(struct node_mount *mount)
-{
-    struct writable files;
-    if (hold_writable(mount, &files) != 0)
-        return;
-    for (size_t i = 0; i < files.n; i++)
-        (void)mount_lookup_at(mount, files.inodes[i], NULL);
-    let_go_writable(mount, &files);
+    mount_inodes_leave_writable(&mount->inodes, &files);
 }
 
 /* Before a commit */
@@ -124,7 +84,7 @@ void mount_look_at_writable(struct node_mount *mount)
 struct flush {
     struct node_job job;
     struct node_mount *mount;
-    struct writable files;
+    struct mount_writable files;
     void (*done)(void *context);
     void *context;
 };
@@ -138,7 +98,7 @@ static void run_flush(struct node_job *job)
 static void flushed(struct node_job *job)
 {
     struct flush *flush = (struct flush *)job;
-    let_go_writable(flush->mount, &flush->files);
+    mount_inodes_leave_writable(&flush->mount->inodes, &flush->files);
     flush->done(flush->context);
     mounts_let_go(flush->mount);
     free(flush);
@@ -149,7 +109,8 @@ bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view
 {
     struct node_mount *mount = mounts->is_stopped ? NULL : mounts_find_view(mounts, view);
     struct flush *flush = mount == NULL ? NULL : calloc(1, sizeof *flush);
-    if (flush == NULL || hold_writable(mount, &flush->files) != 0 || flush->files.n == 0) {
+    if (flush == NULL || mount_inodes_hold_writable(&mount->inodes, &flush->files) != 0 ||
+        flush->files.n == 0) {
         if (flush != NULL)
             free(flush->files.inodes);
         free(flush);

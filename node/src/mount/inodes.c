@@ -37,6 +37,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
     free(inodes->numbers);
     free(inodes->drafts);
     free(inodes->objects);
+    replica_buffer_close(&inodes->outdated);
     pthread_mutex_destroy(&inodes->lock);
 }
 
@@ -171,4 +172,26 @@ void mount_inodes_each_open(struct mount_inodes *inodes,
         for (struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
             if (inode->opens > 0)
                 visit(context, inode);
+}
+
+int mount_inodes_hold_writable(struct mount_inodes *inodes, struct mount_writable *ret_files)
+{
+    pthread_mutex_lock(&inodes->lock);
+    *ret_files =
+        (struct mount_writable){.inodes = calloc(inodes->writable_n + 1, sizeof(struct mount_inode *))};
+    for (struct mount_inode *inode = inodes->writable; ret_files->inodes != NULL && inode != NULL;
+         inode = inode->next_writable) {
+        assert(ret_files->n < inodes->writable_n);
+        inode->users++;
+        ret_files->inodes[ret_files->n++] = inode;
+    }
+    pthread_mutex_unlock(&inodes->lock);
+    return ret_files->inodes == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+void mount_inodes_leave_writable(struct mount_inodes *inodes, struct mount_writable *files)
+{
+    for (size_t i = 0; i < files->n; i++)
+        mount_inodes_leave(inodes, files->inodes[i]);
+    free(files->inodes);
 }

@@ -12,6 +12,10 @@
  * begun to write meanwhile. Each thing that was found therefore has the number of its picture, and never replaces what
  * is known from a later one: an open file would lose its name, and with it all that is written from then on.
  *
+ * An edit changes the names here at the instant at which its picture is published (picture.c), so a path from this
+ * table always belongs to the picture that was read with it. A reload does not update names: an inode whose name
+ * shows another file afterwards is stale, and every change to it fails.
+ *
  * Any thread; one lock, held for microseconds. */
 #ifndef NODE_MOUNT_INODES_H
 #define NODE_MOUNT_INODES_H
@@ -34,10 +38,20 @@ struct mount_found {
     uint64_t bytes;  /* a hash of what the file's bytes are named by */
     uint64_t number; /* that it would have as an inode */
     uint64_t object; /* a hash of what all names of a linked file have in common; 0: it never had several */
-    bool has_xattrs;
-    bool gives_acl; /* a directory, to what is made in it */
-    bool draft;     /* the bytes are being written here, and will have another name once they are committed */
-    uint64_t seen;  /* the number of the picture that shows it */
+    struct replica_id object_id;
+    uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
+    uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
+    uint64_t commit_ms; /* the writer's wall clock at that commit */
+    bool gives_acl;     /* a directory, to what is made in it */
+    bool draft;    /* the bytes are being written here, and will have another name once they are committed */
+    uint64_t seen; /* the number of the picture that shows it */
+};
+
+/* What has become of the names of an inode. */
+enum mount_standing {
+    MOUNT_LINKED, /* The inode has a name, or may have one. */
+    MOUNT_UNLINKED, /* Its last name was removed in this view. As in POSIX, it accepts writes and ends with its last user. */
+    MOUNT_STALE, /* A reload replaced or removed it while it was open for writing. */
 };
 
 struct mount_inode;
@@ -56,16 +70,17 @@ struct mount_inode {
     struct mount_inode *next_object; /* of linked files, in the bucket of found.object */
     uint64_t number;
     uint64_t lookups; /* that the kernel has not forgotten */
-    /* mount_session_epoch when the kernel was told of its name and attributes, which have not changed since; 0: they have */
+    /* mount_cache_term when the kernel was told of its name and attributes, which have not changed since; 0: they have */
     _Atomic uint64_t told;
     uint64_t users;           /* names below it, and whoever holds it here */
     struct mount_name *names; /* the last confirmed first; none: it was removed, or replaced */
     struct mount_found found; /* as last seen */
-    bool is_dead; /* a directory that was removed through the mount: nothing can ever be made in it again */
+    _Atomic enum mount_standing standing;
+    _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
+    bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */
     uint64_t bytes_before;    /* found.bytes before a commit gave them another name */
-    unsigned beginning;       /* changes that have a draft made for its file: which one is not known yet */
     int64_t atime_ns;         /* 0: as mtime */
-    _Atomic int64_t ctime_ns; /* 0: as mtime, since it was written after all else */
+    _Atomic int64_t ctime_ns; /* inodes_ctime.c */
     /* Of a directory: when a name in it last came or went through the mount, and the first picture that shows it */
     int64_t changed_ns;
     uint64_t changed;
@@ -85,6 +100,14 @@ struct mount_inode {
     struct mount_inode *next_writable, **at_writable; /* of those that have any */
 };
 
+#define MOUNT_RELOADS_MAX 256 /* whose times are remembered; older ones are merged */
+
+/* Commits up to apply_seq became visible in the mount at that time, or before. */
+struct mount_reloaded {
+    uint64_t apply_seq;
+    int64_t at_ns;
+};
+
 struct mount_inodes {
     pthread_mutex_t lock; /* everything below */
     struct inodes_memory memory;
@@ -97,6 +120,12 @@ struct mount_inodes {
     uint64_t newest;              /* picture */
     struct mount_inode *writable; /* open for writing */
     size_t writable_n;
+    struct mount_reloaded
+        reloads[MOUNT_RELOADS_MAX]; /* oldest first; the first is the mount's initial snapshot */
+    size_t reloads_n;
+    bool records_outdated; /* inodes_cached.c */
+    struct replica_buffer outdated;
+    _Atomic int64_t edited_ns; /* when the view was last changed on this node */
     struct mount_inode root;
 };
 
@@ -131,27 +160,81 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
 int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inode,
                            const struct mount_found *found);
 /* Others have changed what is at path, as a reload tells: the directory that it is in is as new as that, unless its own entry
- * says when it was changed. path NULL: it may have been anything. The directory's number; 0: the kernel does not know it. */
-uint64_t mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path);
+ * says when it was changed. path NULL: it may have been anything. */
+void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path);
 /* A picture is there for all to read, before anybody is told of the change that it shows. */
 void mount_inodes_published(struct mount_inodes *inodes, uint64_t picture);
+/* From the newest picture on, the inode's bytes are those of a new draft, whose hash is `bytes`. */
+void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t bytes);
+
+/* The pictures show this snapshot from now on. */
+void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq);
+/* A local change has modified the inode just now; NULL: inodes that are not known yet. The lock may be held. */
+void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode);
+
 void mount_inodes_forget(struct mount_inodes *inodes, uint64_t number, uint64_t lookups);
 /* After many were forgotten: gives back the room of their tables. */
 void mount_inodes_tables_shrink(struct mount_inodes *inodes);
 
-/* The name is gone. */
-void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *parent, const char *name);
+/* The name is gone. was_last: the file had no other name in the volume. */
+void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *parent, const char *name,
+                               bool was_last);
+/* An application has removed or replaced the last name of the inode. */
+void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode);
 /* link(2): the inode gets one more name there. Without memory the kernel looks it up anew. */
 void mount_inodes_names_link(struct mount_inodes *inodes, struct mount_inode *inode,
                              struct mount_inode *parent, const char *name);
-/* rename(2): the inode goes on under another name, in the place of what was there; exchange: both do. Errors:
- * NOMEM: then the old name is gone, and the kernel looks it up anew. */
+/* What a rename does with the file that had the new name. */
+enum mount_target {
+    MOUNT_TARGET_UNLINKED, /* That was its last name. */
+    MOUNT_TARGET_LINKED,   /* It has other names in the volume. */
+    MOUNT_TARGET_EXCHANGED,
+};
+/* rename(2): the inode goes on under another name. Errors: NOMEM: then the old name is gone, and the kernel looks it
+ * up again. */
 int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *from, const char *name,
-                            struct mount_inode *to, const char *new_name, bool exchange);
+                            struct mount_inode *to, const char *new_name, enum mount_target target);
+
+/* What the kernel may have cached (inodes_cached.c). Lists of numbers are arrays of uint64_t in a buffer. */
+
+/* Appends the numbers of the known inodes along a path, from the root to the path itself. */
+void mount_inodes_cached_path(struct mount_inodes *inodes, struct replica_path path,
+                              struct replica_buffer *numbers);
+/* Appends those of a link object (mount_found.object). */
+void mount_inodes_cached_object(struct mount_inodes *inodes, uint64_t object, struct replica_buffer *numbers);
+void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer *numbers);
+
+struct mount_cached_name {
+    uint64_t parent;
+    char text[REPLICA_NAME_MAX + 1];
+};
+/* Appends the inode's names, as struct mount_cached_name. */
+void mount_inodes_cached_names(struct mount_inodes *inodes, const struct mount_inode *inode,
+                               struct replica_buffer *names);
+/* Compares a known name with what a picture shows there; found->kind is 0 if it shows nothing. Errors: STALE (the name
+ * leads to another inode than the picture's), AGAIN (the table is newer than the picture). */
+int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_inode *parent, const char *name,
+                              const struct mount_found *found);
+/* While recording is on, the table notes each name that it gives to another inode, or drops, without the kernel's
+ * doing. Switching it off discards the notes. */
+void mount_inodes_cached_record(struct mount_inodes *inodes, bool on);
+/* Notes such a name. */
+void mount_inodes_cached_outdate(struct mount_inodes *inodes, const struct mount_inode *parent,
+                                 const char *name);
+/* Moves the notes into `names`, which must be empty, as struct mount_cached_name. */
+void mount_inodes_cached_take(struct mount_inodes *inodes, struct replica_buffer *names);
 
 /* Calls visit for each that anybody has open, without the lock: nobody else may use inodes meanwhile. */
 void mount_inodes_each_open(struct mount_inodes *inodes,
                             void (*visit)(void *context, struct mount_inode *inode), void *context);
+
+/* The inodes that are open for writing, each with one user more. Errors: NOMEM. */
+struct mount_writable {
+    struct mount_inode **inodes;
+    size_t n;
+};
+int mount_inodes_hold_writable(struct mount_inodes *inodes, struct mount_writable *ret_files);
+void mount_inodes_leave_writable(struct mount_inodes *inodes, struct mount_writable *files);
 
 /* The same bytes have another name from now on. */
 void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes);

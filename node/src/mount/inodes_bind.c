@@ -5,12 +5,11 @@
 
 #include <assert.h>
 
-/* Whether what was found is that inode: the same directory, or the same bytes, by whichever of their names. */
-static bool is(const struct mount_inode *inode, const struct mount_found *found)
+bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found)
 {
-    return inode->found.kind == found->kind &&
+    return inode->standing != MOUNT_UNLINKED && inode->found.kind == found->kind &&
            (found->kind == REPLICA_KIND_DIRECTORY || inode->found.bytes == found->bytes ||
-            inode->bytes_before == found->bytes || (found->draft && inode->beginning > 0));
+            inode->bytes_before == found->bytes);
 }
 
 /* A picture from before a commit names the bytes as they were called then. */
@@ -20,7 +19,9 @@ static void refresh(struct mount_inodes *inodes, struct mount_inode *inode, cons
     assert(found->seen >= before.seen); /* what is known from a later picture stays */
     inodes_tables_remove_draft(inodes, inode);
     inodes_tables_remove_object(inodes, inode);
+    inodes_ctime_refresh(inode, found);
     inode->found = *found;
+    inode->standing = MOUNT_LINKED;
     if (before.bytes != 0 && inode->bytes_before == found->bytes) {
         inode->found.bytes = before.bytes;
         inode->found.draft = before.draft;
@@ -36,7 +37,7 @@ int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inod
     pthread_mutex_lock(&inodes->lock);
     if (found->seen < inode->found.seen)
         rv = REPLICA_E_AGAIN;
-    else if (!is(inode, found))
+    else if (!inodes_bind_is_same(inode, found))
         rv = REPLICA_E_STALE;
     else
         refresh(inodes, inode, found);
@@ -49,6 +50,18 @@ void mount_inodes_published(struct mount_inodes *inodes, uint64_t picture)
     pthread_mutex_lock(&inodes->lock);
     assert(picture > inodes->newest);
     inodes->newest = picture;
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t bytes)
+{
+    pthread_mutex_lock(&inodes->lock);
+    inodes_tables_remove_draft(inodes, inode);
+    inode->bytes_before = 0;
+    inode->found.bytes = bytes;
+    inode->found.draft = inode->is_mtime_moving = true;
+    inode->found.seen = inodes->newest;
+    inodes_tables_add_draft(inodes, inode);
     pthread_mutex_unlock(&inodes->lock);
 }
 
@@ -74,7 +87,7 @@ static struct mount_inode *find_object(struct mount_inodes *inodes, const struct
 {
     struct mount_inode *inode =
         found->object == 0 ? NULL : *inodes_tables_object_bucket(inodes, found->object);
-    while (inode != NULL && (inode->found.object != found->object || !is(inode, found)))
+    while (inode != NULL && (inode->found.object != found->object || !inodes_bind_is_same(inode, found)))
         inode = inode->next_object;
     return inode;
 }
@@ -90,7 +103,7 @@ static struct mount_inode *find_same(struct mount_inodes *inodes, const struct m
     if (inode != NULL)
         return inode;
     while (number <= MOUNT_ROOT || (inode = inodes_tables_find_number(inodes, number)) != NULL) {
-        if (number > MOUNT_ROOT && is(inode, found) && inode->names == NULL && !inode->is_dead)
+        if (number > MOUNT_ROOT && inodes_bind_is_same(inode, found) && inode->names == NULL)
             return inode;
         number++;
     }
@@ -103,7 +116,10 @@ static struct mount_inode *make(struct mount_inodes *inodes, const struct mount_
     struct mount_inode *inode = inodes_memory_take(&inodes->memory, sizeof *inode);
     if (inode == NULL)
         return NULL;
-    *inode = (struct mount_inode){.number = number, .found = *found};
+    *inode = (struct mount_inode){.number = number,
+                                  .found = *found,
+                                  .is_mtime_moving = found->draft,
+                                  .ctime_ns = inodes_ctime_first(inodes, found)};
     inodes_tables_place(inodes, inode);
     inodes_tables_add_draft(inodes, inode);
     inodes_tables_add_object(inodes, inode);
@@ -123,9 +139,8 @@ static bool has_parted(const struct mount_inode *inode, const struct mount_found
 static bool stays(struct mount_inodes *inodes, const struct mount_inode *inode,
                   const struct mount_found *found)
 {
-    return is(inode, found) && !has_parted(inode, found) &&
-           (inode->found.object == found->object || inode->writers > 0 || inode->beginning > 0 ||
-            find_object(inodes, found) == NULL);
+    return inodes_bind_is_same(inode, found) && !has_parted(inode, found) &&
+           (inode->found.object == found->object || inode->writers > 0 || find_object(inodes, found) == NULL);
 }
 
 static void put_first(struct mount_name *name)
@@ -145,6 +160,8 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
     struct mount_inode *inode;
     uint64_t number = 0;
     int rv;
+    if (found->seen < parent->changed)
+        return REPLICA_E_AGAIN;
     if (name != NULL && found->seen < name->inode->found.seen) {
         *ret_inode = name->inode;
         return 0;
@@ -154,11 +171,9 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         *ret_inode = name->inode;
         return 0;
     }
-    if (found->seen < parent->changed)
-        return REPLICA_E_AGAIN;
     parent->users++; /* its last name may be the one that goes */
     if (name != NULL)
-        inodes_drop_name(inodes, name);
+        inodes_cached_drop(inodes, name);
     inode = find_same(inodes, found, &number);
     if (inode == NULL)
         inode = make(inodes, found, number);

@@ -3,7 +3,9 @@
  *   inodes.c         how long they live; their paths
  *   inodes_tables.c  finding them
  *   inodes_bind.c    what was looked up
- *   inodes_names.c   what programs do with names */
+ *   inodes_names.c   what programs do with names
+ *   inodes_ctime.c   change times
+ *   inodes_cached.c  what the kernel may have cached */
 #ifndef NODE_MOUNT_INODES_INTERNAL_H
 #define NODE_MOUNT_INODES_INTERNAL_H
 
@@ -36,6 +38,20 @@ void inodes_tables_add_object(struct mount_inodes *inodes, struct mount_inode *i
 void inodes_tables_remove_object(struct mount_inodes *inodes, struct mount_inode *inode);
 /* Before one more comes. */
 void inodes_tables_grow(struct mount_inodes *inodes);
+
+/* inodes_bind.c */
+/* Whether what was found is that inode: the same directory, or the same bytes, by whichever of their names. */
+bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found);
+
+/* inodes_cached.c */
+/* Drops a name without the kernel's knowledge. */
+void inodes_cached_drop(struct mount_inodes *inodes, struct mount_name *name);
+
+/* inodes_ctime.c */
+/* The change time of an inode that is about to be created for this version. */
+int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found);
+/* Advances the inode's change time if `found`, which is about to replace inode->found, shows a change. */
+void inodes_ctime_refresh(struct mount_inode *inode, const struct mount_found *found);
 
 /* inodes.c */
 /* Errors: NOMEM. */

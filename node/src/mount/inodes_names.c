@@ -23,13 +23,16 @@ bool mount_inodes_names_next(struct mount_inodes *inodes, struct mount_inode *in
     return tried < n;
 }
 
-static void change(struct mount_inode *inode)
+/* Lock held. A stale inode stays stale: the name that goes was no longer its own. */
+static void lose_name(struct mount_inodes *inodes, struct mount_inode *inode, bool was_last)
 {
-    inode->ctime_ns = mount_inodes_now_ns();
-    inode->told = 0;
+    mount_inodes_ctime_touch(inodes, inode);
+    if (was_last && inode->standing == MOUNT_LINKED)
+        inode->standing = MOUNT_UNLINKED;
 }
 
-void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *parent, const char *text)
+void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *parent, const char *text,
+                               bool was_last)
 {
     struct mount_name *name;
     pthread_mutex_lock(&inodes->lock);
@@ -37,9 +40,20 @@ void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *
     name = inodes_tables_find_name(inodes, parent, text, strlen(text));
     parent->changed = inodes->newest;
     if (name != NULL) {
-        change(name->inode);
-        name->inode->is_dead = name->inode->found.kind == REPLICA_KIND_DIRECTORY;
+        lose_name(inodes, name->inode, was_last);
         inodes_drop_name(inodes, name);
+    }
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&inodes->lock);
+    assert(inodes_is_held(inode));
+    lose_name(inodes, inode, true);
+    while (inode->names != NULL) {
+        inode->names->parent->changed = inodes->newest;
+        inodes_cached_drop(inodes, inode->names);
     }
     pthread_mutex_unlock(&inodes->lock);
 }
@@ -55,8 +69,7 @@ void mount_inodes_names_link(struct mount_inodes *inodes, struct mount_inode *in
     if (name != NULL)
         inodes_drop_name(inodes, name);
     (void)inodes_add_name(inodes, parent, text, strlen(text), inode);
-    change(inode);
-    inode->lookups++;
+    mount_inodes_ctime_touch(inodes, inode);
     pthread_mutex_unlock(&inodes->lock);
 }
 
@@ -67,7 +80,7 @@ static int rebind(struct mount_inodes *inodes, struct mount_inode *parent, const
 }
 
 int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *from, const char *text,
-                            struct mount_inode *to, const char *new_text, bool exchange)
+                            struct mount_inode *to, const char *new_text, enum mount_target target)
 {
     struct mount_name *name, *other;
     struct mount_inode *inode, *replaced;
@@ -85,19 +98,18 @@ int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *fro
     }
     if (inode != NULL) {
         inode->users++; /* kept while they have no name */
-        change(inode);
+        mount_inodes_ctime_touch(inodes, inode);
     }
     if (replaced != NULL) {
         replaced->users++;
-        change(replaced);
-        replaced->is_dead = !exchange && replaced->found.kind == REPLICA_KIND_DIRECTORY;
+        lose_name(inodes, replaced, target == MOUNT_TARGET_UNLINKED);
     }
     if (name != NULL)
         inodes_drop_name(inodes, name);
     if (other != NULL)
         inodes_drop_name(inodes, other);
     rv = rebind(inodes, to, new_text, inode);
-    if (rv == 0 && exchange)
+    if (rv == 0 && target == MOUNT_TARGET_EXCHANGED)
         rv = rebind(inodes, from, text, replaced);
     if (inode != NULL) {
         inode->users--;
@@ -115,13 +127,9 @@ int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *fro
 static struct mount_inode *find_inode(struct mount_inodes *inodes, struct replica_path path)
 {
     struct mount_inode *inode = &inodes->root;
-    while (inode != NULL && path.size > 0) {
-        const char *slash = memchr(path.text, '/', path.size);
-        const size_t n = slash == NULL ? path.size : (size_t)(slash - path.text);
-        const struct mount_name *name = inodes_tables_find_name(inodes, inode, path.text, n);
+    for (struct replica_path text; inode != NULL && replica_path_shift(&path, &text);) {
+        const struct mount_name *name = inodes_tables_find_name(inodes, inode, text.text, text.size);
         inode = name == NULL ? NULL : name->inode;
-        path.text += n + (slash != NULL);
-        path.size -= n + (slash != NULL);
     }
     return inode;
 }
@@ -139,16 +147,18 @@ struct mount_inode *mount_inodes_find(struct mount_inodes *inodes, struct replic
 
 static void reload(struct mount_inode *directory, int64_t now_ns)
 {
+    if (directory->found.kind != REPLICA_KIND_DIRECTORY)
+        return;
+    directory->ctime_ns = now_ns;
     directory->reloaded_from_ns = directory->found.mtime_ns;
     directory->reloaded_ns = now_ns;
 }
 
-uint64_t mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path)
+void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path)
 {
     const int64_t now_ns = mount_inodes_now_ns();
     struct mount_inode *directory = &inodes->root;
     struct replica_path parent, name;
-    uint64_t number;
     pthread_mutex_lock(&inodes->lock);
     if (path != NULL) {
         replica_path_split(*path, &parent, &name);
@@ -159,7 +169,5 @@ uint64_t mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct r
             reload(inode, now_ns);
     if (directory != NULL)
         reload(directory, now_ns);
-    number = directory == NULL ? 0 : directory->number;
     pthread_mutex_unlock(&inodes->lock);
-    return number;
 }

@@ -14,6 +14,7 @@ int mount_inodes_init(struct mount_inodes *inodes)
 {
     memset(inodes, 0, sizeof *inodes);
     pthread_mutex_init(&inodes->lock, NULL);
+    replica_buffer_init(&inodes->outdated);
     inodes->buckets = BUCKETS_FIRST;
     inodes->numbers = calloc(inodes->buckets, sizeof(struct mount_inode *));
     inodes->names = calloc(inodes->buckets, sizeof(struct mount_name *));
@@ -21,6 +22,7 @@ int mount_inodes_init(struct mount_inodes *inodes)
     inodes->objects = calloc(inodes->buckets, sizeof(struct mount_inode *));
     inodes->root = (struct mount_inode){.number = MOUNT_ROOT, .users = 1};
     inodes->root.found.kind = REPLICA_KIND_DIRECTORY;
+    mount_inodes_ctime_touch(inodes, &inodes->root);
     return inodes->numbers == NULL || inodes->names == NULL || inodes->drafts == NULL ||
                    inodes->objects == NULL
                ? REPLICA_E_NOMEM

@@ -1,7 +1,7 @@
 /* What a mount is, for the files of this folder. What they do for each other is said in narrower headers:
  *
  *   life.h        how mounts begin and end
- *   session.h     the session with the kernel
+ *   session.h     the session with the kernel; cache.h: what it may cache
  *   shown.h       what a view shows, and how the kernel is told
  *   opened.h      open files and directories; passthrough.h: those that the kernel reads itself
  *   edit.h        changes to the view; draft.h: to a file's bytes
@@ -41,6 +41,22 @@ struct mount_picture {
     uint64_t number; /* of this mount's pictures, from 1 on */
 };
 
+/* The state of cache.c. All but `term` is for the loop only. */
+struct mount_cache {
+    _Atomic uint64_t term;
+    unsigned changing;             /* callers between mount_cache_begin_change and mount_cache_end_change */
+    struct replica_buffer pending; /* numbers of inodes for the next invalidation … */
+    bool is_everything;            /* … or all of them */
+    bool is_running;
+    struct node_mounts_waiter *running_waiters, *pending_waiters;
+};
+
+/* A rename by an app, during its step (edited.c). The directories are held. */
+struct mount_renaming {
+    struct mount_inode *from, *to;
+    char name[REPLICA_NAME_MAX + 1], new_name[REPLICA_NAME_MAX + 1];
+};
+
 struct node_mounts {
     struct node *node;
     struct node_mount *first;
@@ -71,20 +87,26 @@ struct node_mount {
     bool is_lent;                                 /* the view is somebody else's */
     struct node_file_origin origin;               /* the view, and the volume */
 
-    pthread_mutex_t lock; /* picture */
+    pthread_mutex_t lock; /* picture; taken before the lock of inodes */
     struct mount_picture *picture;
-    uint64_t pictures;      /* taken so far; loop only */
+    struct mount_picture
+        *ahead; /* the same view after the first of `reloads`, while that is being prepared */
+    struct mount_reload *reloads; /* that wait for their turn to move the snapshot, oldest first; loop only */
+    uint64_t pictures;            /* taken so far; loop only */
+    void (*with_next)(void *context); /* mount_picture_with_next; loop only */
+    void *with_next_context;
     struct statvfs figures; /* what df shows; also under the lock */
     struct mount_inodes inodes;
     struct listing *listings; /* open directories; under the lock of inodes */
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
-    uint64_t snapshot;    /* of the view, when the kernel was last told to look names up again; loop only */
+    uint64_t snapshot;    /* that the picture shows; loop only */
     bool is_edited;       /* by an app, in the step in hand; loop only */
+    struct mount_renaming renaming;
 
     struct fuse_session *session;
-    atomic_int
-        epochs; /* whether the kernel can be told that all names are to be looked up again: 0 not known yet, 1, -1 */
-    _Atomic uint64_t expired; /* how often it was told that */
+    struct mount_cache cache;
+    _Atomic uint64_t
+        last_request; /* the id of the newest request that was read, or of one shortly before it */
     /* Calls of the node's own into the kernel that may wait for answers to programs: how many there are, and whether no more
      * may come. Then … */
     atomic_uint visits;

@@ -8,7 +8,10 @@
  *   picture     what the threads read
  *   lookup, directory, file, xattr     what the kernel asks for
  *   names, change, write, draft, edit  what changes that
+ *   tracker, stale                     open files whose names change
  *   flush       what a commit waits for
+ *   reload      how programs come to see a new snapshot at one instant
+ *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
  *   session     the descriptor, its threads, what was agreed on with the kernel
  *   point       mounting and unmounting
  *   begin, end  how a mount comes and goes
@@ -27,9 +30,10 @@
 #include "replica/kv.h"
 #include "replica/view.h"
 
+struct gossip_peer_request;
 struct node;
 struct node_file;
-struct node_file_beginning;
+struct node_file_tracker;
 struct node_mounts;
 
 /* The view of a mount is found again by its label: this, and the path. Where all files show one owner, his numbers
@@ -98,8 +102,23 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
  * of it are open still. */
 const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view);
 
-/* After each step whose batch was applied, and before anybody is answered: whoever wrote reads it. */
+/* After each step, and before anybody is answered: whoever wrote reads it. log NULL: the batch could not be written. */
 void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log);
+/* Takes over a reload (copied) of a mounted view, so that programs see the new snapshot at one instant, and answers it
+ * by node_request_answer. False: the view is not mounted. */
+bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request);
+
+/* Waits until the kernel has dropped whatever the view's changes so far have made outdated. */
+struct node_mounts_waiter {
+    void (*done)(void *context);
+    void *context;
+    struct node_mounts_waiter *next, **at; /* private; `at` is NULL unless it is waiting */
+};
+/* waiter is borrowed until done. False: there is nothing to wait for, and done is not called. mounts may be NULL. */
+bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
+                      struct node_mounts_waiter *waiter);
+void node_mounts_wait_cancel(struct node_mounts_waiter *waiter); /* without effect unless it is waiting */
+
 /* A view was reloaded: others have changed what is at path; NULL: it is not known what. Programs that remember what is in a
  * directory see by its time that it has changed. */
 void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view,
@@ -116,9 +135,9 @@ struct node_mounts_share;
 int node_mounts_share_open(const struct node_mounts *mounts, const struct replica_id *view,
                            struct replica_path path, struct node_mounts_share **ret_share,
                            struct node_file **ret_file);
-/* node_file_begin for that file. */
-void node_mounts_share_begin(struct node_mounts_share *share, struct node_file_beginning *beginning);
-/* Whatever was begun is cancelled, and its done is not called any more. *share may be NULL. */
+/* For a node_file_beginning of that file; borrowed from the share. NULL if share is NULL. */
+struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *share);
+/* A beginning that uses the tracker must have ended or been cancelled. *share may be NULL. */
 void node_mounts_share_close(struct node_mounts_share **share);
 /* An app has changed the bytes of the file at path. */
 void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path);

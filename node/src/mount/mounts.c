@@ -1,4 +1,5 @@
 /* All mounts of a node: their memory, and what is done for each of them as the node goes on. */
+#include "mount/cache.h"
 #include "mount/life.h"
 #include "mount/opened.h"
 #include "mount/session.h"
@@ -44,6 +45,7 @@ void mounts_let_go(struct node_mount *mount)
     if (mount->session != NULL)
         fuse_session_destroy(mount->session);
     mount_directory_close_all(mount);
+    replica_buffer_close(&mount->cache.pending);
     mount_inodes_close(&mount->inodes);
     pthread_mutex_destroy(&mount->lock);
     free(mount);
@@ -312,36 +314,41 @@ static void on_tick(void *context)
 
 /* What happens to a view */
 
+/* A snapshot moves unprepared if its reload began before the view was mounted. */
+static void publish_step(struct node_mount *mount)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const bool moves = view != NULL && replica_view_info(view)->options.snapshot != mount->snapshot;
+    const bool is_prepared = mount_reload_is_prepared(mount);
+    const bool is_unprepared = moves && !is_prepared && mount->state != MOUNT_OPENING;
+    if (is_unprepared)
+        mount_cache_begin_change(mount);
+    if (mount_picture_publish(mount) == 0 && !mount->is_edited && (moves || is_prepared))
+        mount_stale_find(mount, false);
+    if (is_unprepared)
+        mount_cache_end_change(mount, NULL);
+}
+
 void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log)
 {
     for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
-        const struct replica_view *view;
-        if (mount->picture == NULL || log->count == 0 ||
-            !replica_view_reader_is_stale(log, &mount->origin.view)) {
-            mount->is_edited = false;
-            continue;
-        }
-        if (mount_picture_publish(mount) != 0)
-            continue;
+        const bool has_changed = mount->picture != NULL && log != NULL &&
+                                 (mount->with_next != NULL ||
+                                  (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
+        if (has_changed)
+            publish_step(mount);
+        mount->with_next = NULL;
         if (mount->is_edited)
-            mount_edited_tell(mount, log);
-        view = replica_view_find(mounts_views(mounts), &mount->origin.view);
-        if (replica_view_info(view)->options.snapshot == mount->snapshot)
-            continue;
-        mount->snapshot = replica_view_info(view)->options.snapshot;
-        mount_look_at_writable(mount);
-        if (mount->state != MOUNT_OPENING)
-            mount_session_expire_names(mount);
+            mount_edited_tell(mount, has_changed ? log : NULL);
     }
 }
 
 void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view,
                           const struct replica_path *path)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
-        if (mount->picture != NULL && mount->state != MOUNT_OPENING &&
-            replica_id_equal(&mount->origin.view, view))
-            mount_session_expire(mount, mount_inodes_names_reloaded(&mount->inodes, path));
+    struct node_mount *mount = mounts_find_view(mounts, view);
+    if (mount != NULL && mount->picture != NULL && mount->state != MOUNT_OPENING)
+        mount_inodes_names_reloaded(&mount->inodes, path);
 }
 
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,

@@ -1,4 +1,5 @@
 /* Making, removing and renaming: what changes which names there are. */
+#include "mount/cache.h"
 #include "mount/edit.h"
 #include "mount/opened.h"
 #include "mount/operations.h"
@@ -21,7 +22,7 @@ static void touch(struct node_mount *mount, struct mount_inode *directory)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     directory->changed_ns = mount_inodes_now_ns();
-    directory->ctime_ns = directory->changed_ns;
+    mount_inodes_ctime_touch(&mount->inodes, directory);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -108,6 +109,13 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     return rv;
 }
 
+/* The name may still belong to an inode that a reload has removed. The new file is not that one. */
+static void apply_making(struct mount_edit *edit)
+{
+    mount_inodes_names_remove(&edit->mount->inodes, edit->parent, edit->name, false);
+    touch(edit->mount, edit->parent);
+}
+
 /* What the kernel is told of what was made, or of why it was not. Errors: an errno. */
 static int show(const struct mount_edit *edit, int code, struct mount_inode **ret_inode,
                 struct fuse_entry_param *ret_entry)
@@ -115,10 +123,9 @@ static int show(const struct mount_edit *edit, int code, struct mount_inode **re
     int error = mount_edit_errno(code);
     if (error != 0)
         return error;
-    touch(edit->mount, edit->parent);
     error = mount_lookup_in(edit->mount, edit->parent, edit->name, ret_inode);
     if (error == 0)
-        mount_attributes_entry(edit->mount, *ret_inode, ret_entry);
+        mount_attributes_entry(edit->mount, *ret_inode, edit->name, mount_cache_term(edit->mount), ret_entry);
     return error;
 }
 
@@ -137,6 +144,7 @@ static void begin_making(struct mount_edit *edit)
 {
     edit->grows = true;
     edit->run = make;
+    edit->apply = apply_making;
     edit->done = made;
     mount_edit_begin(edit);
 }
@@ -228,6 +236,7 @@ void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, 
         return;
     edit->grows = true;
     edit->run = make;
+    edit->apply = apply_making;
     edit->done = created;
     mount_edit_begin(edit);
 }
@@ -245,6 +254,7 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
     replica_version_init(&there);
     rv = replica_view_lookup(view, path, &there);
     is_directory = rv == 0 && there.entry.kind == REPLICA_KIND_DIRECTORY;
+    edit->has_other_names = rv == 0 && there.links > 1;
     replica_version_close(&there);
     if (rv != 0)
         return rv;
@@ -253,12 +263,14 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
     return replica_view_remove(view, path, log);
 }
 
-static void taken_away(struct mount_edit *edit, int code)
+static void apply_removal(struct mount_edit *edit)
 {
-    if (code == 0) {
-        mount_inodes_names_remove(&edit->mount->inodes, edit->parent, edit->name);
-        touch(edit->mount, edit->parent);
-    }
+    mount_inodes_names_remove(&edit->mount->inodes, edit->parent, edit->name, !edit->has_other_names);
+    touch(edit->mount, edit->parent);
+}
+
+static void reply_status(struct mount_edit *edit, int code)
+{
     fuse_reply_err(edit->req, mount_edit_errno(code));
 }
 
@@ -269,7 +281,8 @@ static void begin_removing(fuse_req_t req, fuse_ino_t parent, const char *name, 
         return;
     edit->flags = directory;
     edit->run = take_away;
-    edit->done = taken_away;
+    edit->apply = apply_removal;
+    edit->done = reply_status;
     mount_edit_begin(edit);
 }
 
@@ -298,27 +311,26 @@ static int rename_in(struct mount_edit *edit, struct replica_view *view, struct 
         rv = replica_view_exchange(view, from, to, RENAME_STEP, log);
         return rv == REPLICA_E_TOOBIG ? ENAMETOOLONG : rv;
     }
-    if (edit->flags & RENAME_NOREPLACE) {
-        replica_version_init(&there);
-        rv = replica_view_lookup(view, to, &there);
-        replica_version_close(&there);
-        if (rv != REPLICA_E_NOTFOUND)
-            return rv == 0 ? REPLICA_E_EXISTS : rv;
-    }
+    replica_version_init(&there);
+    rv = replica_view_lookup(view, to, &there);
+    edit->has_other_names = rv == 0 && there.links > 1;
+    replica_version_close(&there);
+    if (edit->flags & RENAME_NOREPLACE && rv != REPLICA_E_NOTFOUND)
+        return rv == 0 ? REPLICA_E_EXISTS : rv;
     rv = replica_view_rename(view, from, to, RENAME_STEP, log);
     return rv == REPLICA_E_TOOBIG ? ENAMETOOLONG : rv;
 }
 
-static void renamed(struct mount_edit *edit, int code)
+static void apply_rename(struct mount_edit *edit)
 {
     struct node_mount *mount = edit->mount;
-    if (code == 0) {
-        (void)mount_inodes_names_move(&mount->inodes, edit->parent, edit->name, edit->target, edit->new_name,
-                                      edit->flags & RENAME_EXCHANGE);
-        touch(mount, edit->parent);
-        touch(mount, edit->target);
-    }
-    fuse_reply_err(edit->req, mount_edit_errno(code));
+    const enum mount_target target = edit->flags & RENAME_EXCHANGE ? MOUNT_TARGET_EXCHANGED
+                                     : edit->has_other_names       ? MOUNT_TARGET_LINKED
+                                                                   : MOUNT_TARGET_UNLINKED;
+    (void)mount_inodes_names_move(&mount->inodes, edit->parent, edit->name, edit->target, edit->new_name,
+                                  target);
+    touch(mount, edit->parent);
+    touch(mount, edit->target);
 }
 
 void mount_names_on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
@@ -334,7 +346,8 @@ void mount_names_on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, 
         return;
     edit->flags = flags;
     edit->run = rename_in;
-    edit->done = renamed;
+    edit->apply = apply_rename;
+    edit->done = reply_status;
     mount_edit_begin(edit);
 }
 
@@ -344,14 +357,20 @@ static int link_in(struct mount_edit *edit, struct replica_view *view, struct re
 {
     struct replica_path from, to;
     struct replica_id object;
-    int rv = mount_edit_path(edit, &from);
+    int rv = mount_edit_locate(edit, NULL, &from);
     if (rv == 0)
         rv = mount_edit_target_path(edit, &to);
     if (rv != 0)
-        return rv == REPLICA_E_STALE ? REPLICA_E_NOTFOUND : rv; /* a file without a name gets none again */
+        return rv == REPLICA_E_TOOBIG ? ENAMETOOLONG : rv;
     if (getrandom(object.bytes, sizeof object.bytes, 0) != (ssize_t)sizeof object.bytes)
         return REPLICA_E_IO;
     return replica_view_link(view, from, to, &object, log);
+}
+
+static void apply_link(struct mount_edit *edit)
+{
+    mount_inodes_names_link(&edit->mount->inodes, edit->inode, edit->target, edit->new_name);
+    touch(edit->mount, edit->target);
 }
 
 /* The file has become an object, whose inode it was already. */
@@ -359,13 +378,12 @@ static void linked(struct mount_edit *edit, int code)
 {
     struct node_mount *mount = edit->mount;
     struct fuse_entry_param entry;
+    struct mount_inode *inode;
     int error = mount_edit_errno(code);
-    if (error == 0) {
-        mount_inodes_names_link(&mount->inodes, edit->inode, edit->target, edit->new_name);
-        touch(mount, edit->target);
-        (void)mount_lookup_at(mount, edit->inode, NULL);
-        mount_attributes_entry(mount, edit->inode, &entry);
-    }
+    if (error == 0)
+        error = mount_lookup_in(mount, edit->target, edit->new_name, &inode);
+    if (error == 0)
+        mount_attributes_entry(mount, inode, edit->new_name, mount_cache_term(mount), &entry);
     if (error != 0)
         fuse_reply_err(edit->req, error);
     else if (fuse_reply_entry(edit->req, &entry) != 0)
@@ -379,6 +397,7 @@ void mount_names_on_link(fuse_req_t req, fuse_ino_t number, fuse_ino_t parent, c
         return;
     edit->grows = true;
     edit->run = link_in;
+    edit->apply = apply_link;
     edit->done = linked;
     mount_edit_begin(edit);
 }

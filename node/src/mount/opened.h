@@ -24,11 +24,16 @@ void mount_directory_close_all(struct node_mount *mount); /* nobody uses the mou
 void mount_defer_on_open(struct mount_inode *inode, const struct fuse_file_info *info);
 void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info *info);
 
+/* stale.c */
+/* Loop only. Finds the files that are open for writing but no longer in the view, after a reload or (is_local) after an
+ * application on this node has edited the view. */
+void mount_stale_find(struct node_mount *mount, bool is_local);
+/* Logs, once per inode, that a change to it was refused. */
+void mount_stale_report(const struct node_mount *mount, struct mount_inode *inode);
+
 /* flush.c */
 /* Has the kernel send what was written into mapped files. Not on the loop, and on no thread that answers the kernel. */
 void mount_flush_pages(struct node_mount *mount);
-/* After a reload: the files that are open for writing, as mount_lookup_at. Loop only. */
-void mount_look_at_writable(struct node_mount *mount);
 /* fsync(2) of a directory: makes all names durable, or commits the view if it is the root. Then replies. */
 void mount_flush_directory(fuse_req_t req, bool is_root);
 

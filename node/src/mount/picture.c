@@ -1,5 +1,6 @@
 /* The picture of a view that a mount's threads read: taken anew by the loop after each change. A thread that reads the old
  * one meanwhile keeps it. Readers take some time to make, so each picture has those that were used and may be used again. */
+#include "mount/cache.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -25,67 +26,103 @@ static void let_go(struct mount_picture *picture)
     free(picture);
 }
 
-static void exchange(struct node_mount *mount, struct mount_picture *picture)
+static void exchange(struct node_mount *mount, struct mount_picture *picture, struct mount_picture *ahead,
+                     uint64_t snapshot)
 {
-    struct mount_picture *old;
+    struct mount_picture *old, *old_ahead;
     pthread_mutex_lock(&mount->lock);
     old = mount->picture;
+    old_ahead = mount->ahead;
     mount->picture = picture;
+    mount->ahead = ahead;
+    if (picture != NULL) {
+        mount_inodes_published(&mount->inodes, picture->number);
+        if (mount->inodes.reloads_n == 0 || snapshot != mount->snapshot)
+            mount_inodes_ctime_snapshot(&mount->inodes, snapshot);
+        if (mount->with_next != NULL)
+            mount->with_next(mount->with_next_context);
+    }
     pthread_mutex_unlock(&mount->lock);
+    mount->snapshot = snapshot;
+    mount->with_next = NULL;
     let_go(old);
+    let_go(old_ahead);
+}
+
+void mount_picture_with_next(struct node_mount *mount, void (*update)(void *context), void *context)
+{
+    assert(mounts_is_on_loop(mount));
+    assert(mount->with_next == NULL); /* A step carries out one edit. */
+    mount->with_next = update;
+    mount->with_next_context = context;
+}
+
+/* NULL: no memory. */
+static struct mount_picture *new_picture(const struct replica_view *view, uint64_t number)
+{
+    struct mount_picture *picture = calloc(1, sizeof *picture);
+    if (picture == NULL || replica_view_picture_new(view, &picture->of) != 0) {
+        free(picture);
+        return NULL;
+    }
+    picture->taken_ms = node_now_ms();
+    picture->number = number;
+    atomic_init(&picture->users, 1);
+    return picture;
 }
 
 int mount_picture_publish(struct node_mount *mount)
 {
     const struct replica_view *view =
         replica_view_find(gossip_peer_views(node_get_peer(mount->node)), &mount->origin.view);
-    struct mount_picture *picture;
-    int rv;
+    struct mount_picture *picture, *ahead = NULL;
     assert(mounts_is_on_loop(mount));
     if (view == NULL)
         return REPLICA_E_NOTFOUND;
-    picture = calloc(1, sizeof *picture);
+    picture = new_picture(view, mount->pictures + 1);
     if (picture == NULL)
         return REPLICA_E_NOMEM;
-    rv = replica_view_picture_new(view, &picture->of);
-    if (rv != 0) {
-        free(picture);
-        return rv;
-    }
-    picture->taken_ms = node_now_ms();
-    picture->number = ++mount->pictures;
-    atomic_init(&picture->users, 1);
-    exchange(mount, picture);
-    mount_inodes_published(&mount->inodes, mount->pictures);
+    mount->pictures++;
+    if (mount_reload_is_prepared(mount))
+        ahead = new_picture(view, mount->pictures);
+    if (ahead != NULL)
+        mount_reload_advance(mount, ahead->of);
+    exchange(mount, picture, ahead, replica_view_info(view)->options.snapshot);
     return 0;
 }
 
 void mount_picture_withdraw(struct node_mount *mount)
 {
-    exchange(mount, NULL);
+    exchange(mount, NULL, NULL, mount->snapshot);
 }
 
-int mount_picture_read(struct node_mount *mount, struct mount_reader *ret_reader)
+int mount_picture_read_at(struct node_mount *mount, const struct mount_inode *inode, const char *name,
+                          bool is_ahead, struct mount_reader *ret_reader)
 {
     struct mount_picture *picture;
     struct replica_view *view = NULL;
-    int rv = 0;
+    int rv;
     pthread_mutex_lock(&mount->lock);
-    picture = mount->picture;
-    if (picture != NULL)
+    picture = is_ahead ? mount->ahead : mount->picture;
+    rv = picture == NULL
+             ? REPLICA_E_CANCELLED
+             : mount_inodes_path(&mount->inodes, inode, name, ret_reader->text, &ret_reader->path);
+    if (rv == 0)
         atomic_fetch_add(&picture->users, 1);
     pthread_mutex_unlock(&mount->lock);
-    if (picture == NULL)
-        return REPLICA_E_STALE;
+    if (rv != 0)
+        return rv;
     for (size_t i = 0; i < MOUNT_READERS_IDLE && view == NULL; i++)
         view = atomic_exchange(&picture->idle[i], NULL);
     if (view == NULL)
         rv = replica_view_reader_new(picture->of, &view);
-    if (rv != 0)
+    if (rv != 0) {
         let_go(picture);
-    else
-        *ret_reader = (struct mount_reader){.picture = picture, .view = view};
-    return rv;
+        return rv;
+    }
+    ret_reader->picture = picture;
+    ret_reader->view = view;
+    return 0;
 }
 
 void mount_picture_read_end(struct mount_reader *reader)

@@ -1,6 +1,8 @@
 /* The session with the kernel: how it begins, the threads that answer, and how it ends. */
 #include "mount/session.h"
+#include "mount/cache.h"
 #include "mount/life.h"
+#include "mount/notifier.h"
 #include "mount/operations.h"
 #include "mount/passthrough.h"
 
@@ -20,11 +22,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* Names change through the kernel, or by a reload, of which it is told: then it may believe them as long. */
-#define NAMES_S 86400.0
-/* Where it cannot be told of all at once, it asks for each name each time: a reload that returned is seen. */
-#define NAMES_OLD_KERNEL_S 0.0
-#define READ_AHEAD_KB      1024 /* measured best for files that come through a session */
+#define READ_AHEAD_KB 1024 /* measured best for files that come through a session */
 
 /* Background requests (read-ahead, writeback, release) that the kernel may have outstanding. A read that waits for
  * another node occupies a slot, and while none is free, reads of cached files wait too. For a node without
@@ -38,8 +36,6 @@
  * are answered; and at its end, while they are refused. */
 #define VISITS_MS 5000
 
-/* FUSE_NOTIFY_INC_EPOCH of Linux 6.16, which the headers of Debian 12 do not know */
-#define NOTIFY_INC_EPOCH 8
 /* FUSE_NOTIFY_RESEND of Linux 6.9: requests that were not answered come again */
 #define NOTIFY_RESEND 7
 
@@ -112,6 +108,7 @@ static ssize_t read_request(int fd, void *data, size_t n, void *userdata)
             mount->init = header->unique;
             passthrough_offered(mount, (const struct fuse_init_in *)(header + 1));
         }
+        atomic_store_explicit(&mount->last_request, header->unique, memory_order_relaxed);
         mount_takes_privileges = takes_privileges(header);
     }
     return size;
@@ -429,7 +426,8 @@ int mount_session_resume(struct node_mount *mount)
     int rv = start_threads(mount);
     if (rv == 0) {
         atomic_store(&mount->is_closed, false);
-        mount_session_expire_names(mount);
+        mount_cache_begin_change(mount); /* The store may have lost what was not synced. */
+        mount_cache_end_change(mount, NULL);
     }
     return rv;
 }
@@ -450,29 +448,23 @@ void mount_session_end(struct node_mount *mount)
         close(nowhere);
 }
 
-/* Asked while a request is answered: until INIT was, which may be later than the mount's beginning, the kernel refuses
- * all that it is told. */
-double mount_session_names_s(struct node_mount *mount)
+bool mount_session_expire(struct node_mount *mount, uint64_t number)
 {
-    if (atomic_load(&mount->epochs) == 0)
-        atomic_store(&mount->epochs, notify(mount, NOTIFY_INC_EPOCH) == 0 ? 1 : -1);
-    return atomic_load(&mount->epochs) > 0 ? NAMES_S : NAMES_OLD_KERNEL_S;
+    return fuse_lowlevel_notify_inval_inode(mount->session, number, -1 /* no pages */, 0) != -ENOENT;
 }
 
-uint64_t mount_session_epoch(const struct node_mount *mount)
+static bool is_ending(void *context)
 {
-    return atomic_load(&mount->epochs) > 0 ? 1 + atomic_load(&mount->expired) : 0;
+    struct node_mount *mount = context;
+    return atomic_load(&mount->refuses) || atomic_load(&mount->threads_n) == 0;
 }
 
-void mount_session_expire_names(struct node_mount *mount)
+void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices)
 {
-    atomic_fetch_add(&mount->expired, 1);
-    (void)notify(mount, NOTIFY_INC_EPOCH);
-}
-
-/* Who stands in a directory does not look its name up again. */
-void mount_session_expire(struct node_mount *mount, uint64_t number)
-{
-    if (number != 0)
-        (void)fuse_lowlevel_notify_inval_inode(mount->session, number, -1 /* no pages */, 0);
+    if (notices->size > 0 && mount_session_enter(mount)) {
+        mount_notifier_send(fuse_session_fd(mount->session), atomic_load(&mount->last_request), notices,
+                            is_ending, mount);
+        mount_session_leave(mount);
+    }
+    replica_buffer_clear(notices);
 }

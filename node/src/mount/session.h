@@ -23,13 +23,10 @@ void mount_session_end(struct node_mount *mount);
  * the session; then that is to be ended. */
 int mount_session_pause(struct node_mount *mount);
 int mount_session_resume(struct node_mount *mount); /* Errors: NOMEM. */
-/* How long the kernel may believe a name without being told of a reload. */
-double mount_session_names_s(struct node_mount *mount);
-/* Names that it was told of are good until this changes. 0: they are good for a moment only. */
-uint64_t mount_session_epoch(const struct node_mount *mount);
-/* The kernel looks all names up again when they are next used. Any thread, but none that answers the kernel. */
-void mount_session_expire_names(struct node_mount *mount);
-/* The kernel asks for the attributes of this inode anew; number 0: of none. */
-void mount_session_expire(struct node_mount *mount, uint64_t number);
+/* The kernel asks for the attributes of this inode again. This never waits. Returns false if the kernel does not have
+ * the inode. */
+bool mount_session_expire(struct node_mount *mount, uint64_t number);
+/* Sends notifications that may wait for a lock in the kernel (notifier.h), and clears `notices`. On a worker only. */
+void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices);
 
 #endif

@@ -17,14 +17,6 @@ static struct mount_inode *inode_of(const struct fuse_file_info *info)
     return (struct mount_inode *)(uintptr_t)info->fh; /* held by its being open */
 }
 
-/* Its bytes change, and its times with them. */
-static void note_write(struct mount_inode *inode, const struct fuse_file_info *info)
-{
-    mount_defer_on_write(inode, info);
-    atomic_store(&inode->ctime_ns, 0);
-    atomic_store(&inode->told, 0);
-}
-
 static bool has_privileges(fuse_req_t req, const struct fuse_file_info *info)
 {
     return mount_change_has_privileges(fuse_req_userdata(req), inode_of(info));
@@ -58,7 +50,7 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                         .takes_privileges =
                                             mount_takes_privileges && has_privileges(req, info)};
     (void)number;
-    note_write(change.inode, info);
+    mount_defer_on_write(change.inode, info);
     mount_draft_change(&change);
 }
 
@@ -100,7 +92,7 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
     if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         fuse_reply_err(req, EOPNOTSUPP);
     else {
-        note_write(change.inode, info);
+        mount_defer_on_write(change.inode, info);
         mount_draft_change(&change);
     }
 }

@@ -63,7 +63,7 @@ static bool has_xattrs(struct node_mount *mount, fuse_ino_t number)
         return true;
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode != &mount->inodes.root) /* that is never looked up */
-        has = inode->found.has_xattrs;
+        has = inode->found.xattrs != 0;
     pthread_mutex_unlock(&mount->inodes.lock);
     mount_inodes_leave(&mount->inodes, inode);
     return has;

@@ -21,6 +21,8 @@
 /* They look on this disk for the chunks that a page of ids names, each for as long as reading and hashing a
  * GiB takes. A second one would only take the disk from everybody else. */
 #define SEARCHERS 1
+/* They wait for locks in the kernel, and one busy mount should not delay the reloads of the others. */
+#define NOTIFIERS 4
 /* How long a start brings the map up to the log before the loop runs. If that takes longer, the node serves
  * meanwhile, and only who needs a view has to wait. */
 #define CATCH_UP_MS 5000
@@ -57,7 +59,7 @@ static int start_threads(struct node *node)
     if (rv == 0)
         rv = node_workers_new(node->loop, "app-files", WORKERS, &node->app_workers);
     if (rv == 0)
-        rv = node_workers_new(node->loop, "notifier", 1, &node->notifier);
+        rv = node_workers_new(node->loop, "notifier", NOTIFIERS, &node->notifier);
     if (rv == 0)
         rv = node_workers_new(node->loop, "mover", movers, &node->movers);
     if (rv == 0)

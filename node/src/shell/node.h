@@ -36,6 +36,11 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
                       void *context);
 /* The caller has gone: answer will not be called any more; what was asked goes on if it must. */
 void node_request_cancel(struct node *node, uint64_t token);
+/* For whoever has taken over a request from node_request, as node_mounts_reload does: whether its caller still waits, and
+ * an answer to it. An answer to a request that is no longer open is dropped. */
+bool node_request_is_open(struct node *node, uint64_t token);
+void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
+                         size_t n);
 /* Why a request failed, for people: the reason in its answer, or else what the code means. At most size
  * bytes. */
 void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size);

@@ -79,6 +79,7 @@ struct node_open_request {
     bool stepped;
     node_answer_fn answer;
     void *context;
+    bool is_part; /* of a mount's reload, which is counted as a whole */
 };
 struct node_queued_request {
     struct node_queued_request *next;
@@ -293,8 +294,6 @@ void node_request_init(struct node *node);
  * come. */
 void node_request_end(struct node *node);
 void node_request_close(struct node *node);
-void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
-                         size_t n);
 /* This answer will not be known to be durable: the store failed, or there was no memory to keep it until
  * then. */
 void node_request_lost(struct node *node, uint64_t token, int code, bool final);

@@ -3,6 +3,8 @@
  *   node_request ──▸ queued ──▸ stepped: the peer has it ──▸ answered, perhaps with progress first
  *        └─ a commit of a mounted view: queued once the kernel has sent what programs wrote ─┘
  *
+ * A reload of a mounted view is not queued at all: the mount makes requests of its own for it, and answers it.
+ *
  * From node_request to its final answer a request is in `open`, under its token. It has exactly one final
  * answer: the peer's; that of node_request_fail_all if the store has failed; or that of node_request_end. Who
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
@@ -188,6 +190,7 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     *open = (struct node_open_request){.next = *bucket,
                                        .token = token,
                                        .kind = request->kind,
+                                       .is_part = request->stays || request->up_to != NULL,
                                        .view = request->view,
                                        .began_us = node_now_us(),
                                        .answer = answer,
@@ -199,10 +202,18 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     queued->request = *request;
     queued->request.token = token;
     queued->request.control.token = token;
-    if (request->kind != GOSSIP_PEER_COMMIT || node->mounts == NULL ||
-        !node_mounts_flush(node->mounts, &request->view, enqueue_flushed, queued))
+    if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && node->mounts != NULL &&
+        node_mounts_reload(node->mounts, &queued->request))
+        free(queued);
+    else if (request->kind != GOSSIP_PEER_COMMIT || node->mounts == NULL ||
+             !node_mounts_flush(node->mounts, &request->view, enqueue_flushed, queued))
         enqueue(node, queued);
     return token;
+}
+
+bool node_request_is_open(struct node *node, uint64_t token)
+{
+    return *find_open(node, token) != NULL;
 }
 
 /* A request that is still in the queue can simply be taken out of it. */
@@ -243,7 +254,7 @@ static void count(struct node *node, const struct node_open_request *open, int c
 {
     if (open->kind == GOSSIP_PEER_COMMIT)
         node_metrics_add_outcome(&node->commits, code, node_now_us() - open->began_us);
-    else if (open->kind == GOSSIP_PEER_RELOAD)
+    else if (open->kind == GOSSIP_PEER_RELOAD && !open->is_part)
         node_metrics_add_outcome(&node->reloads, code, node_now_us() - open->began_us);
 }
 
@@ -253,17 +264,20 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
     struct node_open_request **at = find_open(node, answer->token);
     node_answer_fn call;
     void *context;
+    int code = answer->code;
     if (*at == NULL) /* its caller has gone */
         return;
     call = (*at)->answer;
     context = (*at)->context;
+    if ((*at)->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)
+        code = node->failed; /* The edit's own batch may be the one that could not be written. */
     if (answer->final) {
-        count(node, *at, answer->code);
-        if ((*at)->kind == GOSSIP_PEER_COMMIT && answer->code == 0)
+        count(node, *at, code);
+        if ((*at)->kind == GOSSIP_PEER_COMMIT && code == 0)
             node_lost_note(node, &(*at)->view, result, n);
         forget(node, at);
     }
-    call(context, answer->code, result, n, answer->final);
+    call(context, code, result, n, answer->final);
 }
 
 /* Answers that were to wait for a sync, and cannot: the store has failed, or there was no memory to keep

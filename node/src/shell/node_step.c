@@ -217,7 +217,7 @@ static void carry_out(struct node *node)
     if (node->failed == 0)
         replica_view_draft_lost_names(&node->update.log, &node->lost_names);
     if (node->mounts != NULL && !node->ending)
-        node_mounts_stepped(node->mounts, &node->update.log);
+        node_mounts_stepped(node->mounts, node->failed == 0 ? &node->update.log : NULL);
     durable = gossip_outbox_take(&node->outbox, &node->update, node->batch, node->synced);
     if (dropped == 0 && node->outbox.dropped > 0)
         node_log(NODE_LOG_WARNING, "sends_dropped", "reason=\"more than %zu bytes wait for the disk\"",

@@ -26,6 +26,9 @@ int replica_path_canonicalize(const char *text, size_t n, char *ret_text, size_t
 void replica_path_split(struct replica_path path, struct replica_path *ret_parent,
                         struct replica_path *ret_name);
 
+/* Takes the first component off a canonical path; ret_name is borrowed from it. False: the path is empty. */
+bool replica_path_shift(struct replica_path *path, struct replica_path *ret_name);
+
 /* What lies at `below` in dir, either of which may be empty. ret_text: REPLICA_PATH_MAX + 1 bytes, neither's
  * own. Errors: TOOBIG. */
 int replica_path_join(struct replica_path dir, struct replica_path below, char *ret_text,

@@ -142,6 +142,11 @@ int replica_view_list(struct replica_view *view, struct replica_path dir, struct
                                    const struct replica_version *version),
                       void *context);
 
+/* Finds one path of a link object. ret_text: REPLICA_PATH_MAX + 1 bytes. Errors: NOTFOUND (the object has no
+ * name inside the view's sub-path), CORRUPT, IO, NOMEM. */
+int replica_view_links_find(struct replica_view *view, const struct replica_id *object, char *ret_text,
+                            struct replica_path *ret_path);
+
 /* What the view's own sub-path is in the volume. One that is missing reads as an empty directory, and the
  * first write makes it. Errors: NOTFOUND (missing), NOTDIR (it, or a parent of it, is something else). */
 int replica_view_lookup_sub(struct replica_view *view);

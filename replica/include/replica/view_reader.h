@@ -17,6 +17,12 @@ struct replica_view_picture;
 /* Of the view as it is now: all that was written into log batches must have been applied. The picture is
  * returned to the caller, and must be destroyed before the kvs of the view. Errors: NOMEM. */
 int replica_view_picture_new(const struct replica_view *view, struct replica_view_picture **ret_picture);
+/* Makes a new picture, which has no readers yet, show the view as replica_view_reload with the same arguments would
+ * leave it. The view itself does not change. */
+void replica_view_picture_advance(struct replica_view_picture *picture, uint64_t snapshot,
+                                  bool (*covers)(void *context, const struct replica_id *commit,
+                                                 const struct replica_dot *dot),
+                                  void *context);
 void replica_view_picture_destroy(struct replica_view_picture **picture);
 
 /* For one thread at a time; any thread may make one. The picture is borrowed, and outlives the reader.

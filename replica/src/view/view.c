@@ -335,17 +335,10 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
                                        const struct replica_dot *dot),
                         void *context, struct replica_kv_batch *log)
 {
-    size_t covered = 0;
     bool left = false;
     int rv = 0;
-    while (covered < view->own_n && covers(context, &view->own[covered].commit, &view->own[covered].dot))
-        covered++;
-    if (covered > 0) {
-        view->floor = view->own[covered - 1].high;
+    if (view_own_cover(view->own, &view->own_n, &view->floor, covers, context))
         view->sweeping = true;
-        view->own_n -= covered;
-        memmove(view->own, view->own + covered, view->own_n * sizeof view->own[0]);
-    }
     if (view->move != NULL && view->info.options.snapshot != snapshot)
         view->move->stale = true; /* what came into directories that were passed already moves, too */
     view->info.options.snapshot = snapshot;

@@ -376,6 +376,12 @@ void view_own_read(struct replica_pack_reader *reader, struct view_commit *ret_c
 /* Adds the newest, or makes that one longer: `high` rises. */
 void view_own_add(struct replica_view *view, const struct view_commit *commit, struct replica_kv_batch *log);
 void view_own_extend(struct replica_view *view, uint64_t high, struct replica_kv_batch *log);
+/* Removes the oldest of the *n commits for as long as `covers` accepts them, and raises *floor over their generations.
+ * Returns false if there was none. */
+bool view_own_cover(struct view_commit *own, size_t *n, uint64_t *floor,
+                    bool (*covers)(void *context, const struct replica_id *commit,
+                                   const struct replica_dot *dot),
+                    void *context);
 /* Of a view whose record was just read: the newest are in view->own afterwards. */
 int view_own_load(struct replica_view *view);
 /* The stamp under which a committed generation was published; zero if a snapshot covers it. */

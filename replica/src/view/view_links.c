@@ -11,7 +11,22 @@ struct count {
     const struct replica_id *object;
     bool derived; /* names that came with a directory which was moved whole */
     uint32_t n;
+    char *
+        text; /* REPLICA_PATH_MAX + 1 bytes for the first name inside the view's sub-path; NULL: not wanted */
+    size_t text_n;
 };
+
+static void add_name(struct count *count, struct replica_path full)
+{
+    const struct replica_path sub = count->view->info.options.sub;
+    const size_t skipped = sub.size + (sub.size > 0);
+    count->n++;
+    if (count->text == NULL || count->text_n > 0 || !replica_path_is_below(full, sub))
+        return;
+    count->text_n = full.size - skipped;
+    memcpy(count->text, full.text + skipped, count->text_n);
+    count->text[count->text_n] = '\0';
+}
 
 /* A name of the snapshot counts unless the overlay says something about it. */
 static int count_below(void *context, const struct replica_target_name *name)
@@ -22,9 +37,10 @@ static int count_below(void *context, const struct replica_target_name *name)
     view_record_init(&record);
     rv = view_record_find(count->view, name, &record);
     view_record_close(&record);
-    if (rv == REPLICA_E_NOTFOUND)
-        return ++count->n >= MAP_LINKS_MAX;
-    return rv;
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    add_name(count, name->path);
+    return count->n >= MAP_LINKS_MAX;
 }
 
 /* A name of the overlay counts if its newest record still makes it a link of the object. */
@@ -37,7 +53,7 @@ static int count_above(void *context, const struct replica_target_name *name)
     rv = view_record_find(count->view, name, &record);
     if (rv == 0 && !record.tombstone && record.derived == count->derived &&
         record.entry.kind == REPLICA_KIND_LINK && replica_id_equal(&record.entry.object, count->object))
-        count->n++;
+        add_name(count, name->path);
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -157,15 +173,30 @@ static int count_moved(struct count *count)
     return rv;
 }
 
+static int count_all(struct count *count)
+{
+    struct replica_map map = view_map(count->view);
+    int rv = map_show_each_link(&map, count->object, count->view->info.options.snapshot, count_below, count);
+    if (rv >= 0)
+        rv = scan_overlay(count, count_above, count);
+    return rv >= 0 ? count_moved(count) : rv;
+}
+
 int view_links_count(struct replica_view *view, const struct replica_id *object, uint32_t *ret_n)
 {
-    struct replica_map map = view_map(view);
     struct count count = {.view = view, .object = object};
-    int rv = map_show_each_link(&map, object, view->info.options.snapshot, count_below, &count);
-    if (rv >= 0)
-        rv = scan_overlay(&count, count_above, &count);
-    if (rv >= 0)
-        rv = count_moved(&count);
+    const int rv = count_all(&count);
     *ret_n = count.n;
     return rv;
+}
+
+int replica_view_links_find(struct replica_view *view, const struct replica_id *object, char *ret_text,
+                            struct replica_path *ret_path)
+{
+    struct count count = {.view = view, .object = object, .text = ret_text};
+    const int rv = count_all(&count);
+    if (rv != 0 || count.text_n == 0)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    *ret_path = (struct replica_path){ret_text, count.text_n};
+    return 0;
 }

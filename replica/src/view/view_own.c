@@ -185,3 +185,19 @@ int view_own_forget(const struct replica_view *view, size_t max, struct replica_
     }
     return replica_kv_cursor_close(&cursor);
 }
+
+bool view_own_cover(struct view_commit *own, size_t *n, uint64_t *floor,
+                    bool (*covers)(void *context, const struct replica_id *commit,
+                                   const struct replica_dot *dot),
+                    void *context)
+{
+    size_t covered = 0;
+    while (covered < *n && covers(context, &own[covered].commit, &own[covered].dot))
+        covered++;
+    if (covered == 0)
+        return false;
+    *floor = own[covered - 1].high;
+    *n -= covered;
+    memmove(own, own + covered, *n * sizeof own[0]);
+    return true;
+}

@@ -13,6 +13,7 @@ struct replica_view_picture {
     struct replica_kv *log, *map; /* snapshots */
     struct replica_id view;
     uint64_t dirty; /* records: counted in memory only */
+    uint64_t snapshot, floor;
     size_t grafts_n;
     size_t own_n; /* its commits that no snapshot covers, as they are held in memory */
     struct view_commit own[];
@@ -37,6 +38,8 @@ int replica_view_picture_new(const struct replica_view *view, struct replica_vie
     memcpy(picture->own, view->own, own_size);
     picture->view = view->info.options.id;
     picture->dirty = view->info.dirty;
+    picture->snapshot = view->info.options.snapshot;
+    picture->floor = view->floor;
     picture->grafts_n = view->grafts_n;
     rv = replica_kv_snapshot(view->views->log, &picture->log);
     if (rv == 0)
@@ -47,6 +50,15 @@ int replica_view_picture_new(const struct replica_view *view, struct replica_vie
     }
     *ret_picture = picture;
     return 0;
+}
+
+void replica_view_picture_advance(struct replica_view_picture *picture, uint64_t snapshot,
+                                  bool (*covers)(void *context, const struct replica_id *commit,
+                                                 const struct replica_dot *dot),
+                                  void *context)
+{
+    view_own_cover(picture->own, &picture->own_n, &picture->floor, covers, context);
+    picture->snapshot = snapshot;
 }
 
 void replica_view_picture_destroy(struct replica_view_picture **picture)
@@ -72,6 +84,8 @@ static int load(const struct replica_view_picture *picture, struct replica_view 
     rv = replica_kv_get(picture->log, key, sizeof key, &value);
     if (rv == 0)
         rv = view_read(view, value.data, value.size);
+    view->info.options.snapshot = picture->snapshot;
+    view->floor = picture->floor;
     view->own_n = picture->own_n;
     memcpy(view->own, picture->own, picture->own_n * sizeof picture->own[0]);
     view_refresh_own(view);

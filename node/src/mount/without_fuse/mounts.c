@@ -118,6 +118,27 @@ bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view
     return false;
 }
 
+bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request)
+{
+    (void)mounts;
+    (void)request;
+    return false;
+}
+
+bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
+                      struct node_mounts_waiter *waiter)
+{
+    (void)mounts;
+    (void)view;
+    (void)waiter;
+    return false;
+}
+
+void node_mounts_wait_cancel(struct node_mounts_waiter *waiter)
+{
+    (void)waiter;
+}
+
 void node_mounts_edited(struct node_mounts *mounts, const struct replica_id *view)
 {
     (void)mounts;
@@ -152,10 +173,10 @@ int node_mounts_share_open(const struct node_mounts *mounts, const struct replic
     return 0;
 }
 
-void node_mounts_share_begin(struct node_mounts_share *share, struct node_file_beginning *beginning)
+struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *share)
 {
     (void)share;
-    (void)beginning;
+    return NULL;
 }
 
 void node_mounts_share_close(struct node_mounts_share **share)

@@ -1,0 +1,129 @@
+/* Terms, and the invalidations that follow changes. A mount runs one invalidation at a time; changes that come meanwhile
+ * share the next one. */
+#include "mount/cache.h"
+
+#include "process/log.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define VALID_S 86400.0
+
+/* The counter is odd while the view is changing. */
+uint64_t mount_cache_term(const struct node_mount *mount)
+{
+    const uint64_t counter = atomic_load(&mount->cache.term);
+    return counter % 2 == 0 ? counter + 1 : 0;
+}
+
+static bool is_current(const struct node_mount *mount, uint64_t term)
+{
+    return term != 0 && term == mount_cache_term(mount);
+}
+
+double mount_cache_name_s(const struct node_mount *mount, uint64_t term, const char *name)
+{
+    return is_current(mount, term) && strstr(name, ".remora-") == NULL ? VALID_S : 0;
+}
+
+double mount_cache_attributes_s(const struct node_mount *mount, uint64_t term, const struct stat *status)
+{
+    return is_current(mount, term) && status->st_nlink <= 1 ? VALID_S : 0;
+}
+
+/* Waiters */
+
+static bool has_pending(const struct mount_cache *cache)
+{
+    return cache->is_everything || cache->pending.size > 0;
+}
+
+bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
+                      struct node_mounts_waiter *waiter)
+{
+    struct node_mount *mount = mounts == NULL ? NULL : mounts_find_view(mounts, view);
+    if (mount == NULL || !mount->cache.is_running)
+        return false;
+    waiter->at = has_pending(&mount->cache) ? &mount->cache.pending_waiters : &mount->cache.running_waiters;
+    waiter->next = *waiter->at;
+    if (waiter->next != NULL)
+        waiter->next->at = &waiter->next;
+    *waiter->at = waiter;
+    return true;
+}
+
+void node_mounts_wait_cancel(struct node_mounts_waiter *waiter)
+{
+    if (waiter->at == NULL)
+        return;
+    *waiter->at = waiter->next;
+    if (waiter->next != NULL)
+        waiter->next->at = waiter->at;
+    waiter->at = NULL;
+}
+
+static void wake_waiters(struct node_mounts_waiter **list)
+{
+    while (*list != NULL) {
+        struct node_mounts_waiter *waiter = *list;
+        node_mounts_wait_cancel(waiter);
+        waiter->done(waiter->context);
+    }
+}
+
+/* Invalidations */
+
+static void run_pending(struct node_mount *mount);
+
+static void on_invalidated(void *context)
+{
+    struct node_mount *mount = context;
+    wake_waiters(&mount->cache.running_waiters);
+    mount->cache.is_running = false;
+    run_pending(mount);
+}
+
+static void run_pending(struct node_mount *mount)
+{
+    struct mount_cache *cache = &mount->cache;
+    int rv = REPLICA_E_CANCELLED;
+    assert(cache->running_waiters == NULL);
+    if (has_pending(cache))
+        rv = mount_invalidate(mount, cache->is_everything ? NULL : &cache->pending, false, on_invalidated,
+                              mount);
+    replica_buffer_clear(&cache->pending);
+    cache->is_everything = rv == REPLICA_E_NOMEM; /* The next change makes up for it. */
+    cache->is_running = rv == 0;
+    if (!cache->is_running) {
+        mount_inodes_cached_record(&mount->inodes, cache->changing > 0);
+        wake_waiters(&cache->pending_waiters);
+        return;
+    }
+    cache->running_waiters = cache->pending_waiters;
+    cache->pending_waiters = NULL;
+    if (cache->running_waiters != NULL)
+        cache->running_waiters->at = &cache->running_waiters;
+}
+
+void mount_cache_begin_change(struct node_mount *mount)
+{
+    assert(mounts_is_on_loop(mount));
+    if (mount->cache.changing++ > 0)
+        return;
+    atomic_fetch_add(&mount->cache.term, 1);
+    mount_inodes_cached_record(&mount->inodes, true);
+}
+
+void mount_cache_end_change(struct node_mount *mount, const struct replica_buffer *numbers)
+{
+    struct mount_cache *cache = &mount->cache;
+    assert(cache->changing > 0);
+    if (numbers == NULL || numbers->failed ||
+        (numbers->size > 0 && replica_buffer_append(&cache->pending, numbers->data, numbers->size) != 0))
+        cache->is_everything = true;
+    if (--cache->changing == 0)
+        atomic_fetch_add(&cache->term, 1);
+    if (!cache->is_running)
+        run_pending(mount);
+}

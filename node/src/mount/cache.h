@@ -1,0 +1,42 @@
+/* cache: what the kernel may cache of a mount, and when it must drop that.
+ *
+ * The kernel caches names and attributes for a day, and keeps them right as long as changes go through it. Reloads and
+ * applications that use the API change the view without it. For those, the node invalidates exactly the cached names that
+ * now lead elsewhere: dropping a name also detaches whatever is mounted there, and breaks getcwd(3) below it.
+ *
+ * A reply may be under way while the view changes. Each request therefore notes the *term* before it reads a picture.
+ * Every change ends the term, and a reply from an ended term is not cacheable. A cacheable reply has thus put its name
+ * into the inode table before the change began, where the invalidation finds it.
+ *
+ * Three things are never cached. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
+ * (replica/map.h): they come and go with changes at other paths. Attributes of files with hard links: the link count does,
+ * too. */
+#ifndef NODE_MOUNT_CACHE_H
+#define NODE_MOUNT_CACHE_H
+
+#include "mount/inside.h"
+
+/* Any thread. 0: the view is changing, and nothing may be cached. */
+uint64_t mount_cache_term(const struct node_mount *mount);
+/* Any thread. For how many seconds the kernel may cache a name, or attributes, that were looked up in that term. To be
+ * asked after the lookup. */
+double mount_cache_name_s(const struct node_mount *mount, uint64_t term, const char *name);
+double mount_cache_attributes_s(const struct node_mount *mount, uint64_t term, const struct stat *status);
+
+/* Loop only. The view is about to change without the kernel. Calls may overlap. */
+void mount_cache_begin_change(struct node_mount *mount);
+/* The picture shows the change, which has touched these inodes (mount_inodes_cached_path; borrowed; NULL: any).
+ * node_mounts_wait tells when they have been invalidated. */
+void mount_cache_end_change(struct node_mount *mount, const struct replica_buffer *numbers);
+
+/* invalidate.c. On a worker, compares inodes (copied; NULL: all) with the newest picture, or with mount->ahead. The kernel
+ * drops the attributes of all of them, and the names that differ. Then `done` is called on the loop, never from within
+ * this call. Errors: NOMEM, CANCELLED (the node is stopping); `done` is not called then. */
+int mount_invalidate(struct node_mount *mount, const struct replica_buffer *numbers, bool is_ahead,
+                     void (*done)(void *context), void *context);
+
+/* reload.c. Loop only. If a reload is being prepared, makes a new picture show the view after it. */
+bool mount_reload_is_prepared(const struct node_mount *mount);
+void mount_reload_advance(struct node_mount *mount, struct replica_view_picture *picture);
+
+#endif

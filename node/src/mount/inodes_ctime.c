@@ -1,0 +1,58 @@
+/* Change times. A volume does not store them, but incremental backups and build tools rely on one rule: after any
+ * change to a file, its ctime is later than every moment at which the old state was visible.
+ *
+ * A version from the snapshot therefore has the time of the reload that brought it, or the time of its commit if the
+ * mount has shown it from the start. A version that the view wrote has the time of the change; if the kernel has
+ * forgotten the inode since, the time of the view's latest change stands in. A ctime may thus be too late, which costs
+ * a tool some needless work, but never too early. */
+#include "mount/inodes_internal.h"
+
+#include <stdatomic.h>
+#include <string.h>
+
+void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq)
+{
+    struct mount_reloaded *reloads = inodes->reloads;
+    pthread_mutex_lock(&inodes->lock);
+    if (inodes->reloads_n == MOUNT_RELOADS_MAX) { /* The oldest reload counts as part of the next one. */
+        memmove(reloads + 1, reloads + 2, (MOUNT_RELOADS_MAX - 2) * sizeof *reloads);
+        inodes->reloads_n--;
+    }
+    reloads[inodes->reloads_n] = (struct mount_reloaded){
+        .apply_seq = apply_seq, .at_ns = inodes->reloads_n == 0 ? 0 : mount_inodes_now_ns()};
+    inodes->reloads_n++;
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    const int64_t now_ns = mount_inodes_now_ns();
+    atomic_store(&inodes->edited_ns, now_ns);
+    if (inode == NULL)
+        return;
+    atomic_store(&inode->ctime_ns, now_ns);
+    atomic_store(&inode->told, 0);
+}
+
+int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
+{
+    int64_t reloaded_ns = 0, now_ns;
+    if (found->apply_seq == 0)
+        return atomic_load(&inodes->edited_ns);
+    for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= found->apply_seq; i--)
+        reloaded_ns = inodes->reloads[i - 1].at_ns;
+    if (reloaded_ns != 0)
+        return reloaded_ns;
+    now_ns = mount_inodes_now_ns(); /* The writer's clock may be ahead. */
+    return found->commit_ms < (uint64_t)now_ns / 1000000 ? (int64_t)found->commit_ms * 1000000 : now_ns;
+}
+
+void inodes_ctime_refresh(struct mount_inode *inode, const struct mount_found *found)
+{
+    const struct mount_found *before = &inode->found;
+    if (found->mode != before->mode || found->uid != before->uid || found->gid != before->gid ||
+        found->links != before->links || found->xattrs != before->xattrs ||
+        (found->mtime_ns != before->mtime_ns && !inode->is_mtime_moving))
+        atomic_store(&inode->ctime_ns, mount_inodes_now_ns());
+    inode->is_mtime_moving = found->draft;
+}

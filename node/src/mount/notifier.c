@@ -1,0 +1,157 @@
+/* The node's side of the notifier: building notices, starting the child, and waiting for it. */
+#include "mount/notifier.h"
+
+#include "replica/path.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <linux/fuse.h>
+#include <poll.h>
+#include <pthread.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define CHILD_NAME "remora-notifier" /* its argv[0] */
+#define POLL_MS    20                /* between checks whether the session is ending */
+
+/* Notices */
+
+static void add_notice(struct replica_buffer *notices, enum fuse_notify_code code, const void *body,
+                       size_t body_n, const char *name)
+{
+    const size_t name_n = name == NULL ? 0 : strlen(name) + 1;
+    const struct fuse_out_header header = {.len = (uint32_t)(sizeof header + body_n + name_n),
+                                           .error = (int32_t)code};
+    (void)replica_buffer_append(notices, &header, sizeof header);
+    (void)replica_buffer_append(notices, body, body_n);
+    if (name != NULL)
+        (void)replica_buffer_append(notices, name, name_n);
+}
+
+void mount_notifier_add_name(struct replica_buffer *notices, uint64_t parent, const char *name)
+{
+    const struct fuse_notify_inval_entry_out body = {.parent = parent, .namelen = (uint32_t)strlen(name)};
+    add_notice(notices, FUSE_NOTIFY_INVAL_ENTRY, &body, sizeof body, name);
+}
+
+void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, bool with_pages)
+{
+    const struct fuse_notify_inval_inode_out body = {.ino = number, .off = with_pages ? 0 : -1};
+    add_notice(notices, FUSE_NOTIFY_INVAL_INODE, &body, sizeof body, NULL);
+}
+
+/* The kernel takes the directory's lock for any name. This one is too long to exist. */
+void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory)
+{
+    char name[REPLICA_NAME_MAX + 2] = "";
+    memset(name, 'x', sizeof name - 1);
+    mount_notifier_add_name(notices, directory, name);
+}
+
+void notifier_write_all(int fd, const uint8_t *notices, size_t n)
+{
+    struct fuse_out_header header;
+    for (size_t at = 0; n - at >= sizeof header; at += header.len) {
+        memcpy(&header, notices + at, sizeof header);
+        if (header.len < sizeof header || header.len > n - at)
+            return;
+        if (write(fd, notices + at, header.len) < 0 && errno == ENODEV)
+            return; /* The connection has ended. Other errors mean that the kernel has nothing to drop. */
+    }
+}
+
+/* The child: one per process, started when it is first needed */
+
+static struct {
+    pthread_mutex_t lock;
+    bool is_enabled;
+    pid_t pid;
+    int socket; /* -1: no child is running */
+} child = {.lock = PTHREAD_MUTEX_INITIALIZER, .socket = -1};
+
+void mount_notifier_enter(int argc, char **argv)
+{
+    if (argc == 1 && strcmp(argv[0], CHILD_NAME) == 0)
+        exit(notifier_child_main());
+    child.is_enabled = true;
+}
+
+/* In a session of its own, so that a signal to the node's process group does not end both at once. */
+static void start_child(void)
+{
+    char name[] = CHILD_NAME, *arguments[] = {name, NULL};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawnattr_init(&attributes);
+    if (posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO) == 0 &&
+        posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID) == 0 &&
+        posix_spawn(&child.pid, "/proc/self/exe", &actions, &attributes, arguments, environ) == 0)
+        child.socket = ends[0];
+    else
+        close(ends[0]);
+    close(ends[1]);
+    posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+}
+
+/* False: there is no child. One that has died is started again for the next batch. */
+static bool hand_over(const int fds[2], uint64_t last_request, const struct replica_buffer *notices)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(2 * sizeof(int))];
+    } control = {
+        .header = {.cmsg_len = CMSG_LEN(2 * sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS}};
+    struct iovec parts[] = {{&last_request, sizeof last_request}, {notices->data, notices->size}};
+    const struct msghdr message = {
+        .msg_iov = parts, .msg_iovlen = 2, .msg_control = &control, .msg_controllen = sizeof control.bytes};
+    bool is_sent = false;
+    memcpy(control.bytes + CMSG_LEN(0), fds, 2 * sizeof(int));
+    pthread_mutex_lock(&child.lock);
+    if (child.socket < 0 && child.is_enabled)
+        start_child();
+    if (child.socket >= 0)
+        is_sent = sendmsg(child.socket, &message, MSG_NOSIGNAL) >= 0;
+    if (child.socket >= 0 && !is_sent && (errno == EPIPE || errno == ECONNRESET)) {
+        close(child.socket);
+        child.socket = -1;
+        waitpid(child.pid, NULL, 0);
+    }
+    pthread_mutex_unlock(&child.lock);
+    return is_sent;
+}
+
+/* False: the child has died before it was done. */
+static bool wait_for_child(int socket, bool (*is_ending)(void *context), void *context)
+{
+    struct pollfd answer = {.fd = socket, .events = POLLIN};
+    char done;
+    while (poll(&answer, 1, POLL_MS) <= 0)
+        if (is_ending(context))
+            return true;
+    return read(socket, &done, 1) == 1;
+}
+
+void mount_notifier_send(int fd, uint64_t last_request, const struct replica_buffer *notices,
+                         bool (*is_ending)(void *context), void *context)
+{
+    bool is_done = false;
+    int ends[2];
+    assert(sizeof last_request + notices->size <= NOTIFIER_MESSAGE_MAX);
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0) {
+        is_done = hand_over((int[]){fd, ends[1]}, last_request, notices);
+        close(ends[1]);
+        is_done = is_done && wait_for_child(ends[0], is_ending, context);
+        close(ends[0]);
+    }
+    if (!is_done)
+        notifier_write_all(fd, notices->data, notices->size);
+}

@@ -1,0 +1,46 @@
+/* notifier: sends the kernel those FUSE notifications that wait for a lock.
+ *
+ * To invalidate a name, the kernel locks its directory, and the lock's holder may be waiting for a reply from the node. A
+ * thread in that write(2) cannot be killed, and it keeps the connection open. If the node crashed or was killed at that
+ * moment, nobody would ever reply: the node could not exit, its store would stay locked, and the program would hang.
+ *
+ * A small child process therefore makes these writes. It holds a mount's descriptor only while it sends a batch. If the
+ * node goes away meanwhile, the child fails the kernel's requests until its write returns, and then exits.
+ *
+ * Any thread. */
+#ifndef NODE_MOUNT_NOTIFIER_H
+#define NODE_MOUNT_NOTIFIER_H
+
+#include "replica/buffer.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A caller sends its notices once they have this size. A batch may have twice as many bytes, which fit into one message
+ * on a unix socket. */
+#define MOUNT_NOTIFIER_BATCH (32u << 10)
+
+/* The kernel drops a name, and detaches what is mounted there. */
+void mount_notifier_add_name(struct replica_buffer *notices, uint64_t parent, const char *name);
+/* The kernel drops the attributes of an inode; with_pages: it also writes back and drops its pages. */
+void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, bool with_pages);
+/* The kernel waits for the lookups that are under way in a directory. */
+void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory);
+
+/* Returns when the kernel has processed the notices, or when is_ending, which is polled, says that nobody serves the
+ * connection any more. fd: of /dev/fuse, borrowed. last_request: the id of a recent request. If there is no child
+ * process, the calling thread makes the writes. */
+void mount_notifier_send(int fd, uint64_t last_request, const struct replica_buffer *notices,
+                         bool (*is_ending)(void *context), void *context);
+
+/* To be called first by a main function; only then does this program start itself as the child. In the child it does
+ * not return. */
+void mount_notifier_enter(int argc, char **argv);
+
+/* Between notifier.c and notifier_child.c: a message on the child's standard input is the id of a recent request and the
+ * notices, with two descriptors: the mount's, and a socket on which the child writes one byte when it is done. */
+#define NOTIFIER_MESSAGE_MAX (sizeof(uint64_t) + 2 * (size_t)MOUNT_NOTIFIER_BATCH)
+void notifier_write_all(int fd, const uint8_t *notices, size_t n);
+int notifier_child_main(void);
+
+#endif

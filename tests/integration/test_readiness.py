@@ -48,7 +48,7 @@ class Readiness(unittest.TestCase):
         founders = list(cluster.nodes)
         cache = cluster.add("cache").start()
         cache.wait_cluster()
-        self.assertIn(b"is a cache", cache.cli(*PROBE, check=2).stderr)
+        self.assertIn(b"is a cache", cache.cli("wait", "--redundant", "--timeout", str(READY_S), check=2).stderr)
         cache.cli("volume", "create", "v")
         cache.cli("volume", "create", "unreplicated", "--voters", "1")
         writer = Writer(cache)
@@ -67,7 +67,8 @@ class Readiness(unittest.TestCase):
             wait_refusal(cluster[1], "control log: voter n3 does not reply")
             cluster[3].kill(), cluster[2].kill(), cluster[1].kill()
             cluster[1].start().cli("wait")
-            self.assertIn(b"no leader", cluster[1].cli(*PROBE, check=3).stderr)
+            wait_refusal(cluster[1], "no leader")
+            cluster[1].cli(*PROBE, check=3)
 
     def test_no_node_is_ready_while_a_voter_lacks_file_data(self):
         with Cluster(3) as cluster:

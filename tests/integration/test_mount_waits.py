@@ -164,16 +164,17 @@ print(flush=True)
         """The node runs in a PID namespace of its own, as in a sidecar container."""
         self.cache.stop()
         self.cache.start(prefix=["unshare", "--pid", "--fork"]).wait_cluster()
-        files = {name: os.urandom(100000) for name in ("written", "mapped")}
+        files = {name: os.urandom(100000) for name in ("written", "mapped", "clock")}
         self.mount(files)
         with paused(self.voter):
+            clock = self.start("clock", "direct()")
             reader = self.start("mapped", "os.write(1, fault())", signal.SIGALRM)
             writer = self.start("written", "os.write(fd, b'x')")
             for process, number in ((reader, signal.SIGALRM), (writer, signal.SIGKILL)):
                 self.wait_blocked(process)
                 process.send_signal(number)
             self.assertEqual(writer.wait(), -signal.SIGKILL)
-            self.assert_still_waits(reader)
+            self.assert_still_waits(clock)
         self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))
         self.assertEqual(read(os.path.join(self.path, "written")), files["written"])
 

@@ -102,6 +102,8 @@ struct gossip_peer_request {
     struct replica_content_id content;
     uint32_t first, count;
     bool ahead; /* FETCH: nobody reads it yet, so it may be less than count */
+    bool
+        is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     uint64_t bytes;
     bool dry_run; /* RELEASE: only counts */
     const struct replica_content_id

@@ -45,6 +45,9 @@ struct gossip_swarm_directory {
     /* Whether content belongs to that volume as far as this node knows: only then is it served in the
      * volume's name. */
     bool (*belongs)(void *context, const struct replica_id *volume, const struct replica_content_id *content);
+    /* Whether this node can serve every piece of a content that it does not store. It then acts as a complete holder,
+     * also towards itself. NULL: never. */
+    bool (*derives)(void *context, const struct replica_id *volume, const struct replica_content_id *content);
     /* Whether anything on this node still needs content: one that nobody has, and nothing names any more, is not
      * searched for. NULL: always. */
     bool (*needed)(void *context, const struct replica_content_id *content);
@@ -85,6 +88,7 @@ struct gossip_swarm_event {
     struct replica_content_id content;
     struct replica_piece piece;
     uint32_t first, count;
+    bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
     /* Of a WANT whose content is too large to be here whole: bytes that its chunks may take at a time. A
      * short range gets them then, and pushes out what was read; whoever wants more is told NOSPACE if all of
      * it takes more. */

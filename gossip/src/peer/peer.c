@@ -67,6 +67,12 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
            peer_kept_refers(peer, volume, content, &refers) == 0 && refers;
 }
 
+static bool derives(void *context, const struct replica_id *volume, const struct replica_content_id *content)
+{
+    const struct gossip_peer *peer = context;
+    return attached_volume_table_derives(&peer->table, volume, content);
+}
+
 static bool needed(void *context, const struct replica_content_id *content)
 {
     struct gossip_peer *peer = context;
@@ -100,6 +106,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .former = former_voters,
                                                .may_read = may_read,
                                                .belongs = belongs,
+                                               .derives = derives,
                                                .needed = needed,
                                                .zone = zone_of};
     struct gossip_control_options control = options->control;

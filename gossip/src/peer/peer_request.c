@@ -170,6 +170,7 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .content = request->content,
                                    .first = request->first,
                                    .count = was_read ? 1 : request->count,
+                                   .is_exact = request->is_exact,
                                    .token = request->token};
     bool fits = make_narrow(peer, request, &e), spared = false;
     int rv = 0;

@@ -276,7 +276,8 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
 {
     struct gossip_peer_event ended = *event;
     bool again = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT &&
-                 replica_contents_state(peer->contents, &event->blob.content) < REPLICA_CONTENTS_FILLED;
+                 replica_contents_state(peer->contents, &event->blob.content) < REPLICA_CONTENTS_FILLED &&
+                 !replica_contents_is_derived(peer->contents, &event->blob.content);
     bool exceeds = false;
     if (event->code == REPLICA_E_NOSPACE) {
         ended.code = peer_evict_for(peer, event->size, event->time.now_ms, update);

@@ -44,12 +44,11 @@ static const char *why_unsettled(int code)
                "disk, "
                "let go of what is pinned (`remora pin` lists it), or raise its --cache-size or --capacity";
     case REPLICA_E_ABSENT:
-        return "a part of this changed file that was not written is damaged on this node, and no other "
-               "holder has "
-               "it; nothing was committed: write the file anew, or remove it, and commit again";
+        return "no node has the unchanged part of this changed file any more, because it is damaged or its "
+               "version was deleted; nothing was committed: write the whole file again, or remove it, and "
+               "commit again";
     case REPLICA_E_UNAVAILABLE:
-        return "a part of this changed file that was not written is damaged on this node, and no other "
-               "holder can be "
+        return "the commit needs an unchanged part of this changed file, and no node that has it can be "
                "reached now; nothing was committed: commit again";
     default:
         return "this changed file could not be read while committing; nothing was committed";

@@ -12,6 +12,13 @@
 
 #define REASON_MAX (REPLICA_PATH_MAX + 512)
 
+static bool is_supplied(const struct gossip_quorum *quorum, const struct commit *commit,
+                        const struct replica_content_id *content)
+{
+    return replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED ||
+           attached_volume_table_derives(quorum->table, &commit->volume, content);
+}
+
 static struct lacking *find_lacking(struct commit *commit, const struct replica_content_id *content)
 {
     struct lacking *unused = NULL;
@@ -43,8 +50,7 @@ void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *
     for (size_t i = 0; i < n && !reader->failed; i++) {
         struct replica_content_id content;
         struct lacking *lacking;
-        if (replica_pack_read_content_id(reader, &content) != 0 ||
-            replica_contents_state(quorum->table->contents, &content) >= REPLICA_CONTENTS_FILLED)
+        if (replica_pack_read_content_id(reader, &content) != 0 || is_supplied(quorum, commit, &content))
             continue;
         lacking = find_lacking(commit, &content);
         if (lacking != NULL)
@@ -61,8 +67,7 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
     int rv = 0;
     for (size_t i = 0; i < commit->lacking_n && view != NULL && rv == 0; i++)
         if (gossip_configuration_blocked(&volume->configuration, commit->lacking[i].seats) &&
-            replica_contents_state(quorum->table->contents, &commit->lacking[i].content) <
-                REPLICA_CONTENTS_FILLED)
+            !is_supplied(quorum, commit, &commit->lacking[i].content))
             rv = replica_view_lost_undo_content(view, &commit->lacking[i].content, &update->log, name, &n);
     *ret_gone = n > 0;
     if (rv != 0 || n == 0)

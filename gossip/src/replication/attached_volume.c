@@ -63,6 +63,14 @@ static size_t position(const struct attached_volume_table *table, const struct r
     return low;
 }
 
+bool attached_volume_table_derives(const struct attached_volume_table *table, const struct replica_id *volume,
+                                   const struct replica_content_id *content)
+{
+    bool is_committed = false;
+    return replica_contents_is_derived(table->contents, content) &&
+           (replica_map_refers(table->map, volume, content, &is_committed) != 0 || !is_committed);
+}
+
 struct attached_volume *attached_volume_find(const struct attached_volume_table *table,
                                              const struct replica_id *volume)
 {

@@ -114,6 +114,11 @@ void attached_volume_table_close(struct attached_volume_table *table,
 struct attached_volume *attached_volume_find(const struct attached_volume_table *table,
                                              const struct replica_id *volume);
 
+/* Whether this store serves the content from a draft (replica/contents_derived.h). It stops once the volume has the
+ * content: two stores that each fetched the other's chunks to serve them would wait for each other. */
+bool attached_volume_table_derives(const struct attached_volume_table *table, const struct replica_id *volume,
+                                   const struct replica_content_id *content);
+
 /* Attaches: a record in the log remembers it. Errors: NOSPACE (too many), CORRUPT, IO, NOMEM. */
 int attached_volume_open(struct attached_volume_table *table, const struct replica_id *volume,
                          struct replica_kv_batch *log, struct attached_volume **ret_attached);

@@ -670,6 +670,8 @@ void swarm_ledger_close_all(struct gossip_swarm *swarm);
 bool swarm_serve_is_allowed(const struct gossip_swarm *swarm, const struct gossip_principal *from,
                             const struct replica_id *volume, const struct replica_content_id *content,
                             struct gossip_update *update);
+bool swarm_serve_derives(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                         const struct replica_content_id *content);
 void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_principal *from,
                          const struct replica_id *volume, const struct replica_content_id *content,
                          const uint8_t *bitmap, size_t bitmap_n, uint64_t features, uint32_t ids,

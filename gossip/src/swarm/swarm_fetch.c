@@ -293,7 +293,8 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
     if (waiter->range) {
         assert(waiter->cursor < waiter->end);
-        follow_reader(swarm, fetch, waiter->cursor, true);
+        if (!event->is_exact)
+            follow_reader(swarm, fetch, waiter->cursor, true);
         waiter->patient = fetch->large->narrow == NULL && fetch->wants == 0 &&
                           swarm_narrow_takes(event->space, event->count);
         swarm_narrow_wanted(fetch->large, waiter->cursor, waiter->end);

@@ -26,6 +26,13 @@ bool swarm_serve_is_allowed(const struct gossip_swarm *swarm, const struct gossi
     return swarm->directory.belongs(swarm->directory.context, volume, content);
 }
 
+bool swarm_serve_derives(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                         const struct replica_content_id *content)
+{
+    return swarm->directory.derives != NULL &&
+           swarm->directory.derives(swarm->directory.context, volume, content);
+}
+
 /* The one who asks fetches it as well: it is asked back, and told what arrives here. False: there is no place. */
 static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                          const struct replica_id *store, const struct replica_id *volume,
@@ -61,7 +68,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
         enum replica_contents_state here = replica_contents_state(swarm->contents, content);
-        if (here >= REPLICA_CONTENTS_FILLED)
+        if (here >= REPLICA_CONTENTS_FILLED || swarm_serve_derives(swarm, volume, content))
             state = SWARM_WHOLE;
         else if (here == REPLICA_CONTENTS_PARTIAL)
             state = SWARM_PARTIAL;
@@ -137,6 +144,19 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     return 0;
 }
 
+static bool has_piece(const struct gossip_swarm *swarm, const struct swarm_item *item)
+{
+    const struct replica_piece piece = {(enum replica_piece_kind)item->kind, item->index};
+    if (replica_contents_has(swarm->contents, &item->content, piece))
+        return true;
+    if (!swarm_serve_derives(swarm, &item->volume, &item->content))
+        return false;
+    if (piece.kind == REPLICA_PIECE_ROOT)
+        return piece.index == 0;
+    return piece.index < (piece.kind == REPLICA_PIECE_PAGE ? replica_merkle_pages(item->content.length)
+                                                           : replica_merkle_chunks(item->content.length));
+}
+
 /* What became of each item: queued, ABSENT (not here, or none of the asker's business) or BUSY. */
 static void queue_items(struct gossip_swarm *swarm, const struct gossip_principal *from,
                         struct swarm_peer *peer, struct swarm_item *items, size_t n,
@@ -144,11 +164,10 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
 {
     bool allowed = false;
     for (size_t i = 0; i < n; i++) {
-        struct replica_piece piece = {(enum replica_piece_kind)items[i].kind, items[i].index};
         if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content) ||
             !replica_id_equal(&items[i].volume, &items[i - 1].volume))
             allowed = swarm_serve_is_allowed(swarm, from, &items[i].volume, &items[i].content, update);
-        if (!allowed || !replica_contents_has(swarm->contents, &items[i].content, piece))
+        if (!allowed || !has_piece(swarm, &items[i]))
             items[i].code = REPLICA_E_ABSENT;
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))

@@ -21,13 +21,10 @@ struct file_group {
 /* Changes */
 
 /* Bytes that the draft rests on have to be fetched before it can be written there: node_file_begin does. */
-static int changed(struct node_file *file, struct file_version *version, int code)
+static int changed(struct file_version *version, int code)
 {
     files_version_release(version);
-    if (code != REPLICA_E_ABSENT)
-        return code;
-    atomic_store(&file->lacks, true);
-    return REPLICA_E_AGAIN;
+    return code == REPLICA_E_ABSENT ? REPLICA_E_AGAIN : code;
 }
 
 static struct file_version *writable(struct node_file *file)
@@ -43,35 +40,35 @@ int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_write(version->draft, data, n, offset);
-    return changed(file, version, rv);
+    return changed(version, rv);
 }
 
 int node_file_truncate(struct node_file *file, uint64_t size)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_truncate(version->draft, size);
-    return changed(file, version, rv);
+    return changed(version, rv);
 }
 
 int node_file_punch(struct node_file *file, uint64_t offset, uint64_t n)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_punch(version->draft, offset, n);
-    return changed(file, version, rv);
+    return changed(version, rv);
 }
 
 int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool keep_size)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_allocate(version->draft, offset, n, keep_size);
-    return changed(file, version, rv);
+    return changed(version, rv);
 }
 
 int node_file_set_mtime(struct node_file *file, int64_t mtime_ns)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_set_mtime(version->draft, mtime_ns);
-    return changed(file, version, rv);
+    return changed(version, rv);
 }
 
 /* Groups */

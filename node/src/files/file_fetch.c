@@ -10,7 +10,7 @@
  *     ▾ │                                    ▾ touched
  *    WAITING for space or holders         VERIFYING ─damaged─▸ ASKING
  *
- * Of a draft only bytes that it rests on can be missing, after damage. Who wants a descriptor to it is to
+ * Of a draft only bytes that it rests on can be missing. Who wants a descriptor to it is to
  * have it as it is now: so it is sealed, and made whole. */
 #include "files/files_internal.h"
 
@@ -240,13 +240,29 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
         finish(fetch, code);
 }
 
-static bool is_missing(const struct node_file_fetch *fetch, uint32_t first, uint32_t count)
+static bool is_missing(const struct node_file_fetch *fetch, uint32_t chunk)
 {
-    for (uint32_t i = 0; i < count; i++)
-        if (!replica_contents_has(fetch->file->files->contents, &fetch->content,
-                                  (struct replica_piece){REPLICA_PIECE_CHUNK, first + i}))
-            return true;
-    return false;
+    return (fetch->version->source != FILE_DRAFT || replica_draft_needs_base(fetch->version->draft, chunk)) &&
+           !replica_contents_has(fetch->file->files->contents, &fetch->content,
+                                 (struct replica_piece){REPLICA_PIECE_CHUNK, chunk});
+}
+
+/* Returns whether a chunk of the range is missing. For a draft, shrinks the range to the missing chunks: the draft may
+ * have replaced the others. */
+static bool find_missing(const struct node_file_fetch *fetch, uint32_t *first, uint32_t *count)
+{
+    uint32_t low = *first, end = *first + *count;
+    while (low < end && !is_missing(fetch, low))
+        low++;
+    if (low == end)
+        return false;
+    if (fetch->version->source == FILE_DRAFT) {
+        while (end > low + 1 && !is_missing(fetch, end - 1))
+            end--;
+        *first = low;
+        *count = end - low;
+    }
+    return true;
 }
 
 static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32_t count)
@@ -256,7 +272,8 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
                                           .content = fetch->content,
                                           .first = first,
                                           .count = count,
-                                          .ahead = fetch->fetching->ahead};
+                                          .ahead = fetch->fetching->ahead,
+                                          .is_exact = fetch->fetching->is_exact};
     assert(fetch->token == 0); /* one request at a time */
     fetch->state = FETCH_ASKING;
     wake(fetch->file->files, node_now_ms() + LOOK_MS);
@@ -395,11 +412,13 @@ static void go_on(struct node_file_fetch *fetch)
     bool all = fetching->n == UINT64_MAX, seals = all && fetch->version->source == FILE_DRAFT,
          missing = false;
     uint32_t first = 0, count = 0;
+    fetch->has_content =
+        files_content_of(fetch->version, &fetch->content); /* a commit can change a draft's base */
     if (fetch->has_content && fetching->offset < fetch->content.length) {
         wanted(fetching, fetch->content.length, &first, &count);
         missing = all ? replica_contents_state(fetch->file->files->contents, &fetch->content) <
                             REPLICA_CONTENTS_FILLED
-                      : is_missing(fetch, first, count);
+                      : find_missing(fetch, &first, &count);
     }
     if (missing)
         ask_for_chunks(fetch, first, all ? 0 : count);
@@ -480,7 +499,6 @@ void node_file_fetch(struct node_file_fetching *fetching)
     node_files_keep(fetching->file);
     fetch->file = fetching->file;
     fetch->version = files_version(fetch->file);
-    fetch->has_content = files_content_of(fetch->version, &fetch->content);
     fetch->fetching = fetching;
     fetch->round = files->round;
     fetch->progress_ms = node_now_ms();

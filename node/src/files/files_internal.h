@@ -68,7 +68,6 @@ struct node_file {
     struct file_version *version;
     /* Its draft takes writes from here. Set on the loop, or before anybody has the file */
     atomic_bool writing;
-    atomic_bool lacks; /* bytes on which its draft rests: they were damaged */
     struct file_group
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
     struct node_file *next, **at;
@@ -108,6 +107,8 @@ void file_groups_close(struct node_files *files); /* nothing is open any more */
 struct file_base_fetch {
     struct node_file_fetching fetching;
     struct node_file_beginning *beginning;
+    uint32_t chunks[2]; /* still to be fetched */
+    unsigned chunks_n;
     void (*done)(void *context, int code);
     void *context;
 };

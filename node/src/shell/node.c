@@ -414,6 +414,7 @@ void node_destroy(struct node **node)
         node_shutdown_close(gone);
         node_step_close(gone);
         node_drafts_close(gone);
+        node_derived_close(gone);
     }
     node_oversize_close(gone);
     node_damage_close(gone);

@@ -8,6 +8,7 @@
  *   node_pieces.c    pieces of contents in and out
  *   node_settle.c    drafts become contents
  *   node_oversize.c  … also those for which a cache has no room
+ *   node_derived.c   … and those whose unchanged chunks are on other nodes only
  *   node_map.c       syncs of the map
  *   node_damage.c    contents that were found damaged
  *   node_drafts.c    drafts from one life to the next, and their end
@@ -224,7 +225,8 @@ struct node {
     uint64_t first_draft; /* of this life */
     struct replica_buffer
         lost_names; /* that drafts have lost since node_drafts_look last asked which have none left */
-    struct unnamed *unnamed; /* drafts whose files go once that is durable; NULL: none */
+    struct retiring *retiring; /* derived contents that are about to be retired; NULL: none */
+    struct unnamed *unnamed;   /* drafts whose files go once that is durable; NULL: none */
 
     /* damage */
     struct node_damages damages;
@@ -322,6 +324,13 @@ void node_pieces_resend(void *context, const struct replica_id *to,
 void node_pieces_upload(struct node *node, const struct gossip_upload *upload);
 /* node_settle.c */
 void node_settle(struct node *node, const struct gossip_settle *order);
+/* node_derived.c */
+/* Fetches the chunk of the base that a piece of a derived content needs, then calls `done` outside any step, with 0
+ * or an error of node_file_fetch. Returns false, and calls nothing, for any other piece. */
+bool node_derived_fetch(struct node *node, const struct gossip_upload *order,
+                        void (*done)(void *context, int code), void *context);
+void node_derived_look(struct node *node); /* every second */
+void node_derived_close(struct node *node);
 /* node_map.c */
 void node_map_sync(struct node *node);
 

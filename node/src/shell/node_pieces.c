@@ -13,6 +13,7 @@
  * docs/protocol.md. */
 #include "shell/node_internal.h"
 
+#include "replica/contents_derived.h"
 #include "replica/contents_files.h"
 #include "replica/contents_reader.h"
 #include "replica/error.h"
@@ -214,7 +215,8 @@ struct upload {
     uint8_t *frame; /* read, not sent yet */
     uint64_t size;
     int code;
-    bool resent; /* The swarm has already been told that this upload ended. */
+    bool is_relayed; /* The chunk has been fetched for this upload (node_derived.c). */
+    bool resent;     /* The swarm has already been told that this upload ended. */
 };
 
 static void write_header(const struct gossip_upload *order, uint8_t header[DATA_HEADER_SIZE])
@@ -242,7 +244,7 @@ static int read_ids(struct upload *upload, uint8_t *bytes)
 }
 
 /* bytes: as many as the largest chunk has. */
-static int read_piece(struct upload *upload, uint8_t *bytes)
+static int read_stored(struct upload *upload, uint8_t *bytes)
 {
     const struct gossip_upload *order = &upload->order;
     size_t n = 0;
@@ -256,6 +258,18 @@ static int read_piece(struct upload *upload, uint8_t *bytes)
                                  (size_t)upload->size, &n);
 }
 
+static int read_piece(struct upload *upload, uint8_t *bytes)
+{
+    size_t n = 0;
+    int rv = read_stored(upload, bytes);
+    if (rv != REPLICA_E_ABSENT)
+        return rv;
+    rv = replica_derived_read(upload->node->store->contents, &upload->order.content, upload->order.piece,
+                              bytes, &n);
+    upload->size = n;
+    return rv;
+}
+
 static void read_upload(struct node_job *job)
 {
     struct upload *upload = (struct upload *)job;
@@ -266,6 +280,12 @@ static void read_upload(struct node_job *job)
         write_header(&upload->order, upload->frame);
 }
 
+/* A node reads a derived content by requesting its pieces from itself. */
+static bool is_local(const struct upload *upload)
+{
+    return replica_id_equal(&upload->order.to, &upload->node->store->id);
+}
+
 /* On the loop, so that the transport may end before the workers do. */
 static int hand_over(struct upload *upload)
 {
@@ -273,12 +293,18 @@ static int hand_over(struct upload *upload)
     const char *endpoint = node_wire_endpoint(node, &upload->order.to);
     uint8_t *frame = upload->frame;
     assert(frame != NULL);
+    if (is_local(upload)) {
+        node_pieces_arrive(node, &node->principal, frame, DATA_HEADER_SIZE + (size_t)upload->size);
+        return 0;
+    }
     if (endpoint == NULL)
         return REPLICA_E_NOTFOUND;
     upload->frame = NULL;
     return node_transport_send(node->transport, NODE_CHANNEL_DATA, &upload->order.to, endpoint, frame,
                                DATA_HEADER_SIZE + (size_t)upload->size);
 }
+
+static void relay(void *context, int code);
 
 /* The piece has left, or will not. */
 static void end_upload(void *context)
@@ -291,6 +317,9 @@ static void end_upload(void *context)
                                       .piece = upload->order.piece,
                                       .bytes = upload->size};
     assert(node->uploading > 0);
+    if (upload->code == REPLICA_E_ABSENT && !upload->is_relayed &&
+        node_derived_fetch(node, &upload->order, relay, upload))
+        return;
     event.code = upload->code;
     if (upload->code == REPLICA_E_IO) /* what is damaged is said by whom it is set aside */
         node_log(NODE_LOG_ERROR, "read_failed",
@@ -430,6 +459,24 @@ static bool post_parcel(struct upload *upload)
            node_transport_post(node->transport, &upload->order.to, endpoint, &upload->parcel) == 0;
 }
 
+static void start_upload(struct upload *upload)
+{
+    if (is_local(upload) || !post_parcel(upload))
+        node_workers_submit(upload->node->movers, &upload->job);
+}
+
+static void relay(void *context, int code)
+{
+    struct upload *upload = context;
+    upload->is_relayed = true;
+    free(upload->frame);
+    upload->frame = NULL;
+    if (code == 0 && !upload->node->ending)
+        start_upload(upload);
+    else
+        end_upload(upload);
+}
+
 void node_pieces_upload(struct node *node, const struct gossip_upload *order)
 {
     struct upload *upload = calloc(1, sizeof *upload);
@@ -439,8 +486,7 @@ void node_pieces_upload(struct node *node, const struct gossip_upload *order)
     }
     *upload = (struct upload){.job = {.run = read_upload, .done = uploaded}, .node = node, .order = *order};
     if (node->uploading++ < UPLOADS_MAX) {
-        if (!post_parcel(upload))
-            node_workers_submit(node->movers, &upload->job);
+        start_upload(upload);
         return;
     }
     upload->code = REPLICA_E_BUSY;

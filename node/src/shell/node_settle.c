@@ -1,10 +1,14 @@
 /* Drafts that a commit needs as contents: they are settled.
  *
  *   ordered by the peer ──▸ a worker freezes the draft, hashes it and makes it a content ──▸ the peer hears so
- *                              ▴       │ bytes that the draft rests on were damaged
- *                              └───────┴─▸ they are fetched from others, at most FETCHES_MAX times */
+ *                              ▴       │ parts of the draft's base are missing or damaged
+ *                              └───────┴─▸ they are fetched from others
+ *
+ * If the base is not on this node, the content is only derived (replica/contents_derived.h), unless the node is a voter
+ * of the volume and must store it anyway. */
 #include "shell/node_internal.h"
 
+#include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_files.h"
 #include "replica/entry.h"
@@ -27,7 +31,10 @@ struct settle {
     int64_t mtime_ns;
     uint8_t bytes[REPLICA_INLINE_MAX];
     int code;
-    /* Set while damaged bytes of the draft's base are fetched from others */
+    bool may_derive;
+    bool needs_one_chunk; /* of the base, derivation.missing; otherwise all that the draft uses */
+    struct replica_derived_request derivation;
+    /* Set while parts of the draft's base are fetched from others */
     struct node_file *file;
     struct node_file_fetching fetching;
     unsigned fetches;
@@ -46,6 +53,7 @@ static int count_read(void *context, uint64_t bytes)
 static int settle_draft(struct settle *settle, struct replica_draft *draft)
 {
     size_t n;
+    int rv;
     replica_draft_freeze(draft);
     replica_draft_rest(draft);
     replica_draft_look(draft, &settle->size, &settle->mtime_ns);
@@ -55,6 +63,11 @@ static int settle_draft(struct settle *settle, struct replica_draft *draft)
         return replica_draft_read(draft, settle->bytes, sizeof settle->bytes, 0, &n);
     }
     settle->blob.kind = REPLICA_BLOB_CONTENT;
+    rv = settle->may_derive ? replica_derived_make(draft, &settle->derivation, &settle->blob.content)
+                            : REPLICA_E_REFUSED;
+    settle->needs_one_chunk = rv == REPLICA_E_ABSENT;
+    if (rv != REPLICA_E_REFUSED)
+        return rv;
     return replica_contents_files_ingest_draft(settle->node->store->contents, settle->order.draft, count_read,
                                                settle, &settle->blob.content);
 }
@@ -98,14 +111,22 @@ static bool fetch_base(struct settle *settle)
     const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
                                         .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = settle->order.draft}};
     struct node_file_origin origin = {.view = settle->order.view};
+    /* A derivation needs one chunk for each page of ids, and the chunks whose length has changed. */
+    const unsigned fetches_max =
+        FETCHES_MAX + (settle->may_derive ? 2 * replica_merkle_pages(settle->size) + 2 : 0);
     assert(settle->file == NULL);
-    if (view == NULL || node->ending || ++settle->fetches > FETCHES_MAX)
+    if (view == NULL || node->ending || ++settle->fetches > fetches_max)
         return false;
     origin.volume = replica_view_info(view)->options.volume;
     if (node_files_open(node->files, &origin, &entry, &settle->file) != 0)
         return false;
     settle->fetching = (struct node_file_fetching){
         .file = settle->file, .n = REPLICA_CONTENT_SIZE_MAX, .done = fetched_base, .context = settle};
+    if (settle->needs_one_chunk) {
+        settle->fetching.offset = settle->derivation.missing * REPLICA_CHUNK_SIZE;
+        settle->fetching.n = REPLICA_CHUNK_SIZE;
+        settle->fetching.is_exact = true;
+    }
     node_file_fetch(&settle->fetching);
     return true;
 }
@@ -150,6 +171,7 @@ static void settled(struct node_job *job)
 
 void node_settle(struct node *node, const struct gossip_settle *order)
 {
+    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &order->view);
     struct settle *settle = calloc(1, sizeof *settle);
     if (settle == NULL) { /* the commit would wait for it for ever */
         node_step_stop(node, REPLICA_E_NOMEM);
@@ -157,6 +179,12 @@ void node_settle(struct node *node, const struct gossip_settle *order)
     }
     *settle = (struct settle){
         .job = {.run = run_settle, .done = settled}, .node = node, .order = *order, .next = node->settling};
+    if (view != NULL) {
+        settle->derivation = (struct replica_derived_request){
+            .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
+        settle->may_derive = !gossip_control_has_seat(gossip_peer_control(node->peer),
+                                                      &settle->derivation.volume, &node->store->id);
+    }
     if (node->settling != NULL)
         node->settling->previous = settle;
     node->settling = settle;

@@ -15,6 +15,7 @@ static void on_tick(void *context)
     node_space_look(node);
     node_full_check(node);
     node_drafts_look(node);
+    node_derived_look(node);
     if (replica_contents_files_releasing(node->store->contents) > 0)
         node_step_contents_filled(node); /* space of files that were let go of comes back with a sync */
     node_space_reopen(node);

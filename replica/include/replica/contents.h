@@ -77,6 +77,8 @@ struct replica_contents_ops {
     int (*next)(struct replica_contents *contents, const struct replica_content_id *after,
                 struct replica_content_id *ret_id, enum replica_contents_state *ret_state);
     void (*totals)(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
+    bool (*is_derived)(struct replica_contents *contents,
+                       const struct replica_content_id *id); /* may be NULL */
     void (*destroy)(struct replica_contents *contents);
 };
 
@@ -86,6 +88,9 @@ struct replica_contents {
 
 enum replica_contents_state replica_contents_state(struct replica_contents *contents,
                                                    const struct replica_content_id *id);
+
+/* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
+bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);
 
 /* Zeros in any other state than PARTIAL. Reads nothing from the disk. */
 struct replica_contents_part replica_contents_part(struct replica_contents *contents,

@@ -9,7 +9,8 @@
  * became a content is sealed, too. What is to be written then goes into another draft, begun over this one.
  *
  * A draft rests on what it began as: only the chunks that are written take space. What it rests on is held
- * until the draft is removed.
+ * until the draft is removed. A base that is a content need not be on this node: a read or a change returns ABSENT
+ * for a chunk that has to be fetched first.
  *
  * Its size and its times are those of its file. */
 #ifndef REPLICA_CONTENTS_DRAFT_H
@@ -33,8 +34,8 @@ struct replica_draft_base {
     int64_t mtime_ns;                  /* of the new draft, until it is written */
 };
 
-/* contents: of the file back end, borrowed, outlives the draft. The new one is writable. Errors: ABSENT (not
- * all of its base is here), NOSPACE, IO, NOMEM. */
+/* contents: of the file back end, borrowed, outlives the draft. The new one is writable. Errors: ABSENT (a
+ * base of one chunk or less is copied, and is not here), NOSPACE, IO, NOMEM. */
 int replica_draft_new(struct replica_contents *contents, const struct replica_draft_base *base,
                       struct replica_draft **ret_draft);
 /* It is frozen, unless somebody has it open and writes it. Errors: NOTFOUND, IO, NOMEM. */
@@ -60,13 +61,15 @@ int replica_draft_make_whole(struct replica_draft *draft);
 /* A read-only descriptor to its bytes, returned to the caller. Errors: AGAIN (it is not sealed, at rest and
  * whole), IO. */
 int replica_draft_fd(struct replica_draft *draft, int *ret_fd);
-/* The content on which it rests. */
+/* The content on which it rests, directly or through other drafts. */
 bool replica_draft_base_content(struct replica_draft *draft, struct replica_content_id *ret_content);
+/* Whether reading that chunk of the draft reads the same chunk of that content. */
+bool replica_draft_needs_base(struct replica_draft *draft, uint32_t chunk);
 /* The content that it became. */
 bool replica_draft_became(const struct replica_draft *draft, struct replica_content_id *ret_content);
 
 /* Up to n bytes from offset; *ret_n < n only at the end. Errors: ABSENT (bytes of the content on which it
- * rests were damaged: fetch them), IO. */
+ * rests are not here: fetch them), IO. */
 int replica_draft_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, size_t *ret_n);
 /* Where the next data or hole begins (whence: SEEK_DATA, SEEK_HOLE); the size where there is none. */
 int replica_draft_seek(struct replica_draft *draft, uint64_t offset, int whence, uint64_t *ret_offset);

@@ -12,6 +12,11 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
     return id->length == 0 ? REPLICA_CONTENTS_COMPLETE : contents->ops->state(contents, id);
 }
 
+bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    return contents->ops->is_derived != NULL && contents->ops->is_derived(contents, id);
+}
+
 struct replica_contents_part replica_contents_part(struct replica_contents *contents,
                                                    const struct replica_content_id *id)
 {

@@ -292,12 +292,23 @@ static struct replica_draft *next_above(struct files *files, const struct replic
     return found;
 }
 
+static bool is_kept_for_derived(const struct replica_draft *draft)
+{
+    bool is;
+    pthread_mutex_lock(&draft->files->drafts_lock);
+    is = draft->derived > 0;
+    pthread_mutex_unlock(&draft->files->drafts_lock);
+    return is;
+}
+
 int draft_relieve(struct files *files, uint64_t number)
 {
     struct replica_draft *below = find_open(files, number), *above;
     int rv = 0;
     if (below == NULL)
         return 0;
+    if (is_kept_for_derived(below))
+        rv = REPLICA_E_BUSY;
     while (rv == 0 && (above = next_above(files, below)) != NULL) {
         rv = draft_base_rest_on(above);
         if (rv == REPLICA_E_BUSY)
@@ -305,7 +316,7 @@ int draft_relieve(struct files *files, uint64_t number)
         replica_draft_close(&above);
     }
     pthread_mutex_lock(&files->drafts_lock);
-    below->removed = below->above > 0;
+    below->removed = below->above > 0 || below->derived > 0;
     rv = below->removed ? REPLICA_E_BUSY : 0;
     pthread_mutex_unlock(&files->drafts_lock);
     replica_draft_close(&below);

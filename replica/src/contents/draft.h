@@ -5,11 +5,14 @@
  *   draft_record.c  the same for the next life of the node
  *   draft_bytes.c   reading and changing them
  *   draft_whole.c   all chunks in one file: for a content, or a descriptor
+ *   draft_derive.c  the content id of a draft whose base is not on this node
+ *   draft_derived.c such contents, until the voters have them
  *   draft_files.c   their end, and those of earlier lives of the node */
 #ifndef REPLICA_SRC_CONTENTS_FILES_DRAFT_H
 #define REPLICA_SRC_CONTENTS_FILES_DRAFT_H
 
 #include "contents/files.h"
+#include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_reader.h"
 
@@ -18,6 +21,7 @@ struct draft_base {
     struct replica_contents *contents;
     struct replica_contents_reader *reader; /* of the content that it is, or became */
     struct replica_draft *below;            /* … before that could be relied on; NULL: it can */
+    bool is_committed;                      /* the voters have the reader's content, so it need not be here */
     uint64_t keep;                          /* bytes of it that count */
     uint32_t chunks;                        /* in written */
     uint8_t *written;                       /* a bit for each chunk that is the draft's own */
@@ -44,6 +48,8 @@ struct replica_draft {
     bool kept;    /* one of these is the table's, until it is removed: it has a base, or became a content */
     size_t above; /* drafts that rest on it */
     bool removed; /* … the last of which takes its file along */
+    unsigned derived;  /* derived contents that need it; they also delay its removal */
+    bool is_committed; /* the voters have the derived content that it became */
     bool became;
     struct replica_content_id content;
     int whole; /* a file with all its bytes, for descriptors; -1: none */
@@ -82,6 +88,13 @@ int draft_base_rest_on(struct replica_draft *draft);
  * frozen), BUSY. */
 int draft_base_absorb(struct replica_draft *draft);
 bool draft_base_is_needed(struct replica_draft *draft); /* not all chunks are the draft's own */
+/* The content that a chunk is read from, through all drafts in between, and how many of its bytes count. False: a
+ * draft has the chunk. */
+bool draft_base_source(struct replica_draft *draft, uint32_t chunk, struct replica_content_id *ret_content,
+                       uint64_t *ret_keep);
+unsigned draft_base_depth(struct replica_draft *draft); /* drafts between it and a content */
+/* The draft reads unchanged chunks from the committed content that it became: the voters may delete its old base. */
+void draft_base_follow(struct replica_draft *draft, const struct replica_content_id *content);
 /* Lock held: whether a chunk is the base's, or one of a range is. */
 bool draft_base_has(const struct draft_base *base, uint64_t chunk);
 bool draft_base_touches(const struct draft_base *base, uint64_t offset, uint64_t n);
@@ -121,6 +134,22 @@ struct draft_moment {
 int draft_record_remember(struct replica_draft *draft, struct draft_moment *ret_moment);
 /* Errors: AGAIN (it rests on something else since, so that the chunks of then say nothing), IO, NOSPACE. */
 int draft_record_synced(struct replica_draft *draft, const struct draft_moment *moment);
+
+/* draft_derive.c */
+/* One whole chunk of a draft at rest, verified where it comes from the base. Errors: ABSENT, IO. */
+int draft_derive_read(struct replica_draft *draft, uint32_t chunk, void *data, size_t n);
+
+/* draft_derived.c */
+bool draft_derived_exists(struct replica_contents *contents, const struct replica_content_id *id);
+bool draft_derived_is_full(struct files *files);
+/* Writes the record, and registers the content. ids: of all chunks. Errors: NOSPACE, IO, NOMEM. */
+int draft_derived_add(struct replica_draft *draft, const struct replica_derived *derived,
+                      const struct replica_hash *ids);
+void draft_derived_name(uint64_t number, const char *end,
+                        char ret_name[FILES_NAME_MAX]); /* as draft_record_name */
+/* At the start: registers the content of that draft. Errors: NOTFOUND (it has none), CORRUPT, IO, NOMEM. */
+int draft_derived_load(struct files *files, uint64_t number);
+void draft_derived_close_all(struct files *files);
 
 /* draft_whole.c */
 /* A draft at rest that has a base becomes a content. Errors: those of replica_contents_files_ingest_draft;

@@ -70,7 +70,16 @@ int draft_base_load(struct replica_draft *draft)
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv;
 }
 
-/* What a draft became is as good as the draft, and its chunks have ids; if it is still here. */
+static bool is_committed(const struct replica_draft *draft)
+{
+    bool is;
+    pthread_mutex_lock(&draft->files->drafts_lock);
+    is = draft->is_committed;
+    pthread_mutex_unlock(&draft->files->drafts_lock);
+    return is;
+}
+
+/* What a draft became is as good as the draft, and its chunks have ids; if it is still here, or the voters have it. */
 static int read_from_content(struct draft_base *base, const struct replica_draft *below)
 {
     struct replica_content_id content;
@@ -78,17 +87,21 @@ static int read_from_content(struct draft_base *base, const struct replica_draft
     if (base->reader != NULL || !replica_draft_became(below, &content))
         return 0;
     rv = replica_contents_reader_open(base->contents, &content, &base->reader);
-    if (rv == 0 && replica_contents_state(base->contents, &content) < REPLICA_CONTENTS_FILLED)
+    if (rv != 0)
+        return rv;
+    base->is_committed = is_committed(below);
+    if (!base->is_committed && replica_contents_state(base->contents, &content) < REPLICA_CONTENTS_FILLED)
         replica_contents_reader_close(&base->reader);
-    return rv;
+    return 0;
 }
 
 /* A loss of power could take it, and leave the draft. */
 static bool is_durable(const struct draft_base *base)
 {
     return base->reader != NULL &&
-           replica_contents_state(base->contents, replica_contents_reader_id(base->reader)) ==
-               REPLICA_CONTENTS_COMPLETE;
+           (base->is_committed ||
+            replica_contents_state(base->contents, replica_contents_reader_id(base->reader)) ==
+                REPLICA_CONTENTS_COMPLETE);
 }
 
 int draft_base_know(struct replica_draft *draft)
@@ -101,34 +114,103 @@ int draft_base_know(struct replica_draft *draft)
     return rv;
 }
 
+void draft_base_follow(struct replica_draft *draft, const struct replica_content_id *content)
+{
+    struct replica_contents_reader *reader;
+    if (draft->base == NULL || replica_contents_reader_open(&draft->files->base, content, &reader) != 0)
+        return;
+    pthread_rwlock_wrlock(&draft->lock);
+    replica_contents_reader_close(&draft->base->reader);
+    draft->base->reader = reader;
+    draft->base->is_committed = true;
+    pthread_rwlock_unlock(&draft->lock);
+}
+
 bool replica_draft_base_content(struct replica_draft *draft, struct replica_content_id *ret_content)
 {
-    bool rests;
+    bool rests = false;
     pthread_rwlock_rdlock(&draft->lock);
-    rests = draft->base != NULL && draft->base->reader != NULL;
-    if (rests)
+    if (draft->base != NULL && draft->base->reader != NULL) {
         *ret_content = *replica_contents_reader_id(draft->base->reader);
+        rests = true;
+    } else if (draft->base != NULL && draft->base->below != NULL) {
+        rests = replica_draft_base_content(draft->base->below, ret_content);
+    }
     pthread_rwlock_unlock(&draft->lock);
     return rests;
 }
 
-int draft_base_begin(struct replica_draft *draft, const struct replica_draft_base *from)
+bool draft_base_source(struct replica_draft *draft, uint32_t chunk, struct replica_content_id *ret_content,
+                       uint64_t *ret_keep)
+{
+    const struct draft_base *base = draft->base;
+    bool found;
+    if (base == NULL)
+        return false;
+    pthread_rwlock_rdlock(&draft->lock);
+    found = draft_base_has(base, chunk);
+    if (found && base->reader != NULL) {
+        *ret_content = *replica_contents_reader_id(base->reader);
+        *ret_keep = base->keep;
+    } else if (found) {
+        found = draft_base_source(base->below, chunk, ret_content, ret_keep);
+    }
+    if (found && base->keep < *ret_keep)
+        *ret_keep = base->keep;
+    pthread_rwlock_unlock(&draft->lock);
+    return found;
+}
+
+bool replica_draft_needs_base(struct replica_draft *draft, uint32_t chunk)
+{
+    struct replica_content_id content;
+    uint64_t keep;
+    return draft_base_source(draft, chunk, &content, &keep);
+}
+
+unsigned draft_base_depth(struct replica_draft *draft)
+{
+    unsigned depth = 0;
+    pthread_rwlock_rdlock(&draft->lock);
+    if (draft->base != NULL && draft->base->reader == NULL && draft->base->below != NULL)
+        depth = 1 + draft_base_depth(draft->base->below);
+    pthread_rwlock_unlock(&draft->lock);
+    return depth;
+}
+
+static int begin_over_draft(struct replica_draft *draft, const struct replica_draft *below)
+{
+    const int rv = read_from_content(draft->base, below);
+    return rv != 0 || is_durable(draft->base)
+               ? rv
+               : draft_open_below(draft->files, below->number, &draft->base->below);
+}
+
+/* The changes in a derived content exist only in its draft, so the new draft rests on that draft. */
+static int begin_over_content(struct replica_draft *draft, const struct replica_content_id *content)
 {
     struct replica_contents *contents = &draft->files->base;
-    int rv = from->kind == REPLICA_DRAFT_CONTENT &&
-                     replica_contents_state(contents, &from->content) < REPLICA_CONTENTS_FILLED
-                 ? REPLICA_E_ABSENT
-                 : make_base(draft, replica_merkle_chunks(from->keep));
+    struct replica_derived derived;
+    struct replica_draft *below;
+    int rv = replica_derived_find(contents, content, &derived)
+                 ? replica_draft_open(contents, derived.draft, &below)
+                 : REPLICA_E_NOTFOUND;
+    if (rv == 0) {
+        rv = begin_over_draft(draft, below);
+        replica_draft_close(&below);
+    }
+    return rv == REPLICA_E_NOTFOUND ? replica_contents_reader_open(contents, content, &draft->base->reader)
+                                    : rv;
+}
+
+int draft_base_begin(struct replica_draft *draft, const struct replica_draft_base *from)
+{
+    int rv = make_base(draft, replica_merkle_chunks(from->keep));
     if (rv != 0)
         return rv;
     draft->base->keep = from->keep;
-    if (from->kind == REPLICA_DRAFT_CONTENT)
-        rv = replica_contents_reader_open(contents, &from->content, &draft->base->reader);
-    else {
-        rv = read_from_content(draft->base, from->draft);
-        if (rv == 0 && !is_durable(draft->base))
-            rv = draft_open_below(draft->files, from->draft->number, &draft->base->below);
-    }
+    rv = from->kind == REPLICA_DRAFT_CONTENT ? begin_over_content(draft, &from->content)
+                                             : begin_over_draft(draft, from->draft);
     if (rv == 0 && ftruncate(draft->fd, (off_t)from->keep) != 0)
         rv = files_errno();
     return rv == 0 ? draft_record_write(draft, NULL) : rv;

@@ -38,7 +38,7 @@ int replica_draft_files_remove(struct replica_contents *contents, uint64_t numbe
 /* A draft that an earlier life left. */
 struct left {
     uint64_t number;
-    bool needed; /* a view names it, or one rests on it that is needed */
+    bool needed; /* a view names it, it is a derived content, or one rests on it that is needed */
     bool stays;  /* a view names it, or nobody can tell what rests on it: it does not go with that */
 };
 
@@ -76,6 +76,18 @@ static int add_left(void *context, const char *name)
     if (rv == 0)
         keeping->items[keeping->n++] = (struct left){.number = number};
     return rv == 0 ? 0 : REPLICA_E_NOMEM;
+}
+
+/* A view names the content of such a draft, and not the draft. */
+static int load_derived(const struct keeping *keeping)
+{
+    for (size_t i = 0; i < keeping->n; i++) {
+        const int rv = draft_derived_load(keeping->files, keeping->items[i].number);
+        if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
+            return rv;
+        keeping->items[i].needed = rv == 0;
+    }
+    return 0;
 }
 
 /* Drafts rest on older ones only, so that one pass from the newest down finds all that is needed, however
@@ -119,12 +131,13 @@ static int keep_one(void *context, const char *name)
 {
     struct keeping *keeping = context;
     struct files *files = keeping->files;
-    char again[FILES_NAME_MAX], base[FILES_NAME_MAX];
+    char again[FILES_NAME_MAX], base[FILES_NAME_MAX], ids[FILES_NAME_MAX];
     uint64_t number = strtoull(name, NULL, 10);
     const struct left *left = NULL;
     draft_files_name(number, again);
     draft_record_name(number, "", base);
-    if (strcmp(name, again) == 0 || strcmp(name, base) == 0) {
+    draft_derived_name(number, "", ids);
+    if (strcmp(name, again) == 0 || strcmp(name, base) == 0 || strcmp(name, ids) == 0) {
         left = find_left(keeping, number);
         if (number > keeping->last)
             keeping->last = number;
@@ -183,6 +196,8 @@ int replica_draft_files_keep(struct replica_contents *contents, const uint64_t *
     int rv = files_recover_each(files->draft, add_left, &keeping);
     if (rv == 0 && keeping.n > 0)
         qsort(keeping.items, keeping.n, sizeof *keeping.items, compare_drafts);
+    if (rv == 0)
+        rv = load_derived(&keeping);
     if (rv == 0)
         rv = mark_needed(&keeping, named, n);
     if (rv == 0)

@@ -74,6 +74,7 @@ struct files_release {
 
 struct files_hold;
 struct replica_draft;
+struct draft_derived;
 
 struct files {
     struct replica_contents base;
@@ -112,6 +113,7 @@ struct files {
     uint64_t kept_draft;           /* the newest of earlier lives */
     pthread_mutex_t drafts_lock;   /* the drafts that are open */
     struct replica_draft *drafts[FILES_DRAFTS];
+    struct draft_derived *derived; /* in the order of their drafts */
 };
 
 /* The contents must be of this back end. */

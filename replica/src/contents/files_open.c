@@ -45,6 +45,7 @@ static void files_destroy(struct replica_contents *contents)
     struct files *files = files_of(contents);
     int fds[] = {files->directory, files->partial,    files->whole,  files->packs,
                  files->draft,     files->quarantine, files->pack_fd};
+    draft_derived_close_all(files);
     draft_close_all(files);
     files->is_open = false;
     for (size_t i = 0; i < FILES_TABLE_SIZE; i++)
@@ -78,6 +79,7 @@ static const struct replica_contents_ops files_ops = {
     .remove = files_state_remove,
     .narrow = files_narrow,
     .widen = files_narrow_widen,
+    .is_derived = draft_derived_exists,
     .let_go = files_narrow_let_go,
     .room = files_narrow_room,
     .lacking = files_state_lacking,

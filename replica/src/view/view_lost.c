@@ -44,7 +44,8 @@ static bool is_lost(const struct replica_view *view, uint64_t generation, const 
         record->entry.kind != REPLICA_KIND_FILE || blob->kind != REPLICA_BLOB_CONTENT ||
         blob->content.length == 0)
         return false;
-    return replica_contents_state(contents, &blob->content) < REPLICA_CONTENTS_FILLED;
+    return replica_contents_state(contents, &blob->content) < REPLICA_CONTENTS_FILLED &&
+           !replica_contents_is_derived(contents, &blob->content);
 }
 
 /* What lies on top of a lost record took its base from it, so one that is covered stays: it harms nobody. */

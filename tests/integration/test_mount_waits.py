@@ -2,13 +2,14 @@
 import contextlib
 import errno
 import os
+import shutil
 import signal
 import subprocess
 import sys
 import unittest
 
-from remora import Cluster, Threads, wait_for
-from test_mount import FUSE, mounted
+from remora import Cluster, Node, Threads, free_ports, scratch, wait_for
+from test_mount import DEVICES, FUSE, mounted
 
 MIB = 1 << 20
 
@@ -177,6 +178,26 @@ print(flush=True)
             self.assert_still_waits(clock)
         self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))
         self.assertEqual(read(os.path.join(self.path, "written")), files["written"])
+
+
+class Unprivileged(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("fusermount3"), "needs fusermount3")
+    def test_the_background_limits_are_raised_as_far_as_the_kernel_allows(self):
+        with scratch() as directory:
+            os.chown(directory, 1000, 1000)
+            os.chmod(directory, 0o755)
+            node = Node(directory, "n", free_ports(1)[0], [])
+            node.start(prefix=["unshare", "--mount", "sh", "-c", f"{DEVICES} && mknod -m 666 /dev/fuse c 10 229 && "
+                               'mount -t fusectl none /sys/fs/fuse; exec setpriv --reuid 1000 --regid 1000 --clear-groups "$0" "$@"'])
+            node.wait_cluster()
+            node.cli("volume", "create", "v")
+            path = os.path.join(directory, "mnt")
+            node.cli("mount", "v", path, user=1000, group=1000, extra_groups=[])
+            mounts = [line.split() for line in read(f"/proc/{node.process.pid}/mountinfo").decode().splitlines()]
+            connection = next(fields[2].split(":")[1] for fields in mounts if fields[4] == path)
+            for limit, asked, cap in (("max_background", 2048, "max_user_bgreq"), ("congestion_threshold", 1536, "max_user_congthresh")):
+                self.assertEqual(int(read(f"/proc/{node.process.pid}/root/sys/fs/fuse/{connection}/{limit}")),
+                                 min(asked, int(read(f"/sys/module/fuse/parameters/{cap}"))))
 
 
 class OpenWriters(unittest.TestCase):

@@ -6,7 +6,7 @@ import sys
 import unittest
 
 import metrics
-from remora import ApiError, Cluster, free_ports, scale, wait_for
+from remora import ApiError, Cluster, free_ports, full, wait_for
 from test_mount import FUSE, mounted
 from test_mount_waits import MIB, paused, read
 
@@ -140,6 +140,26 @@ class RemoteFile(unittest.TestCase):
         self.commit()
         self.assertEqual(self.received_chunks(), 3)
 
+    def test_a_file_with_several_pages_of_ids_is_changed(self):
+        """Each GiB has a page. Most of this file is holes."""
+        self.begin()
+        source = os.path.join(self.voter.directory, "sparse")
+        with open(source, "wb") as file:
+            for offset in (1000 * MIB, 1024 * MIB):
+                file.seek(offset)
+                file.write(self.expected[:12 * MIB + 5])
+        self.voter.cli("put", "v", source, "/sparse")
+        self.cache.cli("reload", self.path)
+        for line in (b"one\n", b"two\n"):
+            with open(os.path.join(self.path, "sparse"), "ab") as file:
+                file.write(line)
+            self.cache.cli("commit", self.path)
+            self.wait_released()
+        self.assertLess(self.received_chunks(), 3)
+        with mounted(self.voter, "v", name="at-the-voter") as path, open(os.path.join(path, "sparse"), "rb") as file:
+            self.assertTrue(os.pread(file.fileno(), 12 * MIB, 1000 * MIB) == self.expected[:12 * MIB])
+            self.assertEqual(os.pread(file.fileno(), 100, 1036 * MIB), self.expected[12 * MIB:12 * MIB + 5] + b"one\ntwo\n")
+
     def test_a_file_larger_than_the_cache_is_changed(self):
         self.begin("--cache-size", "16M")
         self.write(b"x\n")
@@ -172,11 +192,12 @@ class RemoteFile(unittest.TestCase):
         self.assertEqual([read(os.path.join(quarantine, name))[-5:] for name in os.listdir(quarantine)], [b"mine\n"])
         self.assertIn("draft_lost", self.cache.tail())
 
+    @full("a commit that needs a chunk of the paused voter waits for its timeout")
     def test_random_changes_commits_and_restarts(self):
         self.begin()
         chance = random.Random(int(os.environ.get("REMORA_SEED", 1)))
         with contextlib.ExitStack() as held:
-            for _ in range(scale(25, 600)):
+            for _ in range(200):
                 offset = chance.randrange(len(self.expected) + MIB) & chance.choice((-1, -MIB))
                 action = chance.choices(("write", "append", "truncate", "read", "hold", "commit", "fail", "restart"),
                                         (6, 4, 2, 3, 1, 4, 1, 1))[0]

@@ -49,6 +49,8 @@ def read_directory(top):
 
 
 def write_directory(top, tree):
+    if read_directory(top) == tree:
+        return
     shutil.rmtree(top, ignore_errors=True)
     os.makedirs(top)
     for path, data in sorted(tree.items()):
@@ -131,6 +133,7 @@ class Memory(Subject):
         """None if the call has made one path both a file and a directory, which this file system permits."""
         files = {self.plain(path): file.getvalue() for path, file in self.fs.store.items()}
         directories = {self.plain(path) for path in self.fs.pseudo_dirs if path.startswith(self.prefix)}
+        directories.update("vw")  # A pattern never removes a volume.
         directories.update(parent for path in [*files, *directories] for parent in parents(path))
         return None if directories & set(files) else {**dict.fromkeys(directories), **files}
 
@@ -138,21 +141,33 @@ class Memory(Subject):
 class Remora(Subject):
     def __init__(self, socket):
         self.fs = fsspec.filesystem("remora", socket=socket, skip_instance_cache=True)
-        self.volumes = [remora.Volume.from_name(name, create_if_missing=True, socket=socket) for name in "vw"]
-        for volume in self.volumes:
+        self.views = {name: remora.view.View(socket, volume=name) for name in "vw"}
+        self.versions = {}
+        for name in self.views:
+            volume = remora.Volume.from_name(name, create_if_missing=True, socket=socket)
             for entry in volume.listdir():
                 volume.remove_file(entry.path, recursive=True)
 
     def tree(self):
-        """Reads through other handles, which see only what was committed."""
+        """Reads through other views, which see only what was committed."""
         tree = {}
-        for volume in self.volumes:
-            with volume.hold():
-                tree[volume.name] = None
-                for entry in volume.iterdir():
-                    is_file = entry.type == remora.FileEntryType.FILE
-                    tree[f"{volume.name}/{entry.path}"] = b"".join(volume.read_file(entry.path)) if is_file else None
+        for name, view in self.views.items():
+            view.refresh()
+            tree.update(self.read(name, view, ""))
         return tree
+
+    def read(self, volume, view, directory):
+        yield volume + directory, None
+        for entry in view.entries(directory):
+            path = f"{directory}/{entry['name']}"
+            if entry["kind"] == "directory":
+                yield from self.read(volume, view, path)
+                continue
+            version = volume, path, entry["stamp"], entry["size"], entry["mtime_ns"]
+            if version not in self.versions:
+                with remora.streams.open_local(view, path) as file:
+                    self.versions[version] = file.read()
+            yield volume + path, self.versions[version]
 
 
 # The calls. Each takes the subject, the scratch directory, and the arguments that `draw` has chosen.
@@ -164,6 +179,8 @@ def data_of(seed, size):
 
 def method(subject, _, name, paths, options):
     result = getattr(subject.fs, name)(*map(subject.path, paths), **options)
+    if options.get("detail") is False:  # Debian's MemoryFileSystem ignores this option for a file.
+        return [one["name"] if isinstance(one, dict) else one for one in result]
     if name == "walk":
         return [(top, list(directories), list(files)) for top, directories, files in result]
     return None if name in ("mv", "copy", "cp_file", "touch") else result
@@ -252,7 +269,9 @@ class Chooser(random.Random):
         return self.path(self.choice([None, "directory", "new"])) + self.choice(["", "", "/"])
 
     def pattern(self):
-        return self.choice([self.path("directory"), "v"]) + self.choice(["/*", "/*.txt", "/**", "/?", "/*/*", "/**/a", "/[ab]"])
+        # With a single match, fsspec's rules treat the root of a file system differently from other directories.
+        top = "v" if self.random() < 0.5 and any(path.startswith("v/") for path in self.tree) else self.path("directory")
+        return top + self.choice(["/*", "/*.txt", "/**", "/?", "/*/*", "/**/a", "/[ab]"])
 
     def sources(self):
         path = self.path()
@@ -349,7 +368,7 @@ def moves_badly(before, ours):
 
 
 def pairs_of_move(before, source, target, options):
-    """Asks fsspec's `copy` where each entry goes. Returns None if a named source is missing."""
+    """Asks fsspec's `copy` where each entry goes. Returns None if the sources are refused."""
     memory, pairs = Memory(), []
     memory.reset(before)
     memory.fs.cp_file = lambda one, other, **_: pairs.append((memory.plain(one), memory.plain(other)))
@@ -358,7 +377,10 @@ def pairs_of_move(before, source, target, options):
         return None
     if isinstance(target, list):
         for one, other in zip(source, target):
-            pairs += [(one, other)] if before[one] is not None else pairs_of_move(before, f"{one}/", other, options)
+            deepest = one.count("/") + options.get("maxdepth", 1000)
+            pairs += [(path, other + path[len(one):]) for path in before if one in [path, *parents(path)] and path.count("/") <= deepest]
+    elif isinstance(source, list) and not options and any(before[path] is None for path in source):
+        return None
     elif isinstance(source, str) and named and (named[0] == target.rstrip("/") or before[named[0]] is not None):
         into = named[0] != target.rstrip("/") and (target.endswith("/") or before.get(target, b"") is None)
         pairs.append((named[0], os.path.normpath(f"{target}/{os.path.basename(source) if into else ''}")))
@@ -378,8 +400,10 @@ def model_move(before, source, target, options):
     if pairs is None:
         return None
     pairs = [(one, other) for one, other in pairs if one != other]
+    if len(dict(pairs)) < len(pairs):
+        return None
     files = [(one, other) for one, other in pairs if before[one] is not None]
-    if len({path for pair in files for path in pair}) < 2 * len(files) or any("/" not in one or one in parents(other) for one, other in pairs):
+    if len({path for pair in files for path in pair}) < 2 * len(files) or any(one in parents(other) for one, other in pairs):
         return None
     tree = dict(before)
     for one, other in pairs:
@@ -387,7 +411,7 @@ def model_move(before, source, target, options):
             return None
         tree[other] = before[one]
     for one in sorted({one for one, _ in pairs} - {other for _, other in pairs}, reverse=True):
-        if not any(one in parents(path) for path in tree):
+        if "/" in one and not any(one in parents(path) for path in tree):
             del tree[one]
     return tree
 
@@ -411,10 +435,12 @@ def deviation(call, before, ours, local, memory):
     if ours.error and is_unchanged:
         if any(kind_of(ours.error) == kind_of(one.error) and ours.local == one.local for one in (local, memory)):
             return "a call that fails changes nothing"
+        if name == "rm" and isinstance(ours.error, FileNotFoundError) and isinstance(call[2][0], list) and set(call[2][0]) - set(before):
+            return "a missing path is reported first"
         if isinstance(ours.error, NotADirectoryError) and any(before.get(one) is not None for path in paths_of(call) for one in parents(f"{path}/")):
             return "a file is used as a directory"
-        if isinstance(ours.error, IsADirectoryError) and memory.tree is None:
-            return "a file cannot replace a directory"
+        if isinstance(ours.error, (IsADirectoryError, NotADirectoryError, FileExistsError)) and memory.tree is None:
+            return "a path cannot be both a file and a directory"
         if name in ("copy", "cp_file") and isinstance(ours.error, remora.Invalid) and isinstance(local.error, shutil.SameFileError):
             return "a file is copied to itself"
     return None

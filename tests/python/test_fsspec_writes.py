@@ -49,6 +49,24 @@ def test_a_move_between_volumes_survives_a_failed_transaction(fs, volume, v):
     assert (committed(volume), committed(other)) == ({}, {"f": b"f"})
 
 
+def test_sources_in_several_volumes_arrive_inside_the_target(fs, v, tmp_path):
+    remora.Volume.from_name("second-source", create_if_missing=True)
+    sources = {f"{v}/f": b"f", "second-source/g": b"g"}
+    fs.pipe(sources)
+    for name in (v, "second-source"):  # Debian's fsspec keeps the volumes' names, but creates no parent directories.
+        (tmp_path / "d" / name).mkdir(parents=True)
+    fs.get(list(sources), f"{tmp_path}/d/")
+    fs.mv(list(sources), f"{v}/d/")
+    assert sorted(fs.cat(fs.find(f"{v}/d")).values()) == [b"f", b"g"]
+    assert sorted(path.read_bytes() for path in (tmp_path / "d").rglob("*") if path.is_file()) == [b"f", b"g"]
+
+
+def test_a_pattern_empties_a_volume(fs, v):
+    fs.pipe(f"{v}/d/f", b"f")
+    fs.rm(f"{v}/**", recursive=True)
+    assert fs.ls(v) == []
+
+
 def test_rmdir_keeps_a_file(fs, v):
     fs.pipe(f"{v}/f", b"f")
     with pytest.raises(NotADirectoryError):

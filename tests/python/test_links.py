@@ -55,6 +55,14 @@ def test_urls_read_through_links(fs, v, tmp_path):
     assert (tmp_path / "copy/model").read_text() == "weights"
 
 
+def test_a_parquet_dataset_behind_links(fs, v):
+    pandas, _ = pytest.importorskip("pandas"), pytest.importorskip("pyarrow")
+    for path in ("checkpoint-10/model", "blobs/1234"):
+        pandas.DataFrame({"path": [path]}).to_parquet(f"remora://{v}/{path}")
+    for link, target in {"latest": "checkpoint-10/model", "snapshot/config": "blobs/1234", "snapshot": "blobs/1234"}.items():
+        assert list(pandas.read_parquet(f"remora://{v}/{link}")["path"]) == [target]
+
+
 def test_a_copy_follows_only_the_link_that_is_named(fs, v):
     fs.copy(f"{v}/latest", f"{v}/best", recursive=True)
     fs.copy(f"{v}/snapshot", f"{v}/tree", recursive=True)

@@ -149,7 +149,7 @@ class Edits:
             self.commit()  # The copies must be durable before any original is removed.
         targets = {move.target for move in moves}
         for move in sorted(moves, reverse=True):
-            if not move.renames and move.source not in targets:
+            if not move.renames and move.source.path and move.source not in targets:
                 self._remove_unless_occupied(move.source)
 
     def _remove_unless_occupied(self, place: Place) -> None:
@@ -169,10 +169,10 @@ class _Move(NamedTuple):
 
 def _check_moves(moves: list[_Move]) -> None:
     """Refuses moves that would overwrite each other's data."""
+    if len({move.source for move in moves}) < len(moves):
+        raise Invalid("cannot move a path twice in one call; remove the duplicate source")
     taken = {move.source for move in moves if move.renames or not move.is_directory}
     for source, target, renames, is_directory in moves:
-        if not source.path:
-            raise Invalid(f"cannot move the volume {source}; use `remora volume rename`, or move {source}/*")
         if is_directory and source in target.parents():
             raise Invalid(f"cannot move {source} into itself, to {target}")
         if renames or not is_directory:

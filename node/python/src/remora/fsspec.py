@@ -9,6 +9,7 @@ volume, and not at all if the block raises.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 from collections.abc import Iterator
 from datetime import datetime, timezone
@@ -26,7 +27,7 @@ from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
 from .streams import open_reader
 from .view import View, call, list_volumes
-from .writers import CompressingWriter, Mode, TextWriter, abandoning
+from .writers import CompressingWriter, Mode, TextWriter, abandoning, callers
 
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
@@ -36,20 +37,39 @@ def _is_outage(problem: OSError) -> bool:
     return isinstance(problem, Error) and not isinstance(problem, Invalid)
 
 
+def _is_for_pyarrow() -> bool:
+    """pyarrow selects the files of a dataset by their type, and silently ignores the type "link"."""
+    return any(frame.f_globals.get("__name__") == "pyarrow.fs" for frame in callers())
+
+
 class _WalkFailed(Exception):
     """Carries an outage through fsspec's `walk`, which ignores every OSError."""
 
 
-class _Pairing:
+class _Rooted:
+    """Stands in for the file system in fsspec's `copy` and `get`. If their sources have no common prefix, fsspec
+    2022.11 appends each source to the target without a separator, so sources in several volumes get a leading slash.
+    """
+
+    def __init__(self, fs: RemoraFileSystem) -> None:
+        self._fs = fs
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._fs, name)
+
+    def expand_path(self, *arguments: Any, **options: Any) -> list[str]:
+        paths = self._fs.expand_path(*arguments, **options)
+        root = "/" if len({self._fs._place(path).volume for path in paths}) > 1 else ""
+        return [root + path for path in paths]
+
+
+class _Pairing(_Rooted):
     """Runs fsspec's `copy` without copying, to learn which target it assigns to each source. The rules for patterns,
     lists and trailing slashes depend on the version of fsspec."""
 
     def __init__(self, fs: RemoraFileSystem) -> None:
-        self._fs = fs
+        super().__init__(fs)
         self.pairs: list[tuple[Place, Place]] = []
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._fs, name)
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
         self.pairs.append((self._fs._place(path1), self._fs._place(path2)))
@@ -57,6 +77,11 @@ class _Pairing:
 
 def _as_text(paths: Any) -> Any:
     return [stringify_path(path) for path in paths] if isinstance(paths, (list, tuple)) else stringify_path(paths)
+
+
+def _as_list(paths: Any) -> list[str]:
+    text = _as_text(paths)
+    return text if isinstance(text, list) else [text]
 
 
 class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no types
@@ -112,8 +137,11 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             "mtime": entry["mtime_ns"] / 1e9,
         }
 
-    def info(self, path: str, follow: bool = False, **_options: Any) -> dict[str, Any]:
-        """Describes a symbolic link itself, unless `follow` is set."""
+    def info(self, path: str, **_options: Any) -> dict[str, Any]:
+        """Describes a symbolic link itself."""
+        return self._info(path, follow=_is_for_pyarrow())
+
+    def _info(self, path: str, follow: bool) -> dict[str, Any]:
         name = self._strip_protocol(path)
         if not name:
             return {"name": "", "size": 0, "type": "directory"}
@@ -121,7 +149,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def _type(self, path: str, follow: bool) -> str | None:
         try:
-            return str(self.info(path, follow)["type"])
+            return str(self._info(path, follow)["type"])
         except OSError as problem:
             if _is_outage(problem):
                 raise
@@ -137,10 +165,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         return self._type(path, follow=True) == "directory"
 
     def size(self, path: str) -> int:
-        return int(self.info(path, follow=True)["size"])
+        return int(self._info(path, follow=True)["size"])
 
     def modified(self, path: str) -> datetime:
-        return datetime.fromtimestamp(self.info(path, follow=True)["mtime"], timezone.utc)
+        return datetime.fromtimestamp(self._info(path, follow=True)["mtime"], timezone.utc)
 
     def created(self, path: str) -> datetime:
         """Returns the modification time, because a volume stores no creation time."""
@@ -165,7 +193,14 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         view, path, entry = self._find(name, follow)
         if entry["kind"] != "directory":
             return [self._described(name, entry)]
-        return [self._described(f"{name}/{entry['name']}", entry) for entry in view.entries(path)]
+        found = {entry["name"]: entry for entry in view.entries(path)}
+        if _is_for_pyarrow():
+            for link in [link for link, entry in found.items() if entry["kind"] == "symlink"]:
+                with contextlib.suppress(FileNotFoundError, NotADirectoryError, Invalid):  # A broken link stays a link.
+                    target = view.call("fs.stat", path=f"{path}/{link}", follow=True)[0]
+                    if target["kind"] == "file":  # A link to a directory could make the walk endless.
+                        found[link] = target
+        return [self._described(f"{name}/{one}", entry) for one, entry in found.items()]
 
     def walk(self, path: str, *arguments: Any, **options: Any) -> Iterator[Any]:
         """Follows a symbolic link at `path`, but no links below it."""
@@ -186,6 +221,9 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             first, last, _ = slice(start, end).indices(file.size)
             file.seek(first)
             return bytes(file.read(max(0, last - first)))
+
+    def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
+        AbstractFileSystem.get(_Rooted(self), rpath, lpath, *arguments, **options)
 
     # Files
 
@@ -268,16 +306,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         with Edits(self._socket) as edits:
             edits.make_directory(place, exist_ok, parents)
 
-    def _remove(self, paths: list[str], **options: Any) -> None:
-        places = [self._place(path) for path in paths]
-        with Edits(self._socket) as edits:
-            edits.remove(places, **options)
-
     def _remove_one(self, path: str, directory: bool) -> None:
         volume, inside = self._place(path)
         if not inside:
             raise PermissionError(errno.EPERM, "use `remora volume delete` to remove a volume", volume)
-        self._remove([path], directory=directory)
+        with Edits(self._socket) as edits:
+            edits.remove([Place(volume, inside)], directory=directory)
 
     def rmdir(self, path: str) -> None:
         self._remove_one(path, directory=True)
@@ -286,12 +320,14 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         self._remove_one(path, directory=False)
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
-        if maxdepth is None:
-            self._remove(self.expand_path(_as_text(path)), recursive=recursive)
-            return
-        paths = self.expand_path(_as_text(path), recursive=recursive, maxdepth=maxdepth)
-        links = {self._place(one) for one in paths if self._type(one, follow=False) == "link"}
-        self._remove([one for one in paths if links.isdisjoint(self._place(one).parents())])
+        named = {self._place(one) for one in _as_list(path)}
+        paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
+        places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.
+        if maxdepth is not None:  # The expansion has followed links to directories.
+            links = {place for place in places if self._type(str(place), follow=False) == "link"}
+            places = [place for place in places if links.isdisjoint(place.parents())]
+        with Edits(self._socket) as edits:
+            edits.remove(places, recursive=recursive and maxdepth is None)
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
         pairing = _Pairing(self)
@@ -313,7 +349,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     ) -> None:
         """Follows the symbolic links that the caller names. Links inside a copied tree stay links."""
         path1, path2 = _as_text(path1), _as_text(path2)
-        named = {self._place(path) for path in (path1 if isinstance(path1, list) else [path1])}
+        named = {self._place(path) for path in _as_list(path1)}
         links: set[Place] = set()
         with Edits(self._socket) as edits:
             for source, target in self._pair(path1, path2, recursive, maxdepth):
@@ -329,32 +365,35 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_options: Any) -> None:
         """fsspec copies and then removes the source, including files that it has not copied. This method renames."""
         path1, path2 = _as_text(path1), _as_text(path2)
-        is_pattern = isinstance(path1, str) and has_magic(path1) and not self.exists(path1)
-        recursive = recursive or not is_pattern  # A directory that the caller names always moves with its entries.
         if isinstance(path1, list) and isinstance(path2, list):
             if len(path1) != len(path2):
                 raise Invalid(f"cannot move {len(path1)} sources to {len(path2)} targets; pass lists of equal length")
-            pairs = [pair for one, to in zip(path1, path2) for pair in self._pair_move(f"{one}/", to, maxdepth, False)]
-        elif is_pattern or isinstance(path1, list) or isinstance(path2, list):
-            for path in path1 if isinstance(path1, list) else ():
-                if not has_magic(path):
-                    self.info(path)  # fsspec would skip a missing source.
+            pairs = [pair for one, to in zip(path1, path2) for pair in self._pair_move(one, to, maxdepth, listed=True)]
+        elif isinstance(path1, list) or isinstance(path2, list) or (has_magic(path1) and not self.exists(path1)):
+            for path in _as_list(path1):  # fsspec would skip a missing source, and the entries of a directory.
+                if not has_magic(path) and self._info(path, follow=False)["type"] == "directory" and not recursive:
+                    raise IsADirectoryError(errno.EISDIR, "pass recursive=True to move a directory in a list", path)
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:
-            pairs = self._pair_move(path1, path2, maxdepth, path2.endswith("/") or self.isdir(path2))
+            pairs, recursive = self._pair_move(path1, path2, maxdepth, listed=False), True
         with Edits(self._socket) as edits:
-            edits.move(pairs, whole=recursive and maxdepth is None)
+            edits.move(pairs, whole=isinstance(path1, str) and recursive and maxdepth is None)
 
-    def _pair_move(self, path1: str, path2: str, maxdepth: int | None, into: bool) -> list[tuple[Place, Place]]:
-        """With `into`, a file keeps its name and moves into the directory `path2`."""
+    def _pair_move(self, path1: str, path2: str, maxdepth: int | None, listed: bool) -> list[tuple[Place, Place]]:
+        """Pairs one source. If the paths come from two lists, `path2` is the new path, never the new parent."""
         source, target = self._place(path1), self._place(path2)
         if source == target:
             return [(source, target)]
-        if self.info(path1)["type"] != "directory":
-            return [(source, self._place(f"{target}/{source.path.rpartition('/')[2]}") if into else target)]
-        if self.isdir(path2) or maxdepth is not None:
-            return self._pair(path1, path2, True, maxdepth)
-        if source.volume == target.volume:
+        if not source.path:
+            raise Invalid(f"cannot move the volume {source}; use `remora volume rename`, or move {source}/*")
+        is_parent = not listed and self.isdir(path2)
+        if self._info(path1, follow=False)["type"] != "directory":
+            if is_parent or (not listed and path2.endswith("/")):
+                target = self._place(f"{target}/{source.path.rpartition('/')[2]}")
             return [(source, target)]
-        below = [path[len(str(source)) :] for path in self.find(path1, withdirs=True) if path != str(source)]
-        return [(self._place(f"{source}{path}"), self._place(f"{target}{path}")) for path in ["", *below]]
+        if is_parent or (not listed and maxdepth is not None):
+            return self._pair(path1, path2, True, maxdepth)
+        if source.volume == target.volume and not listed:
+            return [(source, target)]
+        below = {path[len(str(source)) :] for path in self.find(path1, maxdepth=maxdepth, withdirs=True)}
+        return [(self._place(f"{source}{path}"), self._place(f"{target}{path}")) for path in sorted({"", *below})]

@@ -118,7 +118,7 @@ class _Layer:
         raise NotImplementedError
 
     def commit(self) -> None:
-        """fsspec's call for a file that was opened with autocommit=False."""
+        """Publishes a file that fsspec has opened with autocommit=False."""
         self.binary.destination.end(True)
 
     def discard(self) -> None:

@@ -170,7 +170,7 @@ class Page(unittest.TestCase):
             const ask = window.fetch;
             window.fetch = async (url, options) => {
               const answer = await ask(url, options);
-              if (!/^.file.*at=/.test(url)) return answer;
+              if (!/^file[?].*at=/.test(url)) return answer;
               const data = await answer.arrayBuffer();
               return { headers: answer.headers, arrayBuffer: () => new Promise((come) => { window.letCome = () => come(data); }) };
             };

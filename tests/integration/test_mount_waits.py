@@ -98,8 +98,9 @@ print(flush=True)
             return seen[-1][0] in "SD" and seen[-4:] == [seen[-1]] * 4
         wait_for("the program waits", is_blocked)
 
-    def assert_still_waits(self, process):
-        self.assertIsNone(process.poll(), "the request that serves as a clock timed out first")
+    def assert_did_not_time_out(self, clock):
+        """A read that began first and then succeeded shows that the other requests did not end by their timeout."""
+        self.assertEqual(clock.wait(), 0)
 
     def test_cold_readers_do_not_delay_a_cached_file(self):
         files = {f"cold-{i}": os.urandom(100000) for i in range(32)}
@@ -129,7 +130,7 @@ print(flush=True)
                 process.send_signal(number)
             for process, number in programs:
                 self.assertEqual(process.wait(), -number)
-            self.assert_still_waits(clock)
+        self.assert_did_not_time_out(clock)
         wait_for("the interrupted commit is logged", lambda: "sync_interrupted" in self.cache.tail())
         for name, data in files.items():
             self.assertEqual(read(os.path.join(self.path, name)), data, name)
@@ -153,7 +154,6 @@ print(flush=True)
             self.assertEqual(programs["interrupted"][0].wait(), errno.EINTR)
             programs["killed"][0].kill()  # The kernel sends no second interrupt for this signal.
             self.assertEqual(programs["killed"][0].wait(), -signal.SIGKILL)
-            self.assert_still_waits(programs["written"][0])
         for name in reads:
             self.assertEqual((programs[name][0].stdout.readall(), programs[name][0].wait()), (files[name][:4096], 0), name)
         self.assertEqual(programs["written"][0].wait(), 0)
@@ -175,7 +175,7 @@ print(flush=True)
                 self.wait_blocked(process)
                 process.send_signal(number)
             self.assertEqual(writer.wait(), -signal.SIGKILL)
-            self.assert_still_waits(clock)
+        self.assert_did_not_time_out(clock)
         self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))
         self.assertEqual(read(os.path.join(self.path, "written")), files["written"])
 

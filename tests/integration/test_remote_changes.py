@@ -68,6 +68,11 @@ class RemoteFile(unittest.TestCase):
     def wait_released(self):
         wait_for(lambda: f"drafts are left: {self.drafts()}", lambda: not self.drafts())
 
+    def assert_set_aside(self, end):
+        quarantine = os.path.join(self.cache.data, "contents/quarantine")
+        self.assertEqual([read(os.path.join(quarantine, name))[-len(end):] for name in os.listdir(quarantine)], [end])
+        self.assertIn("draft_lost", self.cache.tail())
+
     def test_each_change_and_its_commit_fetch_a_few_chunks(self):
         self.begin(voters=3)
         changes = {"append": lambda: self.write(b"x\n"),
@@ -102,6 +107,7 @@ class RemoteFile(unittest.TestCase):
     def test_a_draft_survives_a_restart(self):
         self.begin()
         self.write(b"middle", 7 * MIB + 3)
+        self.assertEqual(self.received_chunks(), 1)
         self.restart()
         self.assert_reads(7 * MIB, 100)
         self.write(b"x\n")
@@ -124,6 +130,7 @@ class RemoteFile(unittest.TestCase):
         self.wait_released()
         self.assert_reads(0, 2 * SIZE)
 
+    @full("a variant that takes several seconds")
     def test_a_change_whose_commit_failed_is_read_whole_through_the_api(self):
         self.begin()
         self.write(b"x\n")
@@ -140,6 +147,7 @@ class RemoteFile(unittest.TestCase):
         self.commit()
         self.assertEqual(self.received_chunks(), 3)
 
+    @full("a variant that takes several seconds")
     def test_a_file_with_several_pages_of_ids_is_changed(self):
         """Each GiB has a page. Most of this file is holes."""
         self.begin()
@@ -160,6 +168,7 @@ class RemoteFile(unittest.TestCase):
             self.assertTrue(os.pread(file.fileno(), 12 * MIB, 1000 * MIB) == self.expected[:12 * MIB])
             self.assertEqual(os.pread(file.fileno(), 100, 1036 * MIB), self.expected[12 * MIB:12 * MIB + 5] + b"one\ntwo\n")
 
+    @full("a variant that takes several seconds")
     def test_a_file_larger_than_the_cache_is_changed(self):
         self.begin("--cache-size", "16M")
         self.write(b"x\n")
@@ -188,9 +197,19 @@ class RemoteFile(unittest.TestCase):
         self.cache.cli("commit", self.path)
         self.assertEqual(self.voter.cli("cat", "v", "/other").stdout, b"kept")
         self.wait_released()
-        quarantine = os.path.join(self.cache.data, "contents/quarantine")
-        self.assertEqual([read(os.path.join(quarantine, name))[-5:] for name in os.listdir(quarantine)], [b"mine\n"])
-        self.assertIn("draft_lost", self.cache.tail())
+        self.assert_set_aside(b"mine\n")
+
+    def test_a_draft_whose_record_of_ids_is_damaged_is_set_aside(self):
+        self.begin()
+        self.write(b"mine\n")
+        self.fail_to_commit()
+        self.cache.kill()
+        name, = (name for name in self.drafts() if name.endswith(".ids"))
+        os.truncate(os.path.join(self.cache.data, "contents/draft", name), 100)
+        self.restart()
+        self.assertEqual(os.stat(self.big).st_size, SIZE)
+        self.wait_released()
+        self.assert_set_aside(b"mine\n")
 
     @full("a commit that needs a chunk of the paused voter waits for its timeout")
     def test_random_changes_commits_and_restarts(self):

@@ -228,7 +228,10 @@ int draft_derived_load(struct files *files, uint64_t number)
         return rv;
     rv = read_record(fd, &derived);
     close(fd);
-    if (rv == 0)
+    if (rv ==
+        REPLICA_E_CORRUPT) /* Under an id that nothing references, it is retired, reported and set aside. */
+        derived = (struct replica_derived){.content.length = 1, .draft = number, .is_broken = true};
+    if (rv == 0 || rv == REPLICA_E_CORRUPT)
         rv = replica_draft_open(&files->base, number, &draft);
     if (rv != 0)
         return rv;

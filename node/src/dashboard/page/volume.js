@@ -156,11 +156,10 @@ export function volume(store, name, path) {
       top.update();
       if (leaf !== null) {
         leaf.update();
-      } else if (applied !== seen && seen !== -1 && loading === "" && Date.now() - loadedAt > AGAIN_MS) {
+      } else if (applied !== seen && loading === "" && Date.now() - loadedAt > AGAIN_MS) {
+        // This includes a listing that was read before the first status arrived, because a commit may lie between the two.
         if (pages === 1) load(false, true);
         else newer.hidden = false;
-      } else if (seen === -1) {
-        seen = applied;
       }
     },
     close() {

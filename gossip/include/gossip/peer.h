@@ -43,7 +43,7 @@ void gossip_peer_set_principal(struct gossip_peer *peer, const struct gossip_pri
 enum gossip_peer_request_kind {
     GOSSIP_PEER_CONTROL, /* control: the volume registry and `cluster init`; its token is set from this one */
     /* view_options (id may be zero: one is drawn; snapshot and vector are set here, and symbolic links in
-     * sub are resolved) → view id, apply_seq */
+     * sub are resolved; a REPLICA_VIEW_FIXED view is opened as given) → view id, apply_seq */
     GOSSIP_PEER_VIEW_OPEN,
     GOSSIP_PEER_VIEW_CLOSE, /* view */
     /* view, edit: called in a step until it does not return AGAIN; its result is the answer. Edits of one
@@ -214,6 +214,9 @@ uint64_t gossip_peer_behind(const struct gossip_peer *peer,
 /* Whether other nodes that can be reached hold whatever was committed to the volume. Else this store may have
  * the only copy of something. */
 bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct replica_id *volume);
+/* Whether the voters' history of the volume differs from this node's, and the node has not followed them
+ * yet. */
+bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replica_id *volume);
 /* By how much this node's clock is ahead of the others' (the middle one of the voters that last answered its
  * commits). False: no other has. */
 bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms);

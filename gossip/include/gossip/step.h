@@ -115,14 +115,16 @@ enum gossip_note_kind {
     GOSSIP_NOTE_BEHIND,
     /* replication, quorum: fetch `content` of `volume`; `store` (may be zero) surely has it */
     GOSSIP_NOTE_WANT,
-    GOSSIP_NOTE_UNWANT,    /* replication, quorum: nobody waits for `content` any more */
-    GOSSIP_NOTE_HAVE,      /* swarm: `content` is filled or complete here */
-    GOSSIP_NOTE_PIECE,     /* swarm: `bytes` of `content`, which is wanted, have arrived here */
-    GOSSIP_NOTE_NO_SPACE,  /* swarm: `content` is wanted, but this store has no space for it now */
-    GOSSIP_NOTE_PULL,      /* quorum: bring `volume` up to the vector set as its target */
-    GOSSIP_NOTE_STORED,    /* replication: deltas of `volume` were added to the log */
-    GOSSIP_NOTE_COMMITTED, /* quorum, replication: the committed vector of `volume` rose */
-    GOSSIP_NOTE_APPLIED,   /* replication: the applied vector of `volume` rose */
+    GOSSIP_NOTE_UNWANT,      /* replication, quorum: nobody waits for `content` any more */
+    GOSSIP_NOTE_HAVE,        /* swarm: `content` is filled or complete here */
+    GOSSIP_NOTE_PIECE,       /* swarm: `bytes` of `content`, which is wanted, have arrived here */
+    GOSSIP_NOTE_NO_SPACE,    /* swarm: `content` is wanted, but this store has no space for it now */
+    GOSSIP_NOTE_PULL,        /* quorum: bring `volume` up to the vector set as its target */
+    GOSSIP_NOTE_STORED,      /* replication: deltas of `volume` were added to the log */
+    GOSSIP_NOTE_COMMITTED,   /* quorum, replication: the committed vector of `volume` rose */
+    GOSSIP_NOTE_APPLIED,     /* replication: the applied vector of `volume` rose */
+    GOSSIP_NOTE_REWOUND,     /* replication: `volume` has given up its history for that of the voters */
+    GOSSIP_NOTE_VOLUME_LOST, /* control: `volume` has left the registry without having been deleted */
 };
 
 struct gossip_note {

@@ -29,6 +29,8 @@ static int load(struct gossip_control *control)
     if (rv == 0)
         rv = control_registry_load(&control->registry, control->kv);
     if (rv == 0)
+        rv = control_audit_load(control);
+    if (rv == 0)
         rv = control_log_load(control);
     if (rv != 0)
         return rv;
@@ -80,6 +82,7 @@ void gossip_control_destroy(struct gossip_control **control)
     control_snapshot_drop(&it->in);
     control_copy_drop(&it->copy);
     control_drive_stop(it);
+    free(it->audit.lost);
     free(it->pending);
     free(it->waiters);
     free(it);

@@ -17,6 +17,7 @@
  *   control_place.c      the voters of a new volume
  *   control_copy.c       copies of the registry for everybody who is not a member, …
  *   control_serve.c      … and what members give them
+ *   control_audit.c      whether a copy has the same history as the members
  *   control_change.c     changes of volumes' voters: what each step does, what seats report
  *   control_drive.c      the leader takes them from phase to phase, and begins them
  *   control_watch.c      who has been here, or gone, for how long
@@ -31,6 +32,7 @@
 #define GOSSIP_SRC_CONTROL_H
 
 #include "control/control_registry.h"
+#include "dissent.h"
 #include "replica/error.h"
 
 #define CONTROL_PENDING_MAX     1024         /* local requests under way; more are BUSY */
@@ -176,8 +178,22 @@ struct control_copy {
     uint64_t high;
     /* the pull began at 0: volumes that it does not bring were removed */
     bool whole;
+    bool replaces; /* the members have another history: what the pull brings counts, whatever its index */
     struct gossip_volume *staged;
     size_t staged_n, staged_capacity;
+};
+
+/* control_audit.c */
+struct control_lost {
+    struct replica_id id;
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+};
+struct control_audit {
+    struct dissent dissent;
+    uint64_t
+        confirmed_ms; /* wall time at which the copy was current, up to an hour before the last such time */
+    struct control_lost *lost; /* the volumes that the last pull removed although they were not deleted */
+    size_t lost_n, lost_capacity;
 };
 
 /* A local request */
@@ -267,6 +283,7 @@ struct gossip_control {
     size_t waiters_n, waiters_capacity;
 
     struct control_copy copy;
+    struct control_audit audit;
     uint64_t leave_until_ms, leave_say_ms; /* this node says that it leaves; when next */
     struct replica_id hint;                /* who a copy believes to lead; zero: unknown */
     uint64_t hint_term;
@@ -466,6 +483,27 @@ void control_serve_all(struct gossip_control *control, const struct replica_id *
                        struct gossip_update *update);
 int control_serve_message(struct gossip_control *control, const struct gossip_message *message,
                           struct gossip_update *update);
+
+/* control_audit.c */
+/* What a member says about its registry. */
+struct control_claim {
+    uint64_t index, count;
+    uint64_t fingerprint; /* 0: it has sent none */
+    bool has_leader;
+};
+uint64_t control_audit_fingerprint(const struct control_registry *registry); /* never 0 */
+int control_audit_load(struct gossip_control *control);
+/* A member has answered a pull from the copy's index. True: the copy must be replaced by this member's
+ * registry. */
+bool control_audit_hear(struct gossip_control *control, const struct replica_id *from,
+                        const struct control_claim *claim, struct gossip_update *update);
+/* A pull removes the volume from the copy. Leaves a note VOLUME_LOST unless the volume may have been
+ * deleted. */
+void control_audit_removing(struct gossip_control *control, const struct gossip_volume *volume,
+                            struct gossip_update *update);
+void control_audit_taken_over(struct gossip_control *control, struct gossip_update *update);
+/* The name that a lost volume had; borrowed until the next step. */
+const char *control_audit_lost_name(const struct gossip_control *control, const struct replica_id *volume);
 
 /* control_copy.c */
 void control_copy_timer(struct gossip_control *control, struct gossip_update *update);

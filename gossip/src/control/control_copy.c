@@ -27,6 +27,7 @@ void control_copy_drop(struct control_copy *copy)
     copy->staged_n = 0;
     copy->staged_capacity = 0;
     copy->high = 0;
+    copy->replaces = false;
     memset(&copy->source, 0, sizeof copy->source);
 }
 
@@ -145,6 +146,7 @@ struct state {
     struct gossip_configuration members;
     struct replica_id leader;
     uint64_t term, index, count, cursor, next;
+    uint64_t fingerprint; /* of the registry, if index equals cursor; 0: none */
     size_t volumes_n;
 };
 
@@ -173,6 +175,11 @@ static int read_state(const struct gossip_message *message, struct control_input
             volume.index > state.next)
             return REPLICA_E_MALFORMED;
         last = volume.index;
+    }
+    if (ret_input->rest > 0 &&
+        replica_pack_peek(reader) == REPLICA_PACK_INT) { /* earlier versions end before it */
+        replica_pack_read_uint(reader, UINT64_MAX, &state.fingerprint);
+        ret_input->rest--;
     }
     if (control_close(ret_input) != 0 || replica_id_is_zero(&ret_input->cluster) ||
         (state.index > state.cursor && (state.next > state.index || state.next <= state.cursor)))
@@ -218,29 +225,37 @@ static size_t count_after(const struct gossip_control *control)
     return n;
 }
 
-static void take_over(struct gossip_control *control, uint64_t index, struct gossip_update *update)
+static void take_over(struct gossip_control *control, const struct state *state, struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
     struct control_registry *registry = &control->registry;
     assert(!control->keeps_log); /* a member's registry comes from its log alone */
-    assert(index > control->registry.index);
+    assert(state->index > control->registry.index || copy->replaces);
+    control->audit.lost_n = 0;
     for (size_t i = copy->whole ? registry->n : 0; i > 0; i--) {
         struct replica_id id = registry->by_id[i - 1]->id;
         if (is_staged(copy, &id))
             continue;
+        control_audit_removing(control, registry->by_id[i - 1], update);
         control_registry_erase_volume(&id, update);
         control_registry_remove(registry, &id);
     }
     for (size_t i = 0; i < copy->staged_n; i++) {
         const struct gossip_volume *known = control_registry_find(registry, &copy->staged[i].id);
-        if (known != NULL && known->index == copy->staged[i].index)
+        if (known != NULL && known->index == copy->staged[i].index && !copy->replaces)
             continue;
         if (control_registry_put(registry, &copy->staged[i]) != 0)
             update->failed = true;
         control_registry_write_volume(&copy->staged[i], update);
         gossip_update_note(update, GOSSIP_NOTE_VOLUME, &copy->staged[i].id, NULL, NULL);
     }
-    registry->index = index;
+    registry->index = state->index;
+    if (copy->replaces) { /* the members and the term may have gone back, too */
+        registry->members = state->members;
+        control_members_refresh(control);
+        control->hint_term = 0;
+    }
+    control_audit_taken_over(control, update);
     control_registry_write_state(registry, update);
     control_copy_news(control, update);
 }
@@ -250,7 +265,7 @@ static void finish_copy(struct gossip_control *control, const struct state *stat
 {
     struct replica_id source = control->copy.source;
     if (count_after(control) == state->count) {
-        take_over(control, state->index, update);
+        take_over(control, state, update);
         end_pull(control);
     } else if (!control->copy.whole)
         begin_pull(control, &source, true, update);
@@ -305,8 +320,12 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
                       const struct state *state, struct replica_pack_reader *volumes,
                       struct gossip_update *update)
 {
+    const struct control_claim claim = {.index = state->index,
+                                        .count = state->count,
+                                        .fingerprint = state->fingerprint,
+                                        .has_leader = !replica_id_is_zero(&state->leader)};
     struct control_copy *copy = &control->copy;
-    if (!replica_id_is_zero(&state->leader))
+    if (claim.has_leader)
         copy->answered_ms = control->now_ms;
     if (control->keeps_log) {
         end_pull(control);
@@ -317,7 +336,13 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
     follow_hint(control, state);
     if (!replica_id_equal(&copy->source, from) || state->cursor != copy->cursor)
         return 0;
-    if (state->index <= control->registry.index ||
+    if (!copy->whole && state->cursor == control->registry.index &&
+        control_audit_hear(control, from, &claim, update)) {
+        begin_pull(control, from, true, update);
+        copy->replaces = true;
+        return 0;
+    }
+    if (state->index <= (copy->replaces ? state->cursor : control->registry.index) ||
         state->index < copy->high) { /* it is not ahead of this copy, or it was set up anew */
         end_pull(control);
         return 0;

@@ -254,6 +254,7 @@ void control_members_learn(struct gossip_control *control, const struct gossip_c
         (control->keeps_log && hears_leader(control, LOST_ELECTIONS)))
         return;
     control->registry.members = *members;
+    memset(&control->audit.dissent, 0, sizeof control->audit.dissent); /* it was of other seats */
     if (control->keeps_log)
         drop_log(control, update);
     else {

@@ -58,7 +58,7 @@ static void serve(struct gossip_control *control, const struct replica_id *to, u
     if (member && cursor < control->registry.index &&
         pack_changed(&control->registry, cursor, &items, &n, &next) != 0)
         update->failed = true;
-    control_message_begin(control, &payload, CONTROL_STATE_FIELDS);
+    control_message_begin(control, &payload, CONTROL_STATE_FIELDS + 1);
     control_record_pack_members(&payload, &control->registry.members);
     replica_pack_id(&payload, member ? &control->leader : &control->hint);
     replica_pack_uint(&payload, member ? control->term : control->hint_term);
@@ -68,6 +68,9 @@ static void serve(struct gossip_control *control, const struct replica_id *to, u
     replica_pack_uint(&payload, next);
     replica_pack_array(&payload, n);
     replica_buffer_append(&payload, items.data, items.size);
+    replica_pack_uint(&payload, member && cursor == control->registry.index
+                                    ? control_audit_fingerprint(&control->registry)
+                                    : 0);
     replica_buffer_close(&items);
     control_send(to, CONTROL_STATE, &payload, true, update);
 }

@@ -13,6 +13,7 @@
 
 #include "replica/mutant.h"
 #include "replication/image.h"
+#include "replication/rescue.h"
 
 #include <assert.h>
 
@@ -49,6 +50,7 @@ bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct 
 struct naming {
     const struct gossip_peer *peer;
     bool is_elsewhere;
+    bool is_rescued; /* the cluster has lost one of these volumes, or some of its commits */
 };
 
 static int is_kept_for(void *context, const struct replica_id *volume)
@@ -56,6 +58,9 @@ static int is_kept_for(void *context, const struct replica_id *volume)
     struct naming *naming = context;
     const struct gossip_peer *peer = naming->peer;
     naming->is_elsewhere = naming->is_elsewhere || gossip_peer_is_held_elsewhere(peer, volume);
+    if (gossip_control_volume(peer->control, volume) == NULL ? rescue_find(peer->views, volume) != NULL
+                                                             : gossip_peer_is_diverged(peer, volume))
+        naming->is_rescued = true;
     return gossip_control_has_seat(peer->control, volume, &peer->self) ? 1 : 0;
 }
 
@@ -81,7 +86,7 @@ int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *con
         rv = peer_pins_keep(peer, content, &pinned);
     else if (rv > 0)
         *ret_kept = PEER_KEPT_BY_SEAT;
-    if (rv == 0)
+    if (rv == 0 && !naming.is_rescued)
         *ret_kept = pinned ? PEER_KEPT_BY_PIN : naming.is_elsewhere ? PEER_CACHED : PEER_KEPT_ALONE;
     return rv > 0 ? 0 : rv;
 }

@@ -231,6 +231,13 @@ uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica
     return behind;
 }
 
+bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct gossip_volume *entry = gossip_control_volume(peer->control, volume);
+    return attached != NULL && entry != NULL && audit_is_disputed(attached, &entry->configuration);
+}
+
 uint64_t gossip_peer_malformed(const struct gossip_peer *peer)
 {
     return peer->malformed;

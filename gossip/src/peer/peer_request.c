@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/rewind.h"
 
 #include <assert.h>
 #include <string.h>
@@ -51,6 +52,15 @@ static struct peer_edit *next_edit(struct gossip_peer *peer)
             return &peer->edits[i];
 }
 
+static int close_some(const struct gossip_peer *peer, struct replica_view *view, struct gossip_update *update)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const int rv = options->flags & REPLICA_VIEW_RESCUE
+                       ? replica_rewind_release(peer->log, &options->id, &update->log)
+                       : 0;
+    return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
+}
+
 /* One call of one edit in a step: what it wrote must be applied before the next one reads. */
 int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
 {
@@ -66,7 +76,7 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
     if (view == NULL)
         rv = edit->closing ? 0 : REPLICA_E_NOTFOUND;
     else if (edit->closing)
-        rv = replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
+        rv = close_some(peer, view, update);
     else if (edit->token == 0)
         rv = REPLICA_E_CANCELLED;
     else
@@ -98,7 +108,17 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
     struct replica_view *view = options.label[0] == '\0'
                                     ? NULL
                                     : replica_view_find_label(peer->views, &options.volume, options.label);
-    if (view != NULL) { /* attached to again: it keeps its snapshot until it is reloaded */
+    if (view == NULL && replica_id_is_zero(&options.id))
+        gossip_random_id(&peer->random, &options.id);
+    if (view == NULL &&
+        options.flags & REPLICA_VIEW_FIXED) { /* its snapshot is given, so no voter is asked */
+        const int rv = replica_view_open(peer->views, &options, &update->log, &view);
+        if (rv != 0) {
+            quorum_answer_code(update, request->token, rv, replica_error_text(rv), false);
+            return 0;
+        }
+    }
+    if (view != NULL) { /* or attached to again: it keeps its snapshot until it is reloaded */
         const struct replica_view_info *info = replica_view_info(view);
         struct replica_buffer payload;
         replica_buffer_init(&payload);
@@ -109,8 +129,6 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
         replica_buffer_close(&payload);
         return 0;
     }
-    if (replica_id_is_zero(&options.id))
-        gossip_random_id(&peer->random, &options.id);
     return gossip_quorum_step(&peer->quorum, &e, update);
 }
 

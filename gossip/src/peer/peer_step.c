@@ -6,7 +6,9 @@
  * is dropped with the whole update. */
 #include "peer/peer.h"
 
+#include "control/control.h"
 #include "replica/error.h"
+#include "replication/rescue.h"
 
 #include <assert.h>
 
@@ -119,6 +121,19 @@ static int attach_if_seated(struct gossip_peer *peer, const struct replica_id *v
     return rv == REPLICA_E_NOSPACE ? 0 : rv; /* it takes no part in what it cannot hold */
 }
 
+/* The rescue keeps the replica from being erased like that of a deleted volume. */
+static int rescue_lost(struct gossip_peer *peer, const struct replica_id *volume,
+                       struct gossip_update *update)
+{
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    struct replica_id view;
+    const int rv = attached == NULL
+                       ? 0
+                       : rescue_open(&peer->replication, attached,
+                                     control_audit_lost_name(peer->control, volume), update, &view);
+    return rv == REPLICA_E_NOSPACE ? 0 : rv;
+}
+
 static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *event,
                    const struct gossip_note *note, struct gossip_update *update)
 {
@@ -162,6 +177,10 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_COMMITTED, event, note, update);
     case GOSSIP_NOTE_APPLIED:
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_APPLIED, event, note, update);
+    case GOSSIP_NOTE_REWOUND:
+        return to_quorum(peer, GOSSIP_QUORUM_EVENT_REWOUND, event, note, update);
+    case GOSSIP_NOTE_VOLUME_LOST:
+        return rescue_lost(peer, &note->volume, update);
     }
     return 0;
 }

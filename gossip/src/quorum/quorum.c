@@ -187,6 +187,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         return rv;
     if (event->kind == GOSSIP_QUORUM_EVENT_TIMER && !quorum->lost)
         quorum_amnesia_look_for_twin(quorum, event->time, update);
+    if (event->kind == GOSSIP_QUORUM_EVENT_TIMER)
+        quorum_audit_tick(quorum, event->time, update);
     rv = quorum_voter_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_writer_event(quorum, event, update);

@@ -5,6 +5,7 @@
  *   quorum_reader.c   a reload; quorum_reader_end.c is how it ends
  *   quorum_offer.c    contents on their way to the voters before commit is called
  *   quorum_change.c   what a change of voters does to a volume here
+ *   quorum_audit.c    whether a cache has the same history as the voters
  *   quorum_check.c    what must hold between any two steps
  *
  * A node may be writer, voter and reader of one volume at the same time. It then sends itself the same
@@ -46,7 +47,7 @@ enum quorum_message {
     /* writer → voter: volume, epoch, phase, contents that a commit will name soon, contents that none will */
     QUORUM_OFFER,
     /* voter → reader or coordinator: volume, round (0: an ack), epoch, phase, held, committed, the sender's
-     * mark */
+     * mark; for a reader also the two items of its fingerprint */
     QUORUM_HELD,
     QUORUM_REFUSED, /* voter → reader: volume, round, code */
     QUORUM_ABANDON, /* writer → voter: volume, commit: given up, and nobody was asked to mint it */
@@ -85,9 +86,10 @@ struct reload {
     gossip_seat_set refused;  /* in this round */
     gossip_seat_set heard;    /* in any round: held is what it said last */
     struct replica_vector held[GOSSIP_SEATS_MAX];
-    struct replica_vector join; /* what this reload must show; valid once joined */
-    bool joined, asked_again;   /* asked_again: the voters were told to bring the join to a majority */
-    bool stays, has_target;     /* gossip_peer_request */
+    struct replica_vector applied; /* on this node when the round began: the join must cover it */
+    struct replica_vector join;    /* what this reload must show; valid once joined */
+    bool joined, asked_again;      /* asked_again: the voters were told to bring the join to a majority */
+    bool stays, has_target;        /* gossip_peer_request */
     struct gossip_snapshot target;
     bool moved; /* the snapshot has begun to move from `before` */
     uint64_t before;
@@ -173,7 +175,8 @@ enum gossip_quorum_event_kind {
     GOSSIP_QUORUM_EVENT_DAMAGED,  /* content: it was here, and is not any more */
     GOSSIP_QUORUM_EVENT_COMMITTED,
     GOSSIP_QUORUM_EVENT_APPLIED,
-    GOSSIP_QUORUM_EVENT_SYNCED, /* after replication's own */
+    GOSSIP_QUORUM_EVENT_REWOUND, /* volume: it has given up its history for that of the voters */
+    GOSSIP_QUORUM_EVENT_SYNCED,  /* after replication's own */
     GOSSIP_QUORUM_EVENT_FAILED,
 };
 struct gossip_quorum_event {
@@ -244,6 +247,13 @@ bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *vol
 void quorum_count_all_held(const struct attached_volume *attached, struct replica_vector *ret_held);
 /* Whether this store minted that commit, and waits for a majority to hold it. */
 bool quorum_mint_awaits_majority(const struct attached_volume *attached, const struct replica_id *commit);
+
+/* quorum_audit.c: begins and continues the audits that are due. */
+void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, struct gossip_update *update);
+/* A seat has answered a round under the current configuration. */
+void quorum_audit_hear(struct attached_volume *attached, int seat, uint64_t round,
+                       const struct replica_vector *held, const struct replica_vector *committed,
+                       struct gossip_update *update);
 
 /* quorum_check.c: aborts if something does not hold that always must. For tests: after each step. */
 void quorum_check_invariants(const struct gossip_quorum *quorum);

@@ -64,9 +64,14 @@ int quorum_change_follow(struct gossip_quorum *quorum, struct attached_volume *a
     const struct gossip_configuration *configuration = &volume->configuration;
     struct attached_voting *voting = attached->voting;
     struct replica_vector before = replica_volume_state(attached->volume)->committed;
-    int rv =
-        attached_volume_end(attached, configuration, &quorum->table->self,
-                            voting == NULL ? NULL : keep_discarded, voting, &update->reads, &update->log);
+    int rv;
+    audit_follow_change(attached, configuration, &quorum->table->self, update);
+    if (attached->audit.foreign) { /* this configuration says nothing about the deltas that are here */
+        hold_nothing(attached, update);
+        return 0;
+    }
+    rv = attached_volume_end(attached, configuration, &quorum->table->self,
+                             voting == NULL ? NULL : keep_discarded, voting, &update->reads, &update->log);
     if (rv != 0)
         return rv;
     if (!gossip_configuration_has_seat(configuration, &quorum->table->self)) {

@@ -24,7 +24,7 @@ void quorum_hold_send(const struct attached_volume *attached,
         return;
     quorum_amnesia_prove(attached, configuration->epoch, held, &proof);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 7);
+    replica_pack_array(&payload, round == 0 ? 7 : 9);
     replica_pack_id(&payload, &attached->id);
     replica_pack_uint(&payload, round);
     replica_pack_uint(&payload, configuration->epoch);
@@ -32,6 +32,8 @@ void quorum_hold_send(const struct attached_volume *attached,
     replica_vector_pack(&payload, held);
     replica_vector_pack(&payload, &state->committed);
     replica_proof_pack(&payload, &proof);
+    if (round != 0)
+        audit_pack_fingerprint(attached, &payload);
     gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_HELD, &payload, true);
     replica_buffer_close(&payload);
 }

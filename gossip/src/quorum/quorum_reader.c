@@ -89,9 +89,13 @@ static int start_round(struct gossip_quorum *quorum, struct reload *reload, stru
                        struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &reload->volume);
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &reload->volume);
     assert(reload->phase == RELOAD_ASKING);
     if (volume == NULL)
         return 0;
+    replica_vector_clear(&reload->applied);
+    if (attached != NULL && audit_applies(attached))
+        reload->applied = replica_volume_state(attached->volume)->applied;
     reload->round = ++quorum->rounds;
     reload->answered = reload->refused = 0;
     if (reload->epoch != volume->configuration.epoch ||
@@ -125,6 +129,28 @@ static int follow_change(struct gossip_quorum *quorum, struct reload *reload, st
     return start_round(quorum, reload, time, update);
 }
 
+/* This node has followed the voters into another history: what the reload had learnt is void. */
+static int follow_rewind(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
+                         struct gossip_update *update)
+{
+    if (reload->mode == GOSSIP_RELOAD_LOCAL)
+        return 0;
+    reload->phase = RELOAD_ASKING;
+    reload->progress_at_ms = time.now_ms;
+    return start_round(quorum, reload, time, update);
+}
+
+/* Whether the reload must wait for an audit (replication/audit.h), because this node may have another
+ * history. */
+static bool awaits_audit(const struct gossip_quorum *quorum, const struct reload *reload)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &reload->volume);
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &reload->volume);
+    return reload->mode != GOSSIP_RELOAD_LOCAL && attached != NULL && volume != NULL &&
+           (audit_is_disputed(attached, &volume->configuration) ||
+            (attached->audit.doubted && attached->audit.dissent.contradicts != 0));
+}
+
 /* Ends the reload if what it must show is applied here. */
 static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                       struct gossip_update *update)
@@ -139,7 +165,7 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
         reload->progress_at_ms = time.now_ms;
     }
     if ((!replica_vector_covers(&state->applied, &reload->join) && !REPLICA_MUTANT(RELOAD_BEFORE_APPLIED)) ||
-        has_said_enough(update))
+        awaits_audit(quorum, reload) || has_said_enough(update))
         return 0;
     return reload->open ? quorum_reader_end_open(quorum, reload, attached, update)
                         : quorum_reader_end_reload(quorum, reload, attached, update);
@@ -173,6 +199,20 @@ static int start_applying(struct gossip_quorum *quorum, struct reload *reload,
 
 /* Answers */
 
+/* Whether the join has all that this node had applied before it asked. Any honest majority of one history
+ * holds that, so otherwise the reload waits for more answers, and an audit is due. */
+static bool covers_applied(struct gossip_quorum *quorum, const struct reload *reload,
+                           const struct gossip_configuration *configuration, struct gossip_update *update)
+{
+    struct replica_vector join = reload->join;
+    (void)gossip_configuration_take(configuration, &join);
+    if (replica_vector_covers(&join, &reload->applied))
+        return true;
+    attached_volume_find(quorum->table, &reload->volume)->audit.doubted = true;
+    update->again = true;
+    return false;
+}
+
 /* Whether the answers are enough: for the join, and then for each dot of it to be held by a majority. */
 static int weigh(struct gossip_quorum *quorum, struct reload *reload,
                  const struct gossip_configuration *configuration, struct gossip_time time,
@@ -189,6 +229,8 @@ static int weigh(struct gossip_quorum *quorum, struct reload *reload,
         for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
             if (reload->answered >> i & 1 && replica_vector_join(&reload->join, &reload->held[i]) != 0)
                 return REPLICA_E_MALFORMED;
+        if (!covers_applied(quorum, reload, configuration, update))
+            return 0;
         reload->joined = true;
         reload->asked_again = false;
     }
@@ -229,6 +271,8 @@ struct answer {
     uint64_t round, epoch, phase;
     struct replica_vector held, committed;
     struct attached_word word; /* as it was said */
+    struct audit_fingerprint fingerprint;
+    bool has_fingerprint; /* an ack has none, nor has the answer of an earlier version */
 };
 
 static int read_answer(const struct gossip_message *message, struct answer *ret_answer)
@@ -246,6 +290,9 @@ static int read_answer(const struct gossip_message *message, struct answer *ret_
     ret_answer->word = (struct attached_word){.epoch = ret_answer->epoch, .held = ret_answer->held};
     if (n > 6)
         replica_proof_read(&reader, &ret_answer->word.proof);
+    ret_answer->has_fingerprint = n > 8;
+    if (ret_answer->has_fingerprint)
+        (void)audit_read_fingerprint(&reader, &ret_answer->fingerprint);
     return reader.failed || n < 6 ? REPLICA_E_MALFORMED : 0;
 }
 
@@ -304,6 +351,11 @@ int quorum_reader_receive_held(struct gossip_quorum *quorum, const struct gossip
                      answer.phase != (uint64_t)volume->configuration.phase) &&
                     !REPLICA_MUTANT(RELOAD_IN_ANY_PHASE)))
         return rv;
+    if (answer.round != 0)
+        audit_hear_fingerprint(quorum->replication, attached, from,
+                               answer.has_fingerprint ? &answer.fingerprint : NULL, event->time.now_ms,
+                               update);
+    quorum_audit_hear(attached, seat, answer.round, &answer.held, &answer.committed, update);
     return count_answer(quorum, volume, seat, &answer, event->time, update);
 }
 
@@ -399,6 +451,11 @@ static int request(struct gossip_quorum *quorum, const struct gossip_quorum_even
         quorum_answer_code(update, event->token, REPLICA_E_NOTFOUND, "no such view", false);
         return 0;
     }
+    if (!open && replica_view_info(view)->options.flags & REPLICA_VIEW_FIXED) {
+        quorum_answer_code(update, event->token, REPLICA_E_REFUSED,
+                           "a rescued copy never changes, so it cannot be reloaded", false);
+        return 0;
+    }
     entry = gossip_control_volume(quorum->control,
                                   open ? &event->options->volume : &replica_view_info(view)->options.volume);
     if (entry == NULL || (entry->deleted && event->mode != GOSSIP_RELOAD_LOCAL)) {
@@ -454,7 +511,12 @@ static bool is_unheard_of(const struct gossip_quorum *quorum, const struct reloa
 
 static void expire(struct gossip_quorum *quorum, struct reload *reload, struct gossip_update *update)
 {
-    if (is_unheard_of(quorum, reload))
+    if (awaits_audit(quorum, reload))
+        quorum_reader_end_fail(quorum, reload, REPLICA_E_UNAVAILABLE,
+                               "this node has another history of the volume than its voters, and has not "
+                               "followed them yet; `remora doctor` says what to do",
+                               update);
+    else if (is_unheard_of(quorum, reload))
         quorum_reader_end_fail(
             quorum, reload, REPLICA_E_NOTFOUND,
             "no voter that answers holds the commit that the token names; the old snapshot stays", update);
@@ -498,6 +560,9 @@ int quorum_reader_event(struct gossip_quorum *quorum, const struct gossip_quorum
         else if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME &&
                  replica_id_equal(&reload->volume, &event->volume))
             rv = follow_change(quorum, reload, event->time, update);
+        else if (event->kind == GOSSIP_QUORUM_EVENT_REWOUND &&
+                 replica_id_equal(&reload->volume, &event->volume))
+            rv = follow_rewind(quorum, reload, event->time, update);
         else if (event->kind == GOSSIP_QUORUM_EVENT_APPLIED &&
                  replica_id_equal(&reload->volume, &event->volume))
             rv = try_finish(quorum, reload, event->time, update);

@@ -76,7 +76,9 @@ static int take_seat(const struct gossip_quorum *quorum, struct attached_volume 
 
 static bool is_seated(const struct gossip_quorum *quorum, const struct gossip_volume *volume)
 {
-    return !quorum->failed && !quorum->lost && quorum->self.role == GOSSIP_ROLE_VOTER &&
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &volume->id);
+    return !quorum->failed && !quorum->lost && (attached == NULL || !attached->audit.unchecked) &&
+           quorum->self.role == GOSSIP_ROLE_VOTER &&
            gossip_configuration_has_seat(&volume->configuration, &quorum->table->self);
 }
 
@@ -310,7 +312,8 @@ int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_
         volume = gossip_control_volume(quorum->control, &attached->id);
         if (volume == NULL)
             continue;
-        if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME || event->kind == GOSSIP_QUORUM_EVENT_START)
+        if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME || event->kind == GOSSIP_QUORUM_EVENT_START ||
+            event->kind == GOSSIP_QUORUM_EVENT_REWOUND)
             rv = quorum_change_follow(quorum, attached, volume, update);
         if (rv == 0 && !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
             rv = resign(quorum, attached, event, update);

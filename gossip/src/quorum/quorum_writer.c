@@ -13,9 +13,10 @@
  * drafts, and the answer that nothing happened leaves once that is durable. The stamp is fixed once and
  * journalled, and the first request to mint waits until it is synced.
  *
- * Invariant: a commit with a stamp is never thawed, unless a voter says that it has expired. It is driven
- * under the same id and stamp until its fate is known, whatever its callers were told, and across restarts.
- * When the voters change it goes back from MINTING to PREPARING. */
+ * Invariant: a commit with a stamp is never thawed, unless a voter says that it has expired, or the voters
+ * have lost what it depends on. It is driven under the same id and stamp until its fate is known, whatever
+ * its callers were told, and across restarts. When the voters change it goes back from MINTING to
+ * PREPARING. */
 #include "quorum/quorum_writer.h"
 
 #include "replica/error.h"
@@ -262,6 +263,25 @@ static int follow_change(struct gossip_quorum *quorum, struct commit *commit,
         volume == NULL || is_current(commit, volume))
         return 0;
     return quorum_writer_prepare_start(quorum, commit, event, update);
+}
+
+/* This node has given up its history for that of the voters. A proposal that depends on the former history
+ * would never be minted, so the drafts are thawed and committed again, for the same callers. */
+static int follow_rewind(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    struct replica_delta delta;
+    if (view == NULL || commit->again || commit->phase == COMMIT_SETTLING || commit->phase == COMMIT_APPLYING)
+        return 0;
+    if (!replica_stamp_is_zero(&commit->stamp) &&
+        replica_delta_decode(commit->proposal.data, commit->proposal.size, &delta) == 0 &&
+        replica_vector_covers(&replica_volume_state(attached->volume)->applied, &delta.deps))
+        return 0;               /* the voters can mint it, and may have */
+    if (commit->callers_n == 0) /* its callers were told that the node keeps trying */
+        commit->callers[commit->callers_n++] = (struct commit_caller){.token = 0, .timeout_ms = UINT32_MAX};
+    commit->again = update->again = true;
+    return replica_view_commit_thaw(view, &update->log);
 }
 
 /* Callers wait here for an earlier commit of their view. If that makes no progress they are told UNAVAILABLE
@@ -535,6 +555,9 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
         else if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME &&
                  replica_id_equal(&commit->volume, &event->volume))
             rv = follow_change(quorum, commit, event, update);
+        else if (event->kind == GOSSIP_QUORUM_EVENT_REWOUND &&
+                 replica_id_equal(&commit->volume, &event->volume))
+            rv = follow_rewind(quorum, commit, update);
         else if (event->kind == GOSSIP_QUORUM_EVENT_TIMER)
             rv = advance(quorum, commit, event, update);
         else if (event->kind == GOSSIP_QUORUM_EVENT_APPLIED && commit->phase == COMMIT_APPLYING &&

@@ -5,6 +5,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/rewind.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -233,9 +234,12 @@ static int begin_parts(struct gossip_quorum *quorum, struct commit *commit, stru
 static int list_changes(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                         struct gossip_update *update)
 {
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
     int rv = replica_view_commit_ops(view, &commit->position, BUILD_OPS_MAX, &commit->ops, &commit->op_count,
                                      &commit->byte_count);
     update->reads += BUILD_OPS_MAX / 2;
+    if (rv == 0 && attached != NULL && commit->op_count > 0)
+        rv = replica_rewind_complete_ops(attached->volume, &commit->ops, &commit->op_count);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
     if (commit->ops.size > REPLICA_OPS_SIZE_MAX)

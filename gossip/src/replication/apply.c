@@ -38,8 +38,10 @@ static int apply_some(struct attached_volume *attached, const struct gossip_repl
         gossip_update_wake(update, attached->wanted_ms);
         gossip_update_note(update, GOSSIP_NOTE_WANT, &attached->id, NULL, &wanted);
     }
-    if (replica_volume_state(attached->volume)->applied_seq != before)
+    if (replica_volume_state(attached->volume)->applied_seq != before) {
+        audit_note_applied(attached, update);
         gossip_update_note(update, GOSSIP_NOTE_APPLIED, &attached->id, NULL, NULL);
+    }
     if (attached->applying)
         update->again = true;
     return 0;
@@ -109,7 +111,7 @@ int apply_map_synced(struct gossip_replication *replication, struct gossip_updat
     replication->map_syncing = false;
     update->again = true; /* others may have waited to ask */
     for (size_t i = 0; i < replication->table->n; i++) {
-        int rv = image_map_synced(replication->table->items[i], update);
+        int rv = image_map_synced(replication, replication->table->items[i], update);
         if (rv != 0)
             return rv;
         if (!replication->table->items[i]->checkpointing)

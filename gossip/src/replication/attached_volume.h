@@ -6,6 +6,7 @@
 #include "gossip/control.h"
 #include "replica/closure.h"
 #include "replica/volume.h"
+#include "replication/audit.h"
 
 #define ATTACHED_MAX GOSSIP_VOLUMES_MAX /* volumes one node replicates; each holds some KB */
 /* nodes remembered that read a volume; beyond, the one remembered first is forgotten */
@@ -89,6 +90,7 @@ struct attached_volume {
     struct attached_image *image; /* being taken; NULL: none */
     struct attached_floor floor;
     struct attached_trim trim;
+    struct attached_audit audit;
     /* quorum */
     struct attached_peer *peers; /* at most GOSSIP_SEATS_MAX */
     size_t peers_n, peers_capacity;

@@ -158,7 +158,8 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
     attached_volume_note_reader(attached, &from->store, readable);
     if (!readable)
         return REPLICA_E_DENIED;
-    if (!replication_take_vectors(replication, &pull.volume, &from->store, &pull.have, NULL, update))
+    if (attached->audit.unchecked ||
+        !replication_take_vectors(replication, &pull.volume, &from->store, &pull.have, NULL, update))
         return 0;
     if (should_offer_image(replication, attached, &pull)) {
         image_offer(attached, &from->store, update);
@@ -175,7 +176,8 @@ int deltas_push(struct gossip_replication *replication, struct attached_volume *
     struct replica_buffer records;
     size_t count = 0;
     int rv = 0;
-    if (!gossip_control_has_seat(replication->control, &attached->id, &replication->self))
+    if (!gossip_control_has_seat(replication->control, &attached->id, &replication->self) ||
+        attached->audit.unchecked)
         return 0;
     replica_buffer_init(&records);
     for (size_t i = 0; i < state->committed.n && rv == 0; i++) {
@@ -318,6 +320,8 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
     if (image_is_coming(attached) ||
         !replication_take_vectors(replication, &deltas.volume, from, &deltas.committed, NULL, update))
         return 0;
+    if (audit_blocks_deltas(attached))
+        return image_receive_nothing(replication, attached, event, &deltas.committed, update);
     before = replica_volume_state(attached->volume)->stored;
     rv = store_deltas(replication, attached, &deltas, &records, update);
     if (rv == 0)

@@ -4,8 +4,10 @@
  *      │           │                      │
  *      └───────────┴──────────────────────┴─give up─▶ CLEARING ──▶ DROPPING ──▶ the pull begins anew
  *
+ *   FORGETTING comes first if the image replaces the state (audit.h): the known commit ids leave the log
  *   TAKING     one part was asked for, and is asked for again until its giver is given up
  *   MERGING    it has come, and goes into the map, a piece in each step
+ *   RESCUING   follows the last part of such an image: the state that the rescue is to show is searched for
  *   SYNCING    all parts are in the map; they count once that is durable
  *   CLEARING   what came so far leaves the map, also what an earlier life has left there
  *   DROPPING   … and the log is told so once that is durable
@@ -16,17 +18,23 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/rewind.h"
+#include "replication/rescue.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define MARK_LOOK_MS 10 /* between checks whether the mark of a replacing image is durable */
+
 enum image_phase {
-    IMAGE_TAKING,   /* a part was asked for */
-    IMAGE_MERGING,  /* a part has come, and is merged piece by piece */
-    IMAGE_SYNCING,  /* all parts are in the map, which is being synced */
-    IMAGE_CLEARING, /* given up, or left by an earlier life: its parts leave the map */
-    IMAGE_DROPPING, /* the cleared map is being synced */
+    IMAGE_FORGETTING, /* the commit ids of the history that is given up leave the log */
+    IMAGE_TAKING,     /* a part was asked for */
+    IMAGE_MERGING,    /* a part has come, and is merged piece by piece */
+    IMAGE_RESCUING,   /* a replacing image is merged, and the snapshot for the rescue is searched for */
+    IMAGE_SYNCING,    /* all parts are in the map, which is being synced */
+    IMAGE_CLEARING,   /* given up, or left by an earlier life: its parts leave the map */
+    IMAGE_DROPPING,   /* the cleared map is being synced */
 };
 
 struct attached_image {
@@ -39,8 +47,15 @@ struct attached_image {
     size_t position_n;
     unsigned tries;
     uint64_t deadline_ms;
+    uint64_t mark_batch; /* the batch that has the image's mark in the log */
+    uint64_t rescue_seq; /* from RESCUING on: the snapshot for the rescue */
     bool sync_asked;
 };
+
+static bool replaces(const struct attached_image *image)
+{
+    return !replica_id_is_zero(&image->progress.rescue);
+}
 
 static uint64_t lacking(const struct replica_vector *committed, const struct replica_vector *have)
 {
@@ -147,38 +162,105 @@ static bool is_ready(const struct attached_volume *attached)
     return state->applied_seq >= attached->loaded_seq || attached->wanted.length > 0 || state->map_lost;
 }
 
+/* Whether the image that this seat offers is to be taken now. */
+static bool is_wanted(const struct attached_volume *attached, const struct replica_id *from,
+                      const struct replica_image *offered)
+{
+    if (!replica_id_equal(&attached->source, from) || image_is_coming(attached) || !is_ready(attached))
+        return false;
+    return attached->audit.phase == AUDIT_FOLLOWING
+               ? replica_rewind_can_begin(attached->volume)
+               : !audit_blocks_deltas(attached) && replica_image_can_begin(attached->volume, offered);
+}
+
+/* An image that cannot begin now will be offered again. */
+static int begin_image(struct gossip_replication *replication, struct attached_volume *attached,
+                       const struct gossip_replication_event *event, const struct replica_image *offered,
+                       struct gossip_update *update)
+{
+    const bool following = attached->audit.phase == AUDIT_FOLLOWING;
+    struct attached_image *image = calloc(1, sizeof *image);
+    struct replica_id rescue = {{0}};
+    int rv = image == NULL ? REPLICA_E_NOMEM : 0;
+    if (rv == 0 && following)
+        rv = rescue_open(replication, attached,
+                         gossip_control_volume(replication->control, &attached->id)->name, update, &rescue);
+    if (rv == 0)
+        rv = replica_image_begin(attached->volume, offered, &image->progress, &update->reads, &update->log);
+    if (rv != 0) {
+        free(image);
+        return rv == REPLICA_E_AGAIN || rv == REPLICA_E_NOSPACE ? 0 : rv;
+    }
+    replica_buffer_init(&image->part);
+    image->progress.rescue = rescue;
+    image->rescue_seq = replica_volume_state(attached->volume)->applied_seq;
+    image->mark_batch = event->batch;
+    image->source = event->message.from->store;
+    image->image = *offered;
+    image->phase = following ? IMAGE_FORGETTING : IMAGE_TAKING;
+    attached->image = image;
+    if (following)
+        update->again = update->sync = true;
+    else
+        ask_for_part(replication, attached, event->time, update);
+    return 0;
+}
+
 int image_receive_offer(struct gossip_replication *replication, struct attached_volume *attached,
                         const struct gossip_replication_event *event, struct replica_pack_reader *reader,
                         struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store;
-    struct attached_image *image;
+    struct audit_fingerprint fingerprint;
     struct replica_image offered;
-    int rv;
     if (replica_image_read(reader, &offered) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_control_from_seat(replication->control, &attached->id, event->message.from))
         return REPLICA_E_DENIED; /* a state names no signers: only a voter's word stands for it */
-    if (!replication_take_vectors(replication, &attached->id, from, &offered.applied, NULL, update))
+    fingerprint = audit_fingerprint_of(&offered.applied, &offered.totals);
+    if (audit_take_probe(replication, attached, from, &fingerprint, update) ||
+        !replication_take_vectors(replication, &attached->id, from, &offered.applied, NULL, update) ||
+        !is_wanted(attached, from, &offered))
         return 0;
-    if (!replica_id_equal(&attached->source, from) || image_is_coming(attached) || !is_ready(attached) ||
-        !replica_image_can_begin(attached->volume, &offered))
+    return begin_image(replication, attached, event, &offered, update);
+}
+
+int image_receive_nothing(struct gossip_replication *replication, struct attached_volume *attached,
+                          const struct gossip_replication_event *event,
+                          const struct replica_vector *committed, struct gossip_update *update)
+{
+    static const struct replica_image empty = {.apply_seq = 0};
+    if (attached->audit.phase != AUDIT_FOLLOWING || committed->n > 0 ||
+        replication_configuration(replication, attached)->cut.n > 0 ||
+        !is_wanted(attached, &event->message.from->store, &empty))
         return 0;
-    image = calloc(1, sizeof *image);
-    if (image == NULL)
-        return REPLICA_E_NOMEM;
-    rv = replica_image_begin(attached->volume, &offered, &image->progress, &update->reads, &update->log);
-    if (rv != 0) {
-        free(image);
-        return rv == REPLICA_E_AGAIN ? 0 : rv; /* it will be offered again */
+    return begin_image(replication, attached, event, &empty, update);
+}
+
+/* Waits until the mark in the log is durable, because the only part of an empty image is merged without a
+ * request. */
+static int forget_some(struct gossip_replication *replication, struct attached_volume *attached,
+                       const struct gossip_replication_event *event, struct gossip_update *update)
+{
+    struct attached_image *image = attached->image;
+    int rv;
+    if (attached->synced < image->mark_batch) {
+        gossip_update_wake(update, event->time.now_ms + MARK_LOOK_MS);
+        return 0;
     }
-    replica_buffer_init(&image->part);
-    image->source = *from;
-    image->image = offered;
-    image->phase = IMAGE_TAKING;
-    attached->image = image;
-    ask_for_part(replication, attached, event->time, update);
-    return 0;
+    update->again = true;
+    rv = replica_rewind_forget_ids(attached->volume, &image->progress, &update->reads, &update->log);
+    if (rv != 0)
+        return rv == REPLICA_E_AGAIN ? 0 : rv;
+    image->phase = image->image.apply_seq > 0 ? IMAGE_TAKING : IMAGE_MERGING;
+    if (image->phase == IMAGE_TAKING) {
+        ask_for_part(replication, attached, event->time, update);
+        return 0;
+    }
+    replica_pack_array(&image->part, 2);
+    replica_pack_bin(&image->part, "", 0);
+    replica_pack_array(&image->part, 0);
+    return image->part.failed ? REPLICA_E_NOMEM : 0;
 }
 
 static int clear_some(struct attached_volume *attached, struct gossip_update *update)
@@ -238,12 +320,23 @@ static int merge_some(struct gossip_replication *replication, struct attached_vo
         memcpy(image->position, next, next_n);
     image->position_n = next_n;
     image->tries = 0;
-    image->phase = next_n > 0 ? IMAGE_TAKING : IMAGE_SYNCING;
+    image->phase = next_n > 0 ? IMAGE_TAKING : replaces(image) ? IMAGE_RESCUING : IMAGE_SYNCING;
     if (next_n > 0)
         ask_for_part(replication, attached, time, update);
     else
         update->again = true;
     return 0;
+}
+
+static int rescue_some(struct attached_volume *attached, struct gossip_update *update)
+{
+    struct attached_image *image = attached->image;
+    const int rv = replica_rewind_find_last_own(attached->volume, &image->progress.rescue, &image->rescue_seq,
+                                                &update->reads, &update->log);
+    if (rv == 0)
+        image->phase = IMAGE_SYNCING;
+    update->again = true;
+    return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
 int image_tick(struct gossip_replication *replication, struct attached_volume *attached,
@@ -258,6 +351,10 @@ int image_tick(struct gossip_replication *replication, struct attached_volume *a
     }
     if (image == NULL)
         return 0;
+    if (image->phase == IMAGE_FORGETTING)
+        return forget_some(replication, attached, event, update);
+    if (image->phase == IMAGE_RESCUING)
+        return rescue_some(attached, update);
     if (image->phase == IMAGE_CLEARING)
         return clear_some(attached, update);
     if (image->phase == IMAGE_MERGING)
@@ -305,7 +402,8 @@ int image_receive_part(struct gossip_replication *replication, struct attached_v
     return merge_some(replication, attached, event->time, update);
 }
 
-int image_map_synced(struct attached_volume *attached, struct gossip_update *update)
+int image_map_synced(struct gossip_replication *replication, struct attached_volume *attached,
+                     struct gossip_update *update)
 {
     struct attached_image *image = attached->image;
     int rv;
@@ -320,9 +418,15 @@ int image_map_synced(struct attached_volume *attached, struct gossip_update *upd
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
         gossip_update_blame(update, &image->source, rv, "gives an image that is not what it promised");
+        audit_hear_mismatch(replication, attached, &image->source, update);
         give_up(attached, update); /* not what was promised: begin anew */
         return 0;
     }
+    if (rv == 0 && replaces(image)) {
+        audit_rewound(replication, attached, update);
+        rv = rescue_move(replication->views, &image->progress.rescue, image->rescue_seq, update);
+    }
+    audit_note_applied(attached, update);
     end_image(attached, update);
     memset(&attached->wanted, 0, sizeof attached->wanted); /* what it was for came with the image */
     if (attached->loaded_seq > replica_volume_state(attached->volume)->applied_seq)

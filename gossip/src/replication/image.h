@@ -31,6 +31,12 @@ void image_offer(const struct attached_volume *attached, const struct replica_id
 int image_receive_offer(struct gossip_replication *replication, struct attached_volume *attached,
                         const struct gossip_replication_event *event, struct replica_pack_reader *reader,
                         struct gossip_update *update);
+/* A seat has answered a pull with deltas, although this node follows the voters and asked for an image. If
+ * the seat knows of no commit, the volume was empty in the voters' snapshot, and an empty image replaces the
+ * state. */
+int image_receive_nothing(struct gossip_replication *replication, struct attached_volume *attached,
+                          const struct gossip_replication_event *event,
+                          const struct replica_vector *committed, struct gossip_update *update);
 int image_serve(struct attached_volume *attached, const struct gossip_replication_event *event,
                 struct replica_pack_reader *reader, struct gossip_update *update);
 int image_receive_part(struct gossip_replication *replication, struct attached_volume *attached,
@@ -43,7 +49,8 @@ bool image_is_coming(const struct attached_volume *attached);
 int image_tick(struct gossip_replication *replication, struct attached_volume *attached,
                const struct gossip_replication_event *event, struct gossip_update *update);
 /* The map is durable: an image whose parts are all here is adopted. */
-int image_map_synced(struct attached_volume *attached, struct gossip_update *update);
+int image_map_synced(struct gossip_replication *replication, struct attached_volume *attached,
+                     struct gossip_update *update);
 void image_free(struct attached_image *image);
 
 #endif

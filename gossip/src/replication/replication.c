@@ -23,7 +23,7 @@ void gossip_replication_options_default(struct gossip_replication_options *optio
 void gossip_replication_init(struct gossip_replication *replication,
                              const struct gossip_replication_options *options,
                              struct attached_volume_table *table, const struct gossip_member *member,
-                             const struct gossip_control *control, const struct replica_views *views,
+                             const struct gossip_control *control, struct replica_views *views,
                              const struct replica_id *self, uint64_t seed)
 {
     memset(replication, 0, sizeof *replication);
@@ -149,7 +149,7 @@ static int receive_image(struct gossip_replication *replication, const struct go
         return image_receive_part(replication, attached, event, &reader, update);
     if (!replication_may_read(replication, &volume, event->message.from))
         return REPLICA_E_DENIED;
-    return image_serve(attached, event, &reader, update);
+    return attached->audit.unchecked ? 0 : image_serve(attached, event, &reader, update);
 }
 
 static int receive(struct gossip_replication *replication, const struct gossip_replication_event *event,

@@ -12,7 +12,7 @@ struct gossip_replication {
     struct attached_volume_table *table;  /* borrowed */
     const struct gossip_member *member;   /* borrowed */
     const struct gossip_control *control; /* borrowed */
-    const struct replica_views *views;    /* borrowed: what they show is kept */
+    struct replica_views *views;          /* borrowed: what they show is kept */
     struct replica_id self;
     struct gossip_random random;
     uint64_t digest_at_ms;
@@ -22,7 +22,7 @@ struct gossip_replication {
 void gossip_replication_init(struct gossip_replication *replication,
                              const struct gossip_replication_options *options,
                              struct attached_volume_table *table, const struct gossip_member *member,
-                             const struct gossip_control *control, const struct replica_views *views,
+                             const struct gossip_control *control, struct replica_views *views,
                              const struct replica_id *self, uint64_t seed);
 
 enum gossip_replication_event_kind {
@@ -76,6 +76,9 @@ void pull_begin(struct gossip_replication *replication, struct attached_volume *
                 const struct replica_id *hint, struct gossip_time time, struct gossip_update *update);
 void pull_send(struct gossip_replication *replication, struct attached_volume *attached,
                const struct replica_id *to, struct gossip_time time, struct gossip_update *update);
+/* Asks a seat only for the description of an image, which has its applied vector and its state hash. */
+void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,
+                     struct gossip_update *update);
 
 /* deltas.c. Errors: as gossip_replication_step. */
 int deltas_serve(struct gossip_replication *replication, const struct gossip_replication_event *event,

@@ -2,6 +2,7 @@
 #include "doctor/doctor.h"
 #include "api/api_internal.h"
 #include "api/methods.h"
+#include "api/rescue.h"
 #include "files/files.h"
 #include "mount/mount.h"
 #include "shell/node_full.h"
@@ -322,6 +323,7 @@ void api_doctor(struct api_call *call)
     look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);
     look_at_conflicts(call, &doctor->report);
+    api_rescue_diagnose(call, &doctor->report);
     look_at_clocks(call, &doctor->report);
     api_job(call, run_doctor, reply_doctor);
 }

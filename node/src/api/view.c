@@ -2,6 +2,7 @@
  * publishes what was written there. */
 #include "api/api_internal.h"
 #include "api/fs.h"
+#include "api/rescue.h"
 #include "mount/mount.h"
 
 #include "replica/contents_draft.h"
@@ -104,6 +105,7 @@ static void pack_view(struct replica_buffer *out, const struct gossip_control *c
 
 void api_view_list(struct api_call *call)
 {
+    const struct replica_view_options *rescue = api_rescue_find(call);
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
     struct replica_views *views = gossip_peer_views(api_peer(call));
     const struct gossip_volume *volume = NULL;
@@ -112,7 +114,8 @@ void api_view_list(struct api_call *call)
     struct replica_id after = {{0}}; /* no view has that id */
     bool sizes = false;
     size_t n = 0, at;
-    if ((api_params_find(call, "volume", &given) && api_params_get_volume(call, "volume", &volume) != 0) ||
+    if ((rescue == NULL && api_params_find(call, "volume", &given) &&
+         api_params_get_volume(call, "volume", &volume) != 0) ||
         api_params_get_bool(call, "sizes", &sizes) != 0)
         return;
     if (api_params_find(call, "after", &given) && replica_pack_read_id(&given, &after) != 0) {
@@ -126,6 +129,8 @@ void api_view_list(struct api_call *call)
         if ((volume != NULL && !replica_id_equal(&volume->id, &info->options.volume)) ||
             !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
+        if (rescue != NULL ? rescue != &info->options : (info->options.flags & REPLICA_VIEW_RESCUE) != 0)
+            continue; /* a rescued copy is listed only under its own name */
         pack_view(&items, control, info, sizes ? 3 : 0);
         if (sizes)
             pack_drafts(call, &items, view);

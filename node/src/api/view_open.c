@@ -1,6 +1,7 @@
 /* view.open */
 #include "api/api_internal.h"
 #include "api/methods.h"
+#include "api/rescue.h"
 #include "replica/resolve.h"
 
 #include <assert.h>
@@ -156,10 +157,15 @@ static bool has_too_many(const struct api_call *call)
 
 void api_view_open(struct api_call *call)
 {
+    const struct replica_view_options *rescue = api_rescue_find(call);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN};
     const struct gossip_volume *volume;
     struct replica_view *view = NULL;
     struct opening *opening;
+    if (rescue != NULL) {
+        api_rescue_open(call, rescue);
+        return;
+    }
     if (api_params_get_volume(call, "volume", &volume) != 0)
         return;
     opening = api_call_new_state(call, sizeof *opening, free);

@@ -2,6 +2,7 @@
  * compared with what the log's head says of it; the log is read commit by commit, and lists of changes that
  * are missing are fetched again. The bytes of files are fs.verify's. */
 #include "api/methods.h"
+#include "api/rescue.h"
 
 #include "replica/delta.h"
 #include "replica/volume.h"
@@ -37,11 +38,13 @@ static void reply_check(struct api_call *call)
     const struct check *check = call->state;
     struct replica_buffer reply;
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
+    replica_pack_map(&reply, 5);
     api_pack_uint(&reply, "inodes", check->totals.inodes);
     api_pack_uint(&reply, "commits", check->commits);
     api_pack_bool(&reply, "fits", memcmp(check->hash, check->totals.state_hash, sizeof check->hash) == 0);
     api_pack_uint(&reply, "fetched", check->fetched);
+    api_pack_key(&reply, "rescued");
+    api_rescue_pack_names(call, &check->volume, &reply);
     api_call_reply(call, &reply);
 }
 

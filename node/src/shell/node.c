@@ -419,6 +419,7 @@ void node_destroy(struct node **node)
     node_oversize_close(gone);
     node_damage_close(gone);
     node_lost_close(gone);
+    node_history_close(gone);
     if (gone->loop != NULL)
         node_loop_destroy(&gone->loop);
     if (gone->store != NULL)

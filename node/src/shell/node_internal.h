@@ -162,6 +162,12 @@ struct node_space {
     struct node_full full;
 };
 
+/* node_history.c, as of its last check */
+struct node_history {
+    size_t diverged, rescued;     /* volumes; rescued copies */
+    struct replica_buffer logged; /* their ids */
+};
+
 struct node {
     const struct node_config *config; /* borrowed, outlives the node */
     struct node_loop *loop;
@@ -259,6 +265,7 @@ struct node {
     size_t blamed_n;
     struct node_voters voters;
     struct node_alarms alarms;
+    struct node_history history;
     bool cluster_known;
     char waiting_text[256];
     uint64_t capacity_told_ms, capacity_told;
@@ -411,6 +418,10 @@ void node_space_reopen(struct node *node);
 bool node_oversize_may_take(const struct node *node, const void *who);
 void node_oversize_look(struct node *node);  /* each second */
 void node_oversize_close(struct node *node); /* its requests have ended */
+
+/* node_history.c */
+void node_history_look(struct node *node); /* each second */
+void node_history_close(struct node *node);
 
 /* node_lost.c */
 /* Takes note of the answer of a successful commit of the view (gossip/quorum.h). result is borrowed. */

@@ -1,8 +1,8 @@
 /* Versions that were lost in a commit of this node, because another writer had changed the same path.
  *
- * A commit's answer lists such paths, but nobody reads the answer of a background commit, of an fsync or of an
- * unmount. So every answer passes through here. Its paths are logged and counted, and they are remembered for the
- * view until an explicit commit reports them. A restart forgets them; the log keeps them. */
+ * A commit's answer lists such paths, but nobody reads the answer of a background commit, of an fsync or of
+ * an unmount. So every answer passes through here. Its paths are logged and counted, and they are remembered
+ * for the view until an explicit commit reports them. A restart forgets them; the log keeps them. */
 #include "shell/node_internal.h"
 
 #include <stdlib.h>

@@ -133,6 +133,11 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
           gossip_control_waiting(control)[0] == '\0');
     gauge(page, "remora_control_leader", "1 while the cluster's log has a leader that this node knows.",
           !replica_id_is_zero(&status.leader));
+    gauge(page, "remora_diverged_volumes",
+          "Volumes whose voters have another history than this node, which has not followed them yet.",
+          node->history.diverged);
+    gauge(page, "remora_rescued_copies",
+          "States of volumes that this node keeps because the cluster has lost them.", node->history.rescued);
     write_members(page, gossip_peer_member(node->peer));
 }
 

@@ -12,6 +12,7 @@ static void on_tick(void *context)
     uint64_t now_ms = node_now_ms();
     node_notice_members(node);
     node_alarm_look(node);
+    node_history_look(node);
     node_space_look(node);
     node_full_check(node);
     node_drafts_look(node);

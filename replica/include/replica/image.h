@@ -48,6 +48,9 @@ struct replica_image_progress {
     struct replica_totals totals; /* of the image */
     struct replica_totals merged; /* of what is here with it */
     struct replica_map_run run;
+    /* Set after replica_image_begin if the image replaces the state (replica/rewind.h): the view for which
+     * the contents of the replaced versions are kept. Zero: the image is merged */
+    struct replica_id rescue;
     uint8_t last[REPLICA_IMAGE_POSITION_MAX]; /* target-key: all up to it is dealt with */
     size_t last_n;
     size_t offset,

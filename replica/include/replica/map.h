@@ -79,6 +79,7 @@ struct replica_apply {
     uint64_t time_ms;
     bool image;     /* a winner that an image brings: if it does not win here, it leaves no trace */
     uint64_t floor; /* … and what is not above this and does not live here was removed */
+    bool replaces;  /* the image's version wins whatever its stamp: replica/rewind.h */
 };
 struct replica_map_run;
 int replica_map_apply(const struct replica_map *map, const struct replica_apply *apply,
@@ -134,8 +135,8 @@ int replica_map_history_lost(const struct replica_map *map,
                                           const struct replica_version *version),
                              void *context);
 
-/* Of one commit only: the paths at which it met a version that it had not seen, or one came that had not seen
- * it, as far as both are applied; version is NULL. */
+/* Of one commit only: the paths at which its version is lost, or has replaced a lost version, as far as both
+ * are applied; version is NULL. */
 int replica_map_history_lost_by(const struct replica_map *map, const struct replica_id *commit,
                                 int (*visit)(void *context, struct replica_path path,
                                              const struct replica_version *version),

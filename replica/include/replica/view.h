@@ -28,6 +28,8 @@ enum replica_view_flags {
     REPLICA_VIEW_AUTO = 1u << 2,     /* the background commit and shutdown publish it … */
     REPLICA_VIEW_HELD = 1u << 4,     /* … but not now */
     REPLICA_VIEW_OWNS = 1u << 5,     /* private; once its owner is gone, the volume is deleted first */
+    REPLICA_VIEW_FIXED = 1u << 6,    /* it is never reloaded */
+    REPLICA_VIEW_RESCUE = 1u << 7,   /* it keeps a state that the cluster has lost: replica/rewind.h */
 };
 
 enum replica_commit_state {
@@ -108,6 +110,12 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
 int replica_view_lost_undo_content(struct replica_view *view, const struct replica_content_id *content,
                                    struct replica_kv_batch *log, char ret_name[REPLICA_PATH_MAX + 1],
                                    size_t *ret_n);
+
+/* The volume was rewound to that vector (replica/rewind.h), so the dots that the view knows may mean other
+ * commits. Its next commits depend on the vector instead, and the next reload covers its own commits. The
+ * snapshot and the drafts stay. */
+void replica_view_lost_history(struct replica_view *view, const struct replica_vector *vector,
+                               struct replica_kv_batch *log);
 
 /* Visits each record that names a draft; path is empty for the one of a link object. A non-zero result ends
  * it and is returned. */

@@ -123,6 +123,11 @@ bool replica_image_is_unfinished(const struct replica_volume *volume)
     return volume->image_seq != 0;
 }
 
+static bool replaces(const struct replica_image_progress *progress)
+{
+    return !replica_id_is_zero(&progress->rescue);
+}
+
 static int merge(struct taking *taking, const struct replica_version *version, const struct replica_op *op)
 {
     struct replica_apply apply = {.apply_seq = taking->volume->image_seq,
@@ -130,8 +135,15 @@ static int merge(struct taking *taking, const struct replica_version *version, c
                                   .node = version->node,
                                   .time_ms = version->time_ms,
                                   .image = true,
-                                  .floor = taking->volume->state.swept_floor};
+                                  .floor = taking->volume->state.swept_floor,
+                                  .replaces = replaces(taking->progress)};
     assert(taking->volume->image_seq != 0); /* so that a restart takes out what is written now */
+    if (apply.replaces) {
+        const int rv =
+            rewind_keep_content(taking->volume, &taking->progress->rescue, op, apply.apply_seq, taking->log);
+        if (rv != 0)
+            return rv;
+    }
     return replica_map_apply(&taking->volume->map, &apply, op, taking->map, &taking->progress->merged,
                              &taking->progress->run, taking->reads);
 }
@@ -156,7 +168,7 @@ static struct replica_stamp removed_by(const struct replica_image *image)
 }
 
 /* This store has a target that the image lacks: the giver has removed it, if it is so old that the removal
- * may be forgotten; else the giver never had it, and it stays. */
+ * may be forgotten; else the giver never had it, and it stays unless the image replaces the state. */
 static int remove_lacking(struct taking *taking, const uint8_t *target, size_t n, const uint8_t *value,
                           size_t value_n)
 {
@@ -169,10 +181,11 @@ static int remove_lacking(struct taking *taking, const uint8_t *target, size_t n
     rv = map_key_parse_target(target, n, text, &name);
     if (rv == 0)
         rv = map_version_decode(value, value_n, &version);
-    if (rv == 0 && !version.tombstone && version.stamp.hlc <= taking->image->floor) {
+    if (rv == 0 &&
+        (replaces(taking->progress) || (!version.tombstone && version.stamp.hlc <= taking->image->floor))) {
         version.base = version.stamp;
         version.tombstone = true;
-        version.stamp = removed_by(taking->image);
+        version.stamp = replaces(taking->progress) ? REWIND_STAMP : removed_by(taking->image);
         op = op_on(&name, &version);
         rv = merge(taking, &version, &op);
     }
@@ -205,7 +218,8 @@ static int look_before(struct taking *taking, const uint8_t *upto, size_t upto_n
 {
     const size_t head = 1 + REPLICA_ID_SIZE;
     int rv = 0;
-    if (taking->image->floor == 0 || REPLICA_MUTANT(KEEP_WHAT_AN_IMAGE_LACKS))
+    if ((taking->image->floor == 0 && !replaces(taking->progress)) ||
+        REPLICA_MUTANT(KEEP_WHAT_AN_IMAGE_LACKS))
         /* The giver still knows of every removal, so the image has them all. */
         return 0;
     while (rv == 0 && replica_kv_cursor_valid(taking->cursor)) {
@@ -406,7 +420,7 @@ static bool is_as_promised(const struct replica_volume *volume, const struct rep
     if (memcmp(progress->totals.state_hash, image->totals.state_hash, REPLICA_HASH_SIZE) != 0 ||
         progress->totals.inodes != image->totals.inodes)
         return false;
-    return !replica_vector_covers(&image->applied, &volume->state.applied) ||
+    return (!replaces(progress) && !replica_vector_covers(&image->applied, &volume->state.applied)) ||
            memcmp(progress->merged.state_hash, image->totals.state_hash, REPLICA_HASH_SIZE) == 0;
 }
 
@@ -414,11 +428,16 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
                         const struct replica_image_progress *progress, struct replica_kv_batch *log)
 {
     struct replica_volume_state *state = &volume->state;
-    struct replica_vector applied = state->applied, stored = state->stored, committed = state->committed;
+    struct replica_vector applied, stored, committed;
     assert(volume->image_seq != 0);
     assert(progress->items == 0);
     if (!is_as_promised(volume, image, progress))
         return REPLICA_E_MISMATCH;
+    if (replaces(progress))
+        rewind_adopt(volume, log);
+    applied = state->applied;
+    stored = state->stored;
+    committed = state->committed;
     if (replica_vector_join(&applied, &image->applied) != 0 || replica_vector_join(&stored, &applied) != 0 ||
         replica_vector_join(&committed, &applied) != 0)
         return REPLICA_E_TOOBIG;

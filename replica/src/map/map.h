@@ -55,6 +55,7 @@ struct map_sweep {
     struct map_key at;                 /* the record looked at last */
     struct map_key newest;             /* of those about the same as it */
     bool nothing, older;               /* the newest says that there is nothing; older ones stay */
+    bool rewound;                      /* a version may be in the map twice: replica/rewind.h */
 };
 /* About max records of it. AGAIN until 0. */
 int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,

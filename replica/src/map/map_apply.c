@@ -306,6 +306,8 @@ static int compare_versions(const struct replica_apply *apply, const struct repl
                             const struct replica_version *before)
 {
     int order = replica_stamp_compare(&apply->stamp, &before->stamp);
+    if (apply->replaces)
+        return order != 0 || compare_twins(op, before) != 0;
     return order != 0 || REPLICA_MUTANT(TRUST_IDS) ? order : compare_twins(op, before);
 }
 
@@ -379,7 +381,8 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
     order = existed ? compare_versions(apply, op, &before) : 1;
     if (rv == REPLICA_E_NOTFOUND)
         rv = 0;
-    if (rv == 0 && existed && op->target == REPLICA_TARGET_OBJECT && !REPLICA_MUTANT(REMOVE_UNSEEN_NAMES))
+    if (rv == 0 && existed && op->target == REPLICA_TARGET_OBJECT && !apply->replaces &&
+        !REPLICA_MUTANT(REMOVE_UNSEEN_NAMES))
         keep_newest(map, apply, order > 0, &before, &kept, pending);
     if (rv != 0 || order == 0 || (existed && REPLICA_MUTANT(DROP_WHAT_IS_THE_SAME) && is_same(&before, op)))
         goto out; /* the same commit under another dot: no effect */
@@ -387,7 +390,7 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
     if (REPLICA_MUTANT(DROP_WHAT_CHANGES_NOTHING) && existed && !before.tombstone && !op->tombstone &&
         replica_entry_equal(&before.entry, &op->entry))
         goto out;
-    if (apply->image &&
+    if (apply->image && !apply->replaces &&
         (!wins || ((!existed || before.tombstone) && !op->tombstone && apply->stamp.hlc <= apply->floor)))
         /* an image brings a version that was overwritten here, or was removed so long ago that the removal is
          * forgotten */

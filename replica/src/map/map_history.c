@@ -59,6 +59,15 @@ static int add_version(struct versions *versions, char prefix, uint64_t seq,
     return 0;
 }
 
+/* The stamps of a path's winners rise with apply_seq, except at a rewind (replica/rewind.h). The versions
+ * that it replaced are not part of the volume's history. Winners are collected newest first. */
+static bool is_rewound(const struct versions *versions, char prefix, const struct replica_target_name *name,
+                       const struct replica_version *version)
+{
+    return prefix == 'e' && name->target == REPLICA_TARGET_PATH && versions->n > 0 &&
+           replica_stamp_compare(&version->stamp, &versions->items[versions->n - 1].stamp) >= 0;
+}
+
 static int collect(const struct replica_map *map, char prefix, const struct replica_target_name *name,
                    struct versions *versions)
 {
@@ -80,7 +89,7 @@ static int collect(const struct replica_map *map, char prefix, const struct repl
          replica_kv_cursor_next(cursor), left--) {
         replica_kv_cursor_value(cursor, &value, &value_n);
         rv = map_version_decode(value, value_n, &version);
-        if (rv == 0)
+        if (rv == 0 && !is_rewound(versions, prefix, name, &version))
             rv = add_version(versions, prefix, ~replica_u64_decode(at + key.size), &version);
     }
     replica_version_close(&version);

@@ -74,6 +74,31 @@ static int shares_bytes(const struct sweeping *sweeping, const struct replica_ve
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* A rewind may have made a superseded version the current one again. Both records then share one
+ * reference. */
+static int forget_superseded(struct sweeping *sweeping, const uint8_t *key, size_t n,
+                             const struct replica_version *version)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct replica_version current;
+    bool shared = false;
+    int rv = 0;
+    if (sweeping->sweep->rewound && !version->tombstone) {
+        replica_version_init(&current);
+        rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+        if (rv == 0)
+            rv = replica_map_get(sweeping->map, &name, MAP_NOW, &current);
+        shared = rv == 0 && replica_stamp_compare(&current.stamp, &version->stamp) == 0;
+        *sweeping->reads += 1;
+        replica_version_close(&current);
+    }
+    if (!shared)
+        map_reference_forget(sweeping->map, key, n, version, sweeping->pending);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Whether a version can go. superseded: the place from which on another one counted; UINT64_MAX: it still
  * counts */
 static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
@@ -85,7 +110,7 @@ static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n
     if (superseded == UINT64_MAX)
         return sweep_newest(sweeping, key, n, version);
     if (superseded <= sweep->contents_seq) {
-        map_reference_forget(sweeping->map, key, n, version, sweeping->pending);
+        rv = forget_superseded(sweeping, key, n, version);
     } else if (!version->tombstone && version->entry.size > 0) {
         rv = key[0] == 'e' ? shares_bytes(sweeping, version, &shares) : 0;
         sweep->history_bytes += shares ? 0 : version->entry.size;

@@ -349,3 +349,22 @@ int replica_view_lost_undo_content(struct replica_view *view, const struct repli
     rv = undo_named(&undoing, &named);
     return rv != 0 || view->grafts_n == 0 ? rv : map_reference_each(&map, content, undo_moved, &undoing);
 }
+
+/* A history that the voters have lost */
+
+void replica_view_lost_history(struct replica_view *view, const struct replica_vector *vector,
+                               struct replica_kv_batch *log)
+{
+    const size_t n = view->own_n;
+    if (view->closing)
+        return;
+    view->info.options.vector = *vector;
+    view->own_n = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct view_commit commit = view->own[i];
+        commit.dot.seq = 0; /* every vector covers this dot */
+        view_own_add(view, &commit, log);
+    }
+    view_refresh_own(view);
+    view_save(view, log);
+}

@@ -88,6 +88,11 @@ struct replica_log_key replica_log_key_image(const struct replica_id *volume)
     return key_start(volume, 'i');
 }
 
+struct replica_log_key replica_log_key_rewound(const struct replica_id *volume)
+{
+    return key_start(volume, 'r');
+}
+
 struct replica_log_key replica_log_key_need(const struct replica_content_id *content,
                                             const struct replica_id *volume, const struct replica_id *commit)
 {

@@ -25,6 +25,7 @@ struct replica_log_key replica_log_key_minted(const struct replica_id *volume,
                                               const struct replica_id *store);   /* m */
 struct replica_log_key replica_log_key_image(const struct replica_id *volume);   /* i */
 struct replica_log_key replica_log_key_history(const struct replica_id *volume); /* f */
+struct replica_log_key replica_log_key_rewound(const struct replica_id *volume); /* r */
 /* Prefix `q`: a content that a commit needs. */
 struct replica_log_key replica_log_key_need(const struct replica_content_id *content,
                                             const struct replica_id *volume, const struct replica_id *commit);

@@ -69,6 +69,13 @@ static int read_image_mark(struct replica_volume *volume, const struct replica_b
     return 0;
 }
 
+static int read_rewound(struct replica_volume *volume, const struct replica_buffer *value)
+{
+    (void)value;
+    volume->state.rewound = true;
+    return 0;
+}
+
 static int load_record(struct replica_volume *volume, struct replica_log_key key,
                        int (*read)(struct replica_volume *volume, const struct replica_buffer *value))
 {
@@ -164,6 +171,8 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
         rv = load_record(volume, replica_log_key_history(&options->volume), volume_history_read);
     if (rv == 0)
         rv = load_record(volume, replica_log_key_image(&options->volume), read_image_mark);
+    if (rv == 0)
+        rv = load_record(volume, replica_log_key_rewound(&options->volume), read_rewound);
     if (rv == 0 && volume->state.applied_seq > volume->state.ordered_seq)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0)

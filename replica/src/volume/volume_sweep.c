@@ -124,6 +124,7 @@ int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t
     int rv;
     if (!volume->sweeping)
         return 0;
+    volume->sweep.rewound = volume->state.rewound;
     rv = map_sweep(&volume->map, &volume->sweep, RECORDS_MAX, reads, map);
     if (rv != 0)
         return rv;

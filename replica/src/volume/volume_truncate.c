@@ -127,8 +127,11 @@ static int clean_delta(struct replica_volume *volume, struct replica_kv_cursor *
     const uint8_t *value;
     size_t n;
     int rv;
-    if (!replica_vector_covers_dot(&volume->state.base, dot)) { /* nor any later one of its actor */
-        dot->seq = UINT64_MAX;
+    /* The deltas between the base and what is stored stay. Any beyond were left by a rewind. */
+    if (!replica_vector_covers_dot(&volume->state.base, dot) &&
+        replica_vector_covers_dot(&volume->state.stored, dot)) {
+        const uint64_t stored = replica_vector_get(&volume->state.stored, &dot->actor);
+        dot->seq = stored == REPLICA_SEQ_ALL ? stored : stored + 1;
         key = replica_log_key_delta(&volume->state.id, dot);
         replica_kv_cursor_seek(cursor, key.bytes, key.size);
         return 0;

@@ -273,6 +273,10 @@ uint64_t world_seed(const struct world *world);
 const char *world_failure(const struct world *world); /* NULL: none was violated */
 /* Something that must not be, found by who runs the world; the first one counts. */
 void world_fail(struct world *world, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* From now on acknowledged commits may be lost, as when all voters are restored from a snapshot. The oracles
+ * that assume one history stop, and world_converge must not be called. The invariants of each node are still
+ * checked. */
+void world_expect_lost_history(struct world *world);
 uint64_t world_trace_hash(const struct world *world);
 size_t world_acknowledged(const struct world *world); /* commits that returned success */
 /* Of all nodes, or, if there is a core, of those in it: what other nodes do then, and their network, stays as

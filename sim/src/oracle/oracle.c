@@ -97,8 +97,25 @@ bool oracle_is_deleted(const struct world *world, size_t node, const struct repl
     return entry == NULL || entry->deleted;
 }
 
+void world_expect_lost_history(struct world *world)
+{
+    world->oracle->history_lost = true;
+}
+
+/* While nothing was lost, no fault and no lie may make a node give up its state. */
+static void look_for_rescues(struct world *world, size_t node)
+{
+    struct replica_views *views = gossip_peer_views(world->nodes[node].peer);
+    for (size_t i = 0; i < replica_view_table_count(views); i++)
+        if (replica_view_info(replica_view_table_at(views, i))->options.flags & REPLICA_VIEW_RESCUE)
+            world_fail(world, "node %zu gives up a history that was not lost", node);
+}
+
 void oracle_after_step(struct world *world, size_t node)
 {
+    if (world->oracle->history_lost)
+        return;
+    look_for_rescues(world, node);
     oracle_control_look(world, node);
     for (size_t i = 0; i < world->oracle->volumes_n; i++)
         oracle_replica_look(world, node, i);
@@ -108,7 +125,7 @@ void oracle_after_step(struct world *world, size_t node)
 
 void oracle_sent(struct world *world, size_t node, const struct gossip_send *send, const uint8_t *bytes)
 {
-    if (send->module == GOSSIP_MODULE_QUORUM)
+    if (send->module == GOSSIP_MODULE_QUORUM && !world->oracle->history_lost)
         oracle_replica_sent(world, node, send, bytes);
     if (send->module == GOSSIP_MODULE_SWARM)
         contents_announced(world, node, send, bytes);
@@ -148,7 +165,7 @@ void oracle_call_started(struct world *world, struct world_call *call)
 void oracle_call_answered(struct world *world, struct world_call *call)
 {
     call->oracle.calls_at_answer = world->calls_n;
-    if (call->volume == SIZE_MAX)
+    if (call->volume == SIZE_MAX || world->oracle->history_lost)
         return;
     if (call->kind == CALL_COMMIT)
         commit_answered(world, call);
@@ -159,7 +176,9 @@ void oracle_call_answered(struct world *world, struct world_call *call)
 void oracle_node_loaded(struct world *world, size_t node)
 {
     struct replica_views *views = gossip_peer_views(world->nodes[node].peer);
-    for (size_t i = 0; i < replica_view_table_count(views) && !world->nodes[node].copied; i++) {
+    for (size_t i = 0;
+         i < replica_view_table_count(views) && !world->nodes[node].copied && !world->oracle->history_lost;
+         i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         if (world->nodes[node].went_back)
             reload_view_went_back(world, info);

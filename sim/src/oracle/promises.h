@@ -80,6 +80,7 @@ struct control_seen {
 };
 
 struct oracle {
+    bool history_lost; /* world_expect_lost_history */
     size_t nodes_n;
     struct volume_watched volumes[VOLUMES_WATCHED];
     size_t volumes_n;

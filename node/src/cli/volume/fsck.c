@@ -20,6 +20,7 @@ struct fsck {
     uint64_t healed, lost;
     uint64_t inodes, commits; /* of fsck */
     bool misfit;
+    size_t rescued; /* copies that this node keeps of commits that the voters have lost */
 };
 
 static void tell(struct fsck *fsck, const char *path, bool healed, const char *reason)
@@ -134,6 +135,19 @@ static int find_kept(struct fsck *fsck)
     return code;
 }
 
+static void tell_rescued(struct fsck *fsck, const struct replica_pack_reader *map)
+{
+    struct replica_pack_reader names;
+    const char *name;
+    size_t n;
+    fsck->rescued = cli_result_array(map, "rescued", &names);
+    for (size_t i = 0; i < fsck->rescued && !fsck->cli->json; i++)
+        if (replica_pack_read_str(&names, CLI_MESSAGE_MAX, &name, &n) == 0)
+            printf("the voters have lost commits that this node had; its former state is kept as %.*s, and "
+                   "`remora doctor` says what to do\n",
+                   (int)n, name);
+}
+
 /* What is known of the volume, before its files: they are found by it. */
 static int check(struct fsck *fsck)
 {
@@ -145,6 +159,7 @@ static int check(struct fsck *fsck)
         fsck->misfit = !cli_result_bool(&map, "fits");
         fsck->inodes = cli_result_number(&map, "inodes");
         fsck->commits = cli_result_number(&map, "commits");
+        tell_rescued(fsck, &map);
     }
     cli_result_close(&result);
     if (code == 0 && fsck->misfit && !fsck->cli->json)
@@ -166,6 +181,7 @@ static void sum_up(struct fsck *fsck, bool all)
             cli_json_pair_uint(&fsck->json, "inodes", fsck->inodes);
             cli_json_pair_uint(&fsck->json, "commits", fsck->commits);
             cli_json_pair_bool(&fsck->json, "fits", !fsck->misfit);
+            cli_json_pair_uint(&fsck->json, "rescued", fsck->rescued);
         }
         cli_json_end(&fsck->json, '}');
         cli_json_close(&fsck->json);
@@ -202,7 +218,7 @@ static int run(struct cli *cli, const char *path, bool all)
     if (code == 0 || cli->json)
         sum_up(&fsck, all);
     cli_ids_close(&fsck.seen);
-    return code == 0 && (fsck.lost > 0 || fsck.misfit) ? CLI_FAILED : code;
+    return code == 0 && (fsck.lost > 0 || fsck.misfit || fsck.rescued > 0) ? CLI_FAILED : code;
 }
 
 int cli_verb_volume_verify(struct cli *cli)

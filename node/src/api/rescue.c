@@ -1,0 +1,152 @@
+#include "api/rescue.h"
+
+#include "api/methods.h"
+#include "mount/mount.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The rescue that follows *cursor (0 at first); NULL: there are no more. */
+static const struct replica_view_options *next_rescue(struct api_call *call, size_t *cursor)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    while (*cursor < replica_view_table_count(views)) {
+        const struct replica_view_options *options =
+            &replica_view_info(replica_view_table_at(views, (*cursor)++))->options;
+        if (options->flags & REPLICA_VIEW_RESCUE)
+            return options;
+    }
+    return NULL;
+}
+
+const struct replica_view_options *api_rescue_find(struct api_call *call)
+{
+    const struct replica_view_options *rescue;
+    struct replica_pack_reader given;
+    const char *name;
+    size_t n, cursor = 0;
+    if (!api_is_own(call) || !api_params_find(call, "volume", &given) ||
+        replica_pack_read_str(&given, GOSSIP_VOLUME_NAME_MAX, &name, &n) != 0 || memchr(name, '.', n) == NULL)
+        return NULL;
+    while ((rescue = next_rescue(call, &cursor)) != NULL)
+        if (replica_bytes_compare(rescue->label, strlen(rescue->label), name, n) == 0)
+            return rescue;
+    return NULL;
+}
+
+/* view.open */
+
+struct rescue_opening {
+    struct api_path sub;
+    struct replica_view_options options;
+};
+
+static void on_rescue_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct rescue_opening *opening = call->state;
+    struct replica_buffer reply;
+    (void)context;
+    if (code != 0) {
+        api_view_owner_drop(call, &opening->options.id);
+        api_call_fail_answer(call, NULL, code, result, n);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 4);
+    api_pack_id(&reply, "view", &opening->options.id);
+    api_pack_id(&reply, "volume_id", &opening->options.volume);
+    api_pack_uint(&reply, "version", 2);
+    api_pack_uint(&reply, "snapshot", opening->options.snapshot);
+    api_call_reply(call, &reply);
+}
+
+void api_rescue_open(struct api_call *call, const struct replica_view_options *rescue)
+{
+    struct rescue_opening *opening = api_call_new_state(call, sizeof *opening, free);
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_LOCAL, .volume = rescue->volume};
+    char label[REPLICA_VIEW_LABEL_MAX + 1] = "";
+    bool read_only = false;
+    if (opening == NULL || api_params_get_path(call, "sub", false, &opening->sub) != 0 ||
+        api_params_get_name(call, "label", false, label, sizeof label) != 0 ||
+        api_params_get_bool(call, "read_only", &read_only) != 0 || api_need_map(call, &rescue->volume) != 0)
+        return;
+    if (!read_only || label[0] != '\0') {
+        api_call_fail(call, REPLICA_E_READONLY,
+                      "%s is a rescued copy, which can only be read, in a view without a label; `remora get` "
+                      "copies files out of it",
+                      rescue->label);
+        return;
+    }
+    opening->options = (struct replica_view_options){.volume = rescue->volume,
+                                                     .sub = opening->sub.path,
+                                                     .flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_PRIVATE |
+                                                              REPLICA_VIEW_FIXED,
+                                                     .uid = call->uid,
+                                                     .snapshot = rescue->snapshot,
+                                                     .vector = rescue->vector};
+    api_random_id(&opening->options.id);
+    api_view_owner_set(call, &opening->options.id);
+    request.view_options = opening->options;
+    api_request(call, &request, on_rescue_opened, NULL);
+}
+
+/* Reports */
+
+void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct replica_buffer *out)
+{
+    const struct replica_view_options *rescue;
+    size_t n = 0, cursor = 0;
+    while ((rescue = next_rescue(call, &cursor)) != NULL)
+        n += replica_id_equal(&rescue->volume, volume);
+    replica_pack_array(out, n);
+    for (cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+        if (replica_id_equal(&rescue->volume, volume))
+            replica_pack_cstr(out, rescue->label);
+}
+
+/* The views of a lost volume stay readable, but their changes have nowhere to go. */
+static void diagnose_drafts(struct api_call *call, const struct replica_id *volume,
+                            struct doctor_report *report)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
+        if (replica_id_equal(&info->options.volume, volume) &&
+            (info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE))
+            doctor_say(report, "history", DOCTOR_WRONG,
+                       "copy the files out of the mount or view; they are not in the rescued copy",
+                       "%s has changes that cannot be committed, because the cluster has lost its volume",
+                       path != NULL                     ? path
+                       : info->options.label[0] != '\0' ? info->options.label
+                                                        : "a private view");
+    }
+}
+
+void api_rescue_diagnose(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct replica_view_options *rescue;
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (gossip_peer_is_diverged(api_peer(call), &volume->id))
+            doctor_say(report, "history", DOCTOR_WRONG,
+                       "start all voters of the volume; the node follows them once they agree, and keeps its "
+                       "own state as a rescued copy",
+                       "most voters of %s have another history than this node, so reloads wait",
+                       volume->name);
+    }
+    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;) {
+        const struct gossip_volume *volume = gossip_control_volume(control, &rescue->volume);
+        doctor_say(report, "history", DOCTOR_WRONG,
+                   "copy what you need out of it with `remora get NAME PATH DIR`, then drop it with `remora "
+                   "discard NAME`; see docs/operations.md, \"After voters were restored\"",
+                   "the cluster has lost %s%s that this node had, probably because it was restored from an "
+                   "older snapshot; this node's state is kept as %s",
+                   volume != NULL ? "commits of " : "a volume", volume != NULL ? volume->name : "",
+                   rescue->label);
+        if (volume == NULL)
+            diagnose_drafts(call, &rescue->volume, report);
+    }
+}

@@ -1,0 +1,434 @@
+/* All voters go back to an older snapshot while a cache survives. The cache follows them and keeps its former
+ * state in a rescue. A lying voter cannot make a healthy cache do that: the oracles fail any other world in
+ * which a rescue is opened. */
+#include "change_support.h"
+
+#include "peer/peer.h"
+#include "replica/merkle.h"
+#include "replication/rescue.h"
+
+#include <stdio.h>
+
+#define VOTERS 3
+#define CACHE  3 /* node */
+#define SEEDS  5
+
+static void take_snapshot(struct world *world)
+{
+    world_run_for(world, 3000);
+    for (size_t i = 0; i < VOTERS; i++)
+        world_disk_keep(world, i);
+}
+
+/* The first `started` voters run again, from the snapshot. */
+static void restore(struct world *world, size_t started)
+{
+    world_expect_lost_history(world);
+    for (size_t i = 0; i < VOTERS; i++)
+        world_node_crash(world, i, false);
+    for (size_t i = 0; i < started; i++) {
+        world_disk_roll_back(world, i);
+        world_node_boot(world, i);
+    }
+}
+
+/* The cache has two commits of the first voter that the snapshot lacks. */
+static void diverge(struct test_three *three)
+{
+    test_publish(three, 0, "changed", "after the snapshot");
+    test_publish(three, 0, "only/file", "after the snapshot");
+    test_see(three, CACHE, "only/file", "after the snapshot");
+    world_run_for(three->world, 1000);
+}
+
+static void begin_diverged(struct test_three *three, uint64_t seed)
+{
+    test_three_default(three, seed, VOTERS + 1);
+    test_publish(three, 0, "changed", "in the snapshot");
+    take_snapshot(three->world);
+    diverge(three);
+}
+
+static void publish_others(struct test_three *three, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        char path[32];
+        snprintf(path, sizeof path, "new%u", i);
+        test_publish(three, 0, i < 2 ? path : "only/file", "of the restored voters");
+    }
+}
+
+static const struct replica_view_options *rescue_of(struct world *world, const struct replica_id *volume)
+{
+    return rescue_find(gossip_peer_views(world_peer(world, CACHE)), volume);
+}
+
+static void expect_same_state(const struct test_three *three, size_t one, size_t other)
+{
+    const struct replica_volume *volume = world_volume(three->world, one, &three->volume);
+    const struct replica_volume_state *a = replica_volume_state(volume),
+                                      *b = replica_volume_state(
+                                          world_volume(three->world, other, &three->volume));
+    uint8_t hash[REPLICA_HASH_SIZE];
+    assert_true(replica_vector_equal(&a->applied, &b->applied));
+    assert_int_equal(replica_map_state_hash(replica_volume_map(volume), a->applied_seq, hash), 0);
+    assert_memory_equal(hash, b->totals.state_hash, sizeof hash);
+    assert_memory_equal(hash, a->totals.state_hash, sizeof hash);
+}
+
+/* The cache has the voters' state, goes on with them, and has kept its own. */
+static void expect_followed(struct test_three *three)
+{
+    struct replica_id rescue;
+    test_publish(three, CACHE, "last", "of the cache");
+    test_see(three, 0, "last", "of the cache");
+    test_see(three, CACHE, "last", "of the cache");
+    expect_same_state(three, CACHE, 0);
+    test_expect_text(three->world, CACHE, &three->views[CACHE], "changed", "in the snapshot");
+    assert_non_null(rescue_of(three->world, &three->volume));
+    rescue = rescue_of(three->world, &three->volume)->id;
+    test_expect_text(three->world, CACHE, &rescue, "changed", "after the snapshot");
+    test_expect_text(three->world, CACHE, &rescue, "only/file", "after the snapshot");
+    test_three_end(three);
+}
+
+/* The voters have made no commits since, fewer, as many, or more. The first reload shows their state. */
+static void a_reload_follows_the_voters(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4 * SEEDS; i++) {
+        struct test_three three;
+        begin_diverged(&three, 1 + i);
+        world_node_crash(three.world, CACHE, true);
+        restore(three.world, VOTERS);
+        publish_others(&three, i % 4);
+        world_run_for(three.world, 2000);
+        world_node_boot(three.world, CACHE);
+        test_see(&three, CACHE, "changed", "in the snapshot");
+        expect_followed(&three);
+    }
+}
+
+static void an_idle_cache_follows_the_voters(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4 * SEEDS; i++) {
+        struct test_three three;
+        begin_diverged(&three, 100 + i);
+        world_link_isolate(three.world, CACHE);
+        restore(three.world, VOTERS);
+        publish_others(&three, i % 4);
+        world_link_rejoin(three.world, CACHE);
+        world_run_for(three.world, 60000);
+        expect_same_state(&three, CACHE, 0);
+        expect_followed(&three);
+    }
+}
+
+static void the_volume_was_empty_in_the_snapshot(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 200, VOTERS + 1);
+    take_snapshot(three.world);
+    diverge(&three);
+    restore(three.world, VOTERS);
+    assert_int_equal(world_view_reload(three.world, CACHE, &three.views[CACHE]), 0);
+    assert_int_equal(replica_volume_state(world_volume(three.world, CACHE, &three.volume))->totals.inodes, 0);
+    test_publish(&three, 0, "changed", "in the snapshot");
+    expect_followed(&three);
+}
+
+/* Power is lost after each of the writes with which the cache follows. */
+static void a_crash_while_following_loses_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t write = 1; write <= 10; write++) {
+        struct test_three three;
+        begin_diverged(&three, 300 + write);
+        restore(three.world, VOTERS);
+        world_node_crash_at_write(three.world, CACHE, write);
+        world_run_for(three.world, 30000);
+        world_node_crash_at_write(three.world, CACHE, 0);
+        if (!world_node_is_up(three.world, CACHE))
+            world_node_boot(three.world, CACHE);
+        test_see(&three, CACHE, "changed", "in the snapshot");
+        expect_followed(&three);
+    }
+}
+
+/* Commits 70,000 bytes that depend on the seed, and returns their content id. */
+static struct replica_content_id publish_large(struct test_three *three, size_t node, uint64_t seed)
+{
+    static uint8_t bytes[70000];
+    struct replica_content_id content;
+    test_fill(bytes, sizeof bytes, seed);
+    replica_merkle_content(bytes, sizeof bytes, &content);
+    assert_int_equal(world_edit_put(three->world, node, &three->views[node], "large", bytes, sizeof bytes),
+                     0);
+    assert_int_equal(world_view_commit(three->world, node, &three->views[node]), 0);
+    return content;
+}
+
+/* The image has several parts. The replaced data stays for as long as the rescue, although history is
+ * forgotten. The version that is current again keeps its data when its older record is forgotten. */
+static void a_rescue_outlasts_history_until_it_is_closed(void **state)
+{
+    struct test_many kept = {.n = 1000}, lost = {.n = 2000, .round = 1};
+    struct gossip_peer_request close = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    struct replica_content_id current, replaced;
+    struct world_options options;
+    struct test_three three;
+    (void)state;
+    world_options_default(&options);
+    options.seed = 340;
+    options.nodes = VOTERS + 1;
+    options.configure = test_forget_soon;
+    test_three_begin(&three, &options);
+    assert_int_equal(world_edit(three.world, 0, &three.views[0], test_put_many, &kept), 0);
+    current = publish_large(&three, 0, 1);
+    take_snapshot(three.world);
+    assert_int_equal(world_edit(three.world, 0, &three.views[0], test_put_many, &lost), 0);
+    assert_int_equal(world_view_commit(three.world, 0, &three.views[0]), 0);
+    replaced = publish_large(&three, CACHE, 2);
+    diverge(&three);
+    restore(three.world, VOTERS);
+    test_see(&three, CACHE, "tree/d0/some-file-with-a-name-0", "0 of 0");
+    expect_same_state(&three, CACHE, 0);
+    world_run_for(three.world, 20 * TEST_SHORT_MS);
+    close.view = rescue_of(three.world, &three.volume)->id;
+    test_expect_text(three.world, CACHE, &close.view, "tree/d9/some-file-with-a-name-1999", "1999 of 1");
+    assert_true(gossip_peer_names(world_peer(three.world, CACHE), &replaced));
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, CACHE, &close)), 0);
+    world_run_for(three.world, 20 * TEST_SHORT_MS);
+    assert_false(gossip_peer_names(world_peer(three.world, CACHE), &replaced));
+    assert_true(gossip_peer_names(world_peer(three.world, CACHE), &current));
+    expect_same_state(&three, CACHE, 0);
+    test_three_end(&three);
+}
+
+/* Since the snapshot the voters were restarted, so the cache knows them by a later generation. */
+static void the_voters_were_restarted_after_the_snapshot(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < SEEDS; i++) {
+        struct test_three three;
+        begin_diverged(&three, 350 + i);
+        for (size_t restart = 0; restart < 3 * VOTERS; restart++) {
+            world_node_crash(three.world, restart % VOTERS, true);
+            world_node_boot(three.world, restart % VOTERS);
+            world_run_for(three.world, 5000);
+        }
+        restore(three.world, VOTERS);
+        world_run_for(three.world, 60000);
+        test_see(&three, CACHE, "changed", "in the snapshot");
+        expect_followed(&three);
+    }
+}
+
+/* The cache has applied deltas of voters that the restored cluster never had. */
+static void the_voters_were_changed_after_the_snapshot(void **state)
+{
+    static const size_t ONE[] = {0};
+    (void)state;
+    for (unsigned i = 0; i < SEEDS; i++) {
+        struct test_three three;
+        test_three_default(&three, 370 + i, VOTERS + 1);
+        test_publish(&three, 0, "changed", "in the snapshot");
+        take_snapshot(three.world);
+        test_change_ask(&three, 0, ONE, 1);
+        test_change_await(&three, CACHE, 2, GOSSIP_PHASE_FINAL);
+        diverge(&three);
+        restore(three.world, VOTERS);
+        world_run_for(three.world, 60000);
+        test_see(&three, CACHE, "changed", "in the snapshot");
+        expect_followed(&three);
+    }
+}
+
+/* The third voter may still have the commits, so the cache waits for it, but not for ever. */
+static void an_absent_voter_is_waited_for(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin_diverged(&three, 400);
+    restore(three.world, VOTERS - 1);
+    world_run_for(three.world, DISSENT_ABSENT_MS - 1000);
+    assert_true(gossip_peer_is_diverged(world_peer(three.world, CACHE), &three.volume));
+    assert_null(rescue_of(three.world, &three.volume));
+    world_run_for(three.world, DISSENT_ABSENT_MS);
+    test_see(&three, CACHE, "changed", "in the snapshot");
+    expect_followed(&three);
+}
+
+/* The control log has fewer entries than the cache's copy, as many, or more. */
+static void a_volume_that_is_younger_than_the_snapshot_is_rescued(void **state)
+{
+    static const char *const NAMES[] = {"a", "b", "c", "d", "later"};
+    (void)state;
+    for (size_t created = 0; created <= 5; created++) {
+        struct replica_id later, view, other;
+        struct test_three three;
+        const struct gossip_control *control;
+        begin_diverged(&three, 500 + created);
+        assert_int_equal(world_cluster_create(three.world, 0, "unused", &other), 0);
+        assert_int_equal(world_cluster_create(three.world, 0, "unused2", &other), 0);
+        assert_int_equal(world_cluster_create(three.world, 0, "later", &later), 0);
+        assert_int_equal(world_view_open(three.world, CACHE, &later, &view), 0);
+        test_put_text(three.world, CACHE, &view, "file", "of a later volume");
+        assert_int_equal(world_view_commit(three.world, CACHE, &view), 0);
+        world_run_for(three.world, 1000);
+        world_node_crash(three.world, CACHE, true);
+        restore(three.world, VOTERS);
+        world_run_for(three.world, 10000);
+        for (size_t i = 0; i < created; i++)
+            assert_int_equal(world_cluster_create(three.world, 0, NAMES[i], &other), 0);
+        world_node_boot(three.world, CACHE);
+        world_run_for(three.world, 30000);
+        control = gossip_peer_control(world_peer(three.world, CACHE));
+        assert_int_equal(gossip_control_volumes(control), 1 + created);
+        assert_null(gossip_control_volume(control, &later));
+        assert_non_null(rescue_of(three.world, &later));
+        view = rescue_of(three.world, &later)->id;
+        test_expect_text(three.world, CACHE, &view, "file", "of a later volume");
+        expect_followed(&three);
+    }
+}
+
+static bool cache_votes(const struct test_three *three)
+{
+    const struct replica_id store = world_store(three->world, CACHE);
+    return gossip_configuration_is_voter(test_configuration(three, 0), &store);
+}
+
+static void begin_with_candidate(struct test_three *three, uint64_t seed)
+{
+    static const size_t FOUNDERS[] = {0, 1, 2};
+    struct world_options options;
+    world_options_default(&options);
+    options.seed = seed;
+    options.nodes = options.candidates = VOTERS + 1;
+    test_three_begin(three, &options);
+    if (cache_votes(three)) {
+        test_change_ask(three, 0, FOUNDERS, VOTERS);
+        test_change_await(three, CACHE, 2, GOSSIP_PHASE_FINAL);
+    }
+    test_publish(three, 0, "changed", "in the snapshot");
+    take_snapshot(three->world);
+    diverge(three);
+}
+
+static int hide_volumes(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)type;
+    return (from == CACHE || to == CACHE) &&
+           (module == GOSSIP_MODULE_REPLICATION || module == GOSSIP_MODULE_QUORUM);
+}
+
+/* The cache is given a seat before it has noticed anything. No voter takes its deltas. */
+static void a_new_seat_does_not_spread_its_history(void **state)
+{
+    static const size_t NEXT[] = {0, 1, CACHE};
+    (void)state;
+    for (unsigned i = 0; i < 4 * SEEDS; i++) {
+        struct test_three three;
+        begin_with_candidate(&three, 600 + i);
+        restore(three.world, VOTERS);
+        world_network_set_filter(three.world, hide_volumes, NULL);
+        publish_others(&three, i % 4);
+        world_run_for(three.world, 15000);
+        test_change_ask(&three, 0, NEXT, VOTERS);
+        world_run_for(three.world, i * 300); /* the change is in any of its phases */
+        world_network_set_filter(three.world, NULL, NULL);
+        world_run_for(three.world, 60000);
+        test_see(&three, 1, "changed", "in the snapshot");
+        test_see(&three, CACHE, "changed", "in the snapshot");
+        assert_true(cache_votes(&three));
+        expect_followed(&three);
+    }
+}
+
+/* Lies */
+
+#define LIAR    1
+#define LAGGING 2
+
+/* The lagging voter gets no deltas, and the cache hears only what the test says in the liar's name. */
+static int isolate_liar(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    if (from == LIAR && to == CACHE)
+        return module != GOSSIP_MODULE_MEMBER;
+    return to == LAGGING && from != CACHE &&
+           (module == GOSSIP_MODULE_REPLICATION || (module == GOSSIP_MODULE_QUORUM && type != QUORUM_HEARD));
+}
+
+/* The liar says that it holds nothing, and has another state at the cache's vector. */
+static void tell_lie(const struct test_three *three)
+{
+    const struct gossip_principal liar = {
+        .store = world_store(three->world, LIAR), .role = GOSSIP_ROLE_VOTER, .every_volume = true};
+    const struct replica_volume_state *here =
+        replica_volume_state(world_volume(three->world, CACHE, &three->volume));
+    const struct audit_fingerprint own = audit_fingerprint_of(&here->applied, &here->totals);
+    const struct attached_volume *attached =
+        attached_volume_find(&world_peer(three->world, CACHE)->table, &three->volume);
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 9);
+    replica_pack_id(&payload, &three->volume);
+    replica_pack_uint(&payload, attached->audit.round != 0 ? attached->audit.round : 1);
+    replica_pack_uint(&payload, 1 /* epoch */);
+    replica_pack_uint(&payload, GOSSIP_PHASE_FINAL);
+    replica_vector_pack(&payload, &(struct replica_vector){.n = 0});
+    replica_vector_pack(&payload, &(struct replica_vector){.n = 0});
+    replica_proof_pack(&payload, &(struct replica_proof){{0}});
+    replica_pack_uint(&payload, own.vector);
+    replica_pack_uint(&payload, own.state + 1);
+    (void)world_say(three->world, CACHE, &liar, GOSSIP_MODULE_QUORUM, QUORUM_HELD, &payload, NULL);
+    replica_buffer_close(&payload);
+}
+
+/* Together with a voter that really lacks the last commit, the liar is a majority. */
+static void a_liar_and_a_lagging_voter_change_nothing(void **state)
+{
+    struct test_three three;
+    bool disputed = false;
+    (void)state;
+    test_three_default(&three, 700, VOTERS + 1);
+    test_publish(&three, 0, "file", "first");
+    world_run_for(three.world, 3000);
+    world_network_set_filter(three.world, isolate_liar, NULL);
+    test_publish(&three, 0, "file", "second");
+    world_run_for(three.world, 20000);
+    for (uint64_t ms = 0; ms < 3 * DISSENT_ABSENT_MS; ms += 100) {
+        tell_lie(&three);
+        world_run_for(three.world, 100);
+        disputed = disputed || gossip_peer_is_diverged(world_peer(three.world, CACHE), &three.volume);
+    }
+    assert_true(disputed);
+    world_network_set_filter(three.world, NULL, NULL);
+    test_see(&three, CACHE, "file", "second");
+    assert_null(rescue_of(three.world, &three.volume));
+    test_converge(three.world, 60000);
+    test_three_end(&three);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_reload_follows_the_voters),
+        cmocka_unit_test(an_idle_cache_follows_the_voters),
+        cmocka_unit_test(the_volume_was_empty_in_the_snapshot),
+        cmocka_unit_test(a_crash_while_following_loses_nothing),
+        cmocka_unit_test(a_rescue_outlasts_history_until_it_is_closed),
+        cmocka_unit_test(the_voters_were_restarted_after_the_snapshot),
+        cmocka_unit_test(the_voters_were_changed_after_the_snapshot),
+        cmocka_unit_test(an_absent_voter_is_waited_for),
+        cmocka_unit_test(a_volume_that_is_younger_than_the_snapshot_is_rescued),
+        cmocka_unit_test(a_new_seat_does_not_spread_its_history),
+        cmocka_unit_test(a_liar_and_a_lagging_voter_change_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -91,10 +91,21 @@ static void on_begun(struct node_file_beginning *beginning, int code)
     sem_post(&waiting->done);
 }
 
+static int locate_unlinked(struct node_file_tracker *tracker, char *ret_text, struct replica_path *ret_path)
+{
+    (void)tracker;
+    (void)ret_text;
+    (void)ret_path;
+    return REPLICA_E_NOTFOUND;
+}
+
+/* An empty path stands for a file that was unlinked. */
 static int begin(struct node_file *file, const char *path)
 {
+    struct node_file_tracker unlinked = {.locate = locate_unlinked};
     struct waiting waiting = {.beginning = {.file = file,
                                             .path = {path, strlen(path)},
+                                            .tracker = path[0] == '\0' ? &unlinked : NULL,
                                             .keep = UINT64_MAX,
                                             .done = on_begun,
                                             .context = &waiting}};

@@ -437,7 +437,8 @@ def deviation(call, before, ours, local, memory):
             return "a call that fails changes nothing"
         if name == "rm" and isinstance(ours.error, FileNotFoundError) and isinstance(call[2][0], list) and set(call[2][0]) - set(before):
             return "a missing path is reported first"
-        if isinstance(ours.error, NotADirectoryError) and any(before.get(one) is not None for path in paths_of(call) for one in parents(f"{path}/")):
+        known = local.tree if name == "transaction" else before  # The transaction itself may have written the file.
+        if isinstance(ours.error, NotADirectoryError) and any(known.get(one) is not None for path in paths_of(call) for one in parents(f"{path}/")):
             return "a file is used as a directory"
         if isinstance(ours.error, (IsADirectoryError, NotADirectoryError, FileExistsError)) and memory.tree is None:
             return "a path cannot be both a file and a directory"

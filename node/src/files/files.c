@@ -186,7 +186,8 @@ void node_files_release(struct node_file **file)
 void node_files_look(struct node_file *file, struct node_file_times *ret_times)
 {
     struct file_version *version = files_version(file);
-    *ret_times = (struct node_file_times){.size = version->size, .mtime_ns = version->mtime_ns};
+    *ret_times = (struct node_file_times){
+        .size = version->size, .mtime_ns = version->mtime_ns, .is_unnamed = atomic_load(&version->unnamed)};
     if (version->source == FILE_DRAFT)
         replica_draft_look(version->draft, &ret_times->size, &ret_times->mtime_ns);
     files_version_release(version);
@@ -202,6 +203,38 @@ void node_files_refresh(struct node_files *files, struct replica_entry *entry)
     entry->size = size;
     if (entry->blob.draft >= REPLICA_DRAFT_DATED)
         entry->mtime_ns = mtime_ns;
+}
+
+/* Smaller files count whole, which saves a lookup for each of them. */
+static bool may_have_holes(uint64_t size)
+{
+    return size > REPLICA_CONTENTS_PACKED_MAX;
+}
+
+uint64_t node_files_data_bytes(struct node_file *file)
+{
+    struct file_version *version = files_version(file);
+    uint64_t bytes = version->size;
+    if (version->source == FILE_DRAFT)
+        bytes = replica_draft_data_bytes(version->draft);
+    else if (may_have_holes(bytes))
+        bytes = replica_contents_files_data_bytes(file->files->contents,
+                                                  replica_contents_reader_id(version->reader));
+    files_version_release(version);
+    return bytes;
+}
+
+uint64_t node_files_entry_data_bytes(struct node_files *files, const struct replica_entry *entry)
+{
+    struct replica_draft *draft;
+    uint64_t bytes = entry->size;
+    if (may_have_holes(bytes) && entry->blob.kind == REPLICA_BLOB_CONTENT)
+        return replica_contents_files_data_bytes(files->contents, &entry->blob.content);
+    if (may_have_holes(bytes) && replica_draft_open(files->contents, entry->blob.draft, &draft) == 0) {
+        bytes = replica_draft_data_bytes(draft);
+        replica_draft_close(&draft);
+    }
+    return bytes;
 }
 
 /* All files of a node */

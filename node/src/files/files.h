@@ -51,11 +51,16 @@ void node_files_release(struct node_file **file); /* one less; the last one clos
 struct node_file_times {
     uint64_t size;
     int64_t mtime_ns;
+    bool is_unnamed; /* The file has a draft that no entry references, so only mtime_ns tells its time. */
 };
 void node_files_look(struct node_file *file, struct node_file_times *ret_times);
 /* The same for an entry that was looked up: of one that names a draft, size and mtime are brought up to date,
  * as those that it has do not count. For whoever shows entries (getattr, readdirplus, fs.stat, fs.list). */
 void node_files_refresh(struct node_files *files, struct replica_entry *entry);
+
+/* How many bytes of a file, or of a refreshed entry of kind FILE, are not known to be holes. */
+uint64_t node_files_data_bytes(struct node_file *file);
+uint64_t node_files_entry_data_bytes(struct node_files *files, const struct replica_entry *entry);
 
 /* Reading */
 

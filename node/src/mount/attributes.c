@@ -159,6 +159,9 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
         .minor = entry.minor,
         .mtime_ns = entry.mtime_ns,
         .size = entry.kind == REPLICA_KIND_SYMLINK ? entry.target_size : entry.size,
+        .data_bytes = entry.kind == REPLICA_KIND_FILE
+                          ? node_files_entry_data_bytes(node_get_files(mount->node), &entry)
+                          : 0,
         .bytes = bytes,
         .number = number_of(mount, path, version, bytes),
         .xattrs = hash_xattrs(&mount->origin.volume, &entry),
@@ -181,12 +184,15 @@ static struct timespec time_of(int64_t ns)
     return time;
 }
 
-/* Nobody counts what of a file is stored. But cp and tar look for holes only in a file that has fewer blocks than
- * its size needs, so one that may have any lacks a block; where they are, lseek tells. */
+/* Not every hole is known here, and cp and tar look for holes only in a file that has fewer blocks than its size needs.
+ * A file that may have any therefore lacks at least one block; lseek tells where they are. */
 static blkcnt_t count_blocks(const struct mount_found *found)
 {
-    blkcnt_t blocks = (blkcnt_t)((found->size + BLOCK_SIZE - 1) / BLOCK_SIZE);
-    return found->kind == REPLICA_KIND_FILE && found->size >= HOLE_MIN ? blocks - 1 : blocks;
+    const uint64_t all = (found->size + BLOCK_SIZE - 1) / BLOCK_SIZE;
+    const uint64_t data = (found->data_bytes + BLOCK_SIZE - 1) / BLOCK_SIZE;
+    if (found->kind != REPLICA_KIND_FILE || found->size < HOLE_MIN)
+        return (blkcnt_t)all;
+    return (blkcnt_t)(data < all ? data : all - 1);
 }
 
 void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, struct stat *ret_status)
@@ -195,8 +201,10 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     struct node_file *file = NULL;
     struct mount_found found;
     int64_t atime_ns, ctime_ns;
+    bool is_mtime_moving;
     pthread_mutex_lock(&mount->inodes.lock);
     found = inode->found;
+    is_mtime_moving = inode->is_mtime_moving;
     atime_ns = inode->atime_ns;
     ctime_ns = inode->ctime_ns;
     if (inode->changed_ns != 0 && inode->changed_ns > found.mtime_ns)
@@ -215,7 +223,9 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         struct node_file_times times;
         node_files_look(file, &times);
         found.size = times.size; /* the inode may be as it was before a commit or a reload */
-        if (found.draft || found.links == 0)
+        if (found.size >= HOLE_MIN)
+            found.data_bytes = node_files_data_bytes(file);
+        if (is_mtime_moving || times.is_unnamed)
             found.mtime_ns = times.mtime_ns;
         node_files_release(&file);
     }

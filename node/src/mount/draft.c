@@ -27,6 +27,8 @@ static void reply_to(struct mount_change *change, int code)
         mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
     if (code == REPLICA_E_STALE)
         mount_stale_report(change->mount, change->inode);
+    if (code != 0 && change->data != NULL) /* The kernel has put the bytes into its pages before it asked. */
+        mount_pages_drop(change->mount, change->inode);
     change->done(change, code);
 }
 

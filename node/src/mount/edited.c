@@ -1,83 +1,11 @@
-/* What apps change through the API in a view that is mounted. The kernel sees nothing of that, so it is told, before the app
- * has its answer:
- *
- *   names and attributes   it drops those that have changed (cache.h)
- *   the bytes of a file    who opens it next has the kernel drop the pages that it knows
- *
- * For a file that is open, a worker has the kernel drop the pages at once. That waits for the reads of the file that are
- * under way, so the app does not wait for it. */
+/* What apps change through the API in a view that is mounted. The kernel sees nothing of that, so it is told: of names and
+ * attributes before the app has its answer (cache.h), and of the bytes of a file as pages.c describes. */
 #include "mount/cache.h"
-#include "mount/notifier.h"
 #include "mount/opened.h"
-#include "mount/session.h"
 #include "mount/shown.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
-
-/* Files that are open */
-
-struct telling {
-    struct node_job job;
-    struct node_mount *mount;  /* kept */
-    struct mount_inode *inode; /* held */
-};
-
-static void run_tell(struct node_job *job)
-{
-    const struct telling *telling = (struct telling *)job;
-    struct replica_buffer notices;
-    replica_buffer_init(&notices);
-    mount_notifier_add_inode(&notices, telling->inode->number, true);
-    mount_session_notify(telling->mount, &notices);
-    replica_buffer_close(&notices);
-}
-
-static void told(struct node_job *job)
-{
-    struct telling *telling = (struct telling *)job;
-    struct mount_inode *inode = telling->inode;
-    assert(inode->is_being_told);
-    inode->is_being_told = inode->is_told_again && !telling->mount->mounts->is_stopped;
-    inode->is_told_again = false;
-    if (inode->is_being_told) {
-        node_workers_submit(node_get_notifier(telling->mount->node), job);
-        return;
-    }
-    mount_inodes_leave(&telling->mount->inodes, inode);
-    mounts_let_go(telling->mount);
-    free(telling);
-}
-
-static struct telling *begin_telling(struct node_mount *mount, struct mount_inode *inode)
-{
-    struct telling *telling;
-    if (!mount_file_is_open(mount, inode))
-        return NULL;
-    if (inode->is_being_told) { /* one job for a file: many would all wait for the same read */
-        inode->is_told_again = true;
-        return NULL;
-    }
-    telling = malloc(sizeof *telling);
-    inode->is_being_told = telling != NULL;
-    return telling;
-}
-
-/* Without memory, a program that has the file open goes on with the pages that the kernel has. */
-static void tell_open(struct node_mount *mount, struct replica_path path)
-{
-    struct mount_inode *inode = mount_inodes_find(&mount->inodes, path);
-    struct telling *telling = inode == NULL ? NULL : begin_telling(mount, inode);
-    if (telling == NULL) {
-        if (inode != NULL)
-            mount_inodes_leave(&mount->inodes, inode);
-        return;
-    }
-    *telling = (struct telling){.job = {.run = run_tell, .done = told}, .mount = mount, .inode = inode};
-    mounts_keep(mount);
-    node_workers_submit(node_get_notifier(mount->node), &telling->job);
-}
 
 /* Names and attributes */
 
@@ -190,12 +118,12 @@ void node_mounts_written(struct node_mounts *mounts, const struct replica_id *vi
     mount_cache_begin_change(mount);
     inode = mount_inodes_find(&mount->inodes, path);
     if (inode != NULL) {
-        mount_file_outdate(mount, inode);
+        mount_inodes_ctime_touch(&mount->inodes, inode);
+        mount_pages_drop(mount, inode);
         mount_inodes_leave(&mount->inodes, inode);
     }
     replica_buffer_init(&numbers);
     mount_inodes_cached_path(&mount->inodes, path, &numbers);
     mount_cache_end_change(mount, &numbers);
     replica_buffer_close(&numbers);
-    tell_open(mount, path);
 }

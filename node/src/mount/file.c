@@ -111,6 +111,18 @@ void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struc
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
+/* Lock held. An O_PATH descriptor can still ask for the size after the file has been closed and unlinked. */
+static void keep_size(struct mount_inode *inode)
+{
+    struct node_file_times times;
+    if (inode->file == NULL || (!inode->is_mtime_moving && inode->standing != MOUNT_UNLINKED))
+        return;
+    node_files_look(inode->file, &times);
+    inode->found.size = times.size;
+    if (inode->is_mtime_moving || times.is_unnamed)
+        inode->found.mtime_ns = times.mtime_ns;
+}
+
 void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer)
 {
     struct node_file *file = NULL;
@@ -121,6 +133,8 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
     if (--inode->opens == 0) {
         if (inode->pages == PAGES_DROPPED)
             inode->pages = PAGES_CURRENT;
+        mount_inodes_lineage_leave(&mount->inodes, inode);
+        keep_size(inode);
         file = inode->file;
         copy = inode->copy;
         inode->file = NULL;
@@ -131,6 +145,20 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
     if (file != NULL)
         node_files_release(&file);
     mount_inodes_leave(&mount->inodes, inode);
+}
+
+struct mount_inode *mount_file_inode(fuse_req_t req, fuse_ino_t number)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
+    assert(inode != NULL);
+    mount_inodes_leave(&mount->inodes, inode);
+    return inode;
+}
+
+void mount_file_give_handle(struct node_mount *mount, struct fuse_file_info *info)
+{
+    info->fh = atomic_fetch_add(&mount->handles, 1) + 1;
 }
 
 bool mount_file_is_open(struct node_mount *mount, const struct mount_inode *inode)
@@ -147,7 +175,6 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     inode->pages = PAGES_OLD;
     pthread_mutex_unlock(&mount->inodes.lock);
-    mount_inodes_ctime_touch(&mount->inodes, inode);
 }
 
 /* Of one that the kernel opens: else it drops them, once it has the answer. */
@@ -182,7 +209,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         rv = mount_file_open(mount, inode, mount_file_may_write(info));
     if (rv == 0) {
         mount_defer_on_open(inode, info);
-        info->fh = (uintptr_t)inode;
+        mount_file_give_handle(mount, info);
         info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
         info->noflush = mount->options.read_only;
         if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
@@ -201,8 +228,9 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
 void mount_file_on_release(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    (void)number;
-    mount_file_close(mount, (struct mount_inode *)(uintptr_t)info->fh, mount_file_may_write(info));
+    struct mount_inode *inode = mount_file_inode(req, number);
+    mount_lock_calls_release(mount, inode, info->fh);
+    mount_file_close(mount, inode, mount_file_may_write(info));
     fuse_reply_err(req, 0);
 }
 
@@ -258,10 +286,10 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
 void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t offset,
                         struct fuse_file_info *info)
 {
-    struct node_file *file = ((struct mount_inode *)(uintptr_t)info->fh)->file;
+    struct node_file *file = mount_file_inode(req, number)->file;
     size_t n = 0;
     int rv;
-    (void)number;
+    (void)info;
     if (size > MOUNT_DATA_MAX)
         size = MOUNT_DATA_MAX;
     rv = file == NULL ? REPLICA_E_STALE : node_file_read(file, mount_buffer, size, (uint64_t)offset, &n);
@@ -276,10 +304,10 @@ void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t of
 void mount_file_on_lseek(fuse_req_t req, fuse_ino_t number, off_t offset, int whence,
                          struct fuse_file_info *info)
 {
-    struct node_file *file = ((struct mount_inode *)(uintptr_t)info->fh)->file;
+    struct node_file *file = mount_file_inode(req, number)->file;
     uint64_t found;
     int rv = file == NULL ? REPLICA_E_STALE : node_file_seek(file, (uint64_t)offset, whence, &found);
-    (void)number;
+    (void)info;
     if (rv == 0)
         fuse_reply_lseek(req, (off_t)found);
     else

@@ -29,6 +29,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
             inodes->numbers[i] = gone->next;
             if (gone->file != NULL)
                 node_files_release(&gone->file);
+            inodes_lineage_close(inodes, gone);
             inodes_memory_give(&inodes->memory, gone);
         }
     }

@@ -34,9 +34,9 @@ struct mount_found {
     enum replica_kind kind;
     uint32_t mode, uid, gid, links, major, minor;
     int64_t mtime_ns;
-    uint64_t size;
-    uint64_t bytes;  /* a hash of what the file's bytes are named by */
-    uint64_t number; /* that it would have as an inode */
+    uint64_t size, data_bytes; /* data_bytes: those that are not known to be holes */
+    uint64_t bytes;            /* a hash of what the file's bytes are named by */
+    uint64_t number;           /* that it would have as an inode */
     uint64_t object; /* a hash of what all names of a linked file have in common; 0: it never had several */
     struct replica_id object_id;
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
@@ -55,6 +55,7 @@ enum mount_standing {
 };
 
 struct mount_inode;
+struct mount_lineage;
 
 struct mount_name {
     struct mount_name *next; /* in its bucket */
@@ -77,6 +78,7 @@ struct mount_inode {
     struct mount_found found; /* as last seen */
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
+    bool is_retained;
     bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */
     uint64_t bytes_before;    /* found.bytes before a commit gave them another name */
     int64_t atime_ns;         /* 0: as mtime */
@@ -87,20 +89,22 @@ struct mount_inode {
     /* … and when one last came or went by a reload, and the time that the directory's own entry had then. Once that has
      * another time, it says itself how new the directory is */
     int64_t reloaded_ns, reloaded_from_ns;
+    uint64_t lock_key; /* Locks with the same key conflict (inodes_lineage.c). */
+    struct mount_lineage *elder_of, *newest_of;
     struct node_file *file; /* while anybody has it open */
     /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
      * drop its pages: nobody tells when it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
-    bool is_being_told; /* a job tells who has it open (edited.c); loop only */
-    bool is_told_again; /* … and once more, because it has changed since; loop only */
-    int32_t copy;       /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
+    _Atomic unsigned drops; /* of its pages, that are due or under way (pages.c) */
+    int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
     uint64_t opens, writers;     /* writers: those that may write to it */
     _Atomic uint64_t written_ms; /* when one of them last did */
     _Atomic bool is_published;   /* by a background commit, while it was open (defer.c) */
     struct mount_inode *next_writable, **at_writable; /* of those that have any */
 };
 
-#define MOUNT_RELOADS_MAX 256 /* whose times are remembered; older ones are merged */
+#define MOUNT_RETAINED_MAX 4096 /* inodes, of some 300 bytes each */
+#define MOUNT_RELOADS_MAX  256  /* whose times are remembered; older ones are merged */
 
 /* Commits up to apply_seq became visible in the mount at that time, or before. */
 struct mount_reloaded {
@@ -125,6 +129,10 @@ struct mount_inodes {
     size_t reloads_n;
     bool records_outdated; /* inodes_cached.c */
     struct replica_buffer outdated;
+    /* Inodes with times that exist only here. Each has one user more, until a newer one takes its place. */
+    struct mount_inode *retained[MOUNT_RETAINED_MAX];
+    size_t retained_next;
+    uint64_t lock_keys;        /* given out so far */
     _Atomic int64_t edited_ns; /* when the view was last changed on this node */
     struct mount_inode root;
 };
@@ -169,6 +177,8 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
 
 /* The pictures show this snapshot from now on. */
 void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq);
+/* Lock held. The inode has a time that its entry lacks, so it outlives the kernel's memory of it. */
+void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode);
 /* A local change has modified the inode just now; NULL: inodes that are not known yet. The lock may be held. */
 void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode);
 
@@ -194,6 +204,9 @@ enum mount_target {
  * up again. */
 int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *from, const char *name,
                             struct mount_inode *to, const char *new_name, enum mount_target target);
+
+/* Lock held. The last descriptor of the inode has been closed. */
+void mount_inodes_lineage_leave(struct mount_inodes *inodes, struct mount_inode *inode);
 
 /* What the kernel may have cached (inodes_cached.c). Lists of numbers are arrays of uint64_t in a buffer. */
 

@@ -8,6 +8,7 @@
 bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found)
 {
     return inode->standing != MOUNT_UNLINKED && inode->found.kind == found->kind &&
+           (inode->found.object == 0 || inode->found.object == found->object) &&
            (found->kind == REPLICA_KIND_DIRECTORY || inode->found.bytes == found->bytes ||
             inode->bytes_before == found->bytes);
 }
@@ -118,6 +119,7 @@ static struct mount_inode *make(struct mount_inodes *inodes, const struct mount_
         return NULL;
     *inode = (struct mount_inode){.number = number,
                                   .found = *found,
+                                  .lock_key = ++inodes->lock_keys,
                                   .is_mtime_moving = found->draft,
                                   .ctime_ns = inodes_ctime_first(inodes, found)};
     inodes_tables_place(inodes, inode);
@@ -127,19 +129,12 @@ static struct mount_inode *make(struct mount_inodes *inodes, const struct mount_
     return inode;
 }
 
-/* Whether one of several names stands for a file of its own now, as after a copy over it, whatever its bytes are. */
-static bool has_parted(const struct mount_inode *inode, const struct mount_found *found)
-{
-    return inode->found.object != 0 && inode->found.object != found->object && inode->names != NULL &&
-           inode->names->next_of_inode != NULL;
-}
-
 /* The inode of a name that is asked for again, if it stays. Elsewhere the file got a second name, under which it has
  * been looked up first: then it is that inode under both, unless somebody writes to the one of this name. */
 static bool stays(struct mount_inodes *inodes, const struct mount_inode *inode,
                   const struct mount_found *found)
 {
-    return inodes_bind_is_same(inode, found) && !has_parted(inode, found) &&
+    return inodes_bind_is_same(inode, found) &&
            (inode->found.object == found->object || inode->writers > 0 || find_object(inodes, found) == NULL);
 }
 
@@ -157,7 +152,7 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
                 const struct mount_found *found, struct mount_inode **ret_inode)
 {
     struct mount_name *name = inodes_tables_find_name(inodes, parent, text, n);
-    struct mount_inode *inode;
+    struct mount_inode *old = name == NULL ? NULL : name->inode, *inode;
     uint64_t number = 0;
     int rv;
     if (found->seen < parent->changed)
@@ -172,13 +167,21 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         return 0;
     }
     parent->users++; /* its last name may be the one that goes */
-    if (name != NULL)
+    if (old != NULL) {
+        old->users++; /* Its lineage may be all that holds it. */
         inodes_cached_drop(inodes, name);
+    }
     inode = find_same(inodes, found, &number);
     if (inode == NULL)
         inode = make(inodes, found, number);
     rv = inode == NULL ? REPLICA_E_NOMEM : inodes_add_name(inodes, parent, text, n, inode);
     parent->users--;
+    if (rv == 0 && found->object != 0)
+        inodes_ctime_add_name(inodes, inode);
+    if (rv == 0 && old != NULL)
+        inodes_lineage_replace(inodes, old, inode);
+    if (old != NULL && --old->users == 0 && old != inode)
+        inodes_free_if_unused(inodes, old);
     if (rv != 0 && inode != NULL)
         inodes_free_if_unused(inodes, inode);
     *ret_inode = inode;

@@ -7,6 +7,7 @@
  * a tool some needless work, but never too early. */
 #include "mount/inodes_internal.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -24,6 +25,23 @@ void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq
     pthread_mutex_unlock(&inodes->lock);
 }
 
+void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    struct mount_inode *oldest = inodes->retained[inodes->retained_next];
+    assert(node_lock_is_held(&inodes->lock));
+    if (inode->is_retained)
+        return;
+    inode->is_retained = true;
+    inode->users++;
+    inodes->retained[inodes->retained_next] = inode;
+    inodes->retained_next = (inodes->retained_next + 1) % MOUNT_RETAINED_MAX;
+    if (oldest == NULL)
+        return;
+    oldest->is_retained = false;
+    oldest->users--;
+    inodes_free_if_unused(inodes, oldest);
+}
+
 void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode)
 {
     const int64_t now_ns = mount_inodes_now_ns();
@@ -34,11 +52,26 @@ void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *i
     atomic_store(&inode->told, 0);
 }
 
+static int64_t last_reload_ns(const struct mount_inodes *inodes)
+{
+    return inodes->reloads_n == 0 ? 0 : inodes->reloads[inodes->reloads_n - 1].at_ns;
+}
+
+void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    if (atomic_load(&inode->ctime_ns) < last_reload_ns(inodes))
+        atomic_store(&inode->ctime_ns, last_reload_ns(inodes));
+}
+
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
 {
+    const int64_t edited_ns = atomic_load(&inodes->edited_ns);
     int64_t reloaded_ns = 0, now_ns;
+    /* Directories and files with hard links also change without getting a new version. */
+    if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
+        return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);
     if (found->apply_seq == 0)
-        return atomic_load(&inodes->edited_ns);
+        return edited_ns;
     for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= found->apply_seq; i--)
         reloaded_ns = inodes->reloads[i - 1].at_ns;
     if (reloaded_ns != 0)

@@ -5,6 +5,7 @@
  *   inodes_bind.c    what was looked up
  *   inodes_names.c   what programs do with names
  *   inodes_ctime.c   change times
+ *   inodes_lineage.c which versions of a file share their locks
  *   inodes_cached.c  what the kernel may have cached */
 #ifndef NODE_MOUNT_INODES_INTERNAL_H
 #define NODE_MOUNT_INODES_INTERNAL_H
@@ -40,16 +41,25 @@ void inodes_tables_remove_object(struct mount_inodes *inodes, struct mount_inode
 void inodes_tables_grow(struct mount_inodes *inodes);
 
 /* inodes_bind.c */
-/* Whether what was found is that inode: the same directory, or the same bytes, by whichever of their names. */
+/* Whether what was found is that inode: the same directory, or the same bytes by whichever of their names. A file may gain a
+ * link object, but one with another object, or none, is a copy. */
 bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found);
 
 /* inodes_cached.c */
 /* Drops a name without the kernel's knowledge. */
 void inodes_cached_drop(struct mount_inodes *inodes, struct mount_name *name);
 
+/* inodes_lineage.c */
+/* A name of `old` leads to `new` from now on, without the kernel's doing. */
+void inodes_lineage_replace(struct mount_inodes *inodes, struct mount_inode *old, struct mount_inode *new);
+/* For each inode when the whole table is freed. */
+void inodes_lineage_close(struct mount_inodes *inodes, const struct mount_inode *inode);
+
 /* inodes_ctime.c */
 /* The change time of an inode that is about to be created for this version. */
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found);
+/* A file with hard links has been found under another name, which any reload may have given it. */
+void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode);
 /* Advances the inode's change time if `found`, which is about to replace inode->found, shows a change. */
 void inodes_ctime_refresh(struct mount_inode *inode, const struct mount_found *found);
 

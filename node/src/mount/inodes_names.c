@@ -167,7 +167,9 @@ void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct repli
     for (size_t i = 0; path == NULL && i < inodes->buckets; i++)
         for (struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
             reload(inode, now_ns);
-    if (directory != NULL)
+    if (directory != NULL) {
         reload(directory, now_ns);
+        mount_inodes_ctime_retain(inodes, directory);
+    }
     pthread_mutex_unlock(&inodes->lock);
 }

@@ -12,6 +12,7 @@
 #define FUSE_USE_VERSION 314
 
 #include "mount/inodes.h"
+#include "mount/locks.h"
 #include "mount/mount.h"
 #include "mount/point.h"
 #include "process/loop.h"
@@ -57,6 +58,13 @@ struct mount_renaming {
     char name[REPLICA_NAME_MAX + 1], new_name[REPLICA_NAME_MAX + 1];
 };
 
+/* What barrier.c knows of a thread that answers the kernel. */
+struct mount_barrier_slot {
+    struct node_mount *mount;
+    _Atomic pid_t thread;
+    _Atomic uint64_t phase; /* odd while the thread may have a release in hand */
+};
+
 struct node_mounts {
     struct node *node;
     struct node_mount *first;
@@ -97,6 +105,8 @@ struct node_mount {
     void *with_next_context;
     struct statvfs figures; /* what df shows; also under the lock */
     struct mount_inodes inodes;
+    _Atomic uint64_t handles; /* of open files, given out so far */
+    struct mount_locks locks;
     struct listing *listings; /* open directories; under the lock of inodes */
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
     uint64_t snapshot;    /* that the picture shows; loop only */
@@ -115,8 +125,9 @@ struct node_mount {
     atomic_bool passes;    /* files may be read by the kernel itself (passthrough.h) */
     _Atomic uint64_t init; /* the INIT request, until it is answered */
     pthread_t threads[MOUNT_THREADS_MAX];
-    atomic_uint threads_n; /* that are not joined */
-    atomic_uint running;   /* of them, those that have not ended by themselves */
+    struct mount_barrier_slot slots[MOUNT_THREADS_MAX]; /* one for each of the threads */
+    atomic_uint threads_n;                              /* that are not joined */
+    atomic_uint running;                                /* of them, those that have not ended by themselves */
     struct node_post ended;
 
     /* loop only: how it begins and ends (begin.c, end.c) */

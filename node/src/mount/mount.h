@@ -9,6 +9,7 @@
  *   lookup, directory, file, xattr     what the kernel asks for
  *   names, change, write, draft, edit  what changes that
  *   tracker, stale                     open files whose names change
+ *   locks, lock_calls, barrier         flock(2) and fcntl(2) locks
  *   flush       what a commit waits for
  *   reload      how programs come to see a new snapshot at one instant
  *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
@@ -17,6 +18,7 @@
  *   begin, end  how a mount comes and goes
  *   edited      what apps change there through the API
  *   share       … in files that programs have open
+ *   pages       how the kernel drops the pages of a file
  *   carry       how it goes on when the node opens its store anew
  *   wanted      those that the node makes by itself: as it was told to, or as they were before it was killed
  *   mounts      all of a node's

@@ -47,6 +47,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_directory_close_all(mount);
     replica_buffer_close(&mount->cache.pending);
     mount_inodes_close(&mount->inodes);
+    mount_locks_close(&mount->locks);
     pthread_mutex_destroy(&mount->lock);
     free(mount);
 }
@@ -74,6 +75,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->node = mounts->node;
     atomic_init(&mount->users, 1);
     pthread_mutex_init(&mount->lock, NULL);
+    mount_locks_init(&mount->locks);
     mount->options = *options;
     mounts_show_as_own(&mount->options);
     snprintf(mount->path, sizeof mount->path, "%s", options->path);

@@ -23,6 +23,7 @@ static void touch(struct node_mount *mount, struct mount_inode *directory)
     pthread_mutex_lock(&mount->inodes.lock);
     directory->changed_ns = mount_inodes_now_ns();
     mount_inodes_ctime_touch(&mount->inodes, directory);
+    mount_inodes_ctime_retain(&mount->inodes, directory);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -99,8 +100,8 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     replica_version_close(&there);
     if (rv == 0)
         return REPLICA_E_EXISTS;
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv;
+    if (rv != REPLICA_E_NOTFOUND) /* NOTDIR: a reload has put a file in the place of the directory. */
+        return rv == REPLICA_E_NOTDIR ? REPLICA_E_NOTFOUND : rv;
     rv = edit->takes_acl ? take_acl(edit, view) : 0;
     if (rv == 0)
         rv = replica_view_put(view, path, &edit->entry, log);
@@ -216,7 +217,7 @@ static void created(struct mount_edit *edit, int code)
     }
     assert(edit->file != NULL); /* make_file has made it */
     mount_file_adopt(mount, inode, &edit->file, mount_file_may_write(&edit->info));
-    edit->info.fh = (uintptr_t)inode;
+    mount_file_give_handle(mount, &edit->info);
     edit->info.keep_cache = 1;
     if (fuse_reply_create(edit->req, &entry, &edit->info) == 0)
         return;

@@ -10,6 +10,10 @@ bool mount_file_may_write(const struct fuse_file_info *info);
 /* An open more of the inode's file. Errors: STALE (look its name up again), those of node_files_open. */
 int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer);
 void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer);
+/* The inode of a request on an open file. Being open holds it. */
+struct mount_inode *mount_file_inode(fuse_req_t req, fuse_ino_t number);
+/* Gives an open that is about to be answered a handle of its own, by which its locks are released. */
+void mount_file_give_handle(struct node_mount *mount, struct fuse_file_info *info);
 bool mount_file_is_open(struct node_mount *mount, const struct mount_inode *inode);
 /* The kernel's pages of the file are not its bytes any more. */
 void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode);
@@ -17,12 +21,21 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode);
 void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struct node_file **file,
                       bool writer);
 
+/* lock_calls.c */
+void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode *inode, uint64_t handle);
+/* No thread answers any more: forgets the requests that wait for a lock, without a reply. */
+void mount_lock_calls_abandon(struct node_mount *mount);
+
 /* directory.c */
 void mount_directory_close_all(struct node_mount *mount); /* nobody uses the mount any more */
 
 /* defer.c: which writers the background commit waits for. Any thread. */
 void mount_defer_on_open(struct mount_inode *inode, const struct fuse_file_info *info);
 void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info *info);
+
+/* pages.c */
+/* Any thread. The kernel's pages of a file (held by the caller) differ from its bytes. */
+void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode);
 
 /* stale.c */
 /* Loop only. Finds the files that are open for writing but no longer in the view, after a reload or (is_local) after an

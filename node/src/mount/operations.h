@@ -43,6 +43,14 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
 void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info);
 void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info);
 
+/* lock_calls.c */
+void mount_lock_calls_on_setlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
+                               struct flock *lock, int waits);
+void mount_lock_calls_on_getlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
+                               struct flock *lock);
+void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info, int operation);
+void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info);
+
 /* names.c */
 void mount_names_on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
 void mount_names_on_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);

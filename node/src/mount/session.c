@@ -3,6 +3,7 @@
 #include "mount/cache.h"
 #include "mount/life.h"
 #include "mount/notifier.h"
+#include "mount/opened.h"
 #include "mount/operations.h"
 #include "mount/passthrough.h"
 
@@ -138,7 +139,7 @@ static void want(struct fuse_conn_info *connection, unsigned capability, bool wa
 
 static void op_init(void *userdata, struct fuse_conn_info *connection)
 {
-    (void)userdata;
+    const struct node_mount *mount = userdata;
     connection->max_write = MOUNT_DATA_MAX;
     connection->max_readahead = MOUNT_DATA_MAX;
     connection->max_background = BACKGROUND_MAX;
@@ -152,8 +153,8 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old bytes. */
     want(connection, FUSE_CAP_ASYNC_DIO, false);
     want(connection, FUSE_CAP_ATOMIC_O_TRUNC, false); /* opening with O_TRUNC truncates first */
-    want(connection, FUSE_CAP_POSIX_LOCKS, false);    /* the kernel keeps the locks of this machine itself */
-    want(connection, FUSE_CAP_FLOCK_LOCKS, false);
+    want(connection, FUSE_CAP_POSIX_LOCKS, !mount->options.read_only); /* lock_calls.c */
+    want(connection, FUSE_CAP_FLOCK_LOCKS, true);
     want(connection, FUSE_CAP_HANDLE_KILLPRIV, false);
     want(connection, FUSE_CAP_POSIX_ACL, true);
     want(connection, FUSE_CAP_DONT_MASK, true); /* a directory's list stands in for the umask */
@@ -177,6 +178,10 @@ static const struct fuse_lowlevel_ops OPERATIONS = {
     .read = mount_file_on_read,
     .release = mount_file_on_release,
     .lseek = mount_file_on_lseek,
+    .flush = mount_lock_calls_on_flush,
+    .flock = mount_lock_calls_on_flock,
+    .getlk = mount_lock_calls_on_getlk,
+    .setlk = mount_lock_calls_on_setlk,
     .write = mount_write_on_write,
     .fallocate = mount_write_on_fallocate,
     .fsync = mount_write_on_fsync,
@@ -213,10 +218,16 @@ static void on_ended(void *context)
 
 _Thread_local char *mount_buffer;
 
-static void free_buffers(void *context)
+struct server {
+    struct mount_barrier_slot *slot;
+    struct fuse_buf request;
+};
+
+static void end_server(void *context)
 {
-    struct fuse_buf *request = context;
-    free(request->mem);
+    struct server *server = context;
+    mount_barrier_mark(server->slot, false);
+    free(server->request.mem);
     free(mount_buffer);
 }
 
@@ -245,22 +256,27 @@ static void refuse_request(struct node_mount *mount, const struct fuse_buf *requ
 /* Only while it waits for a request may a thread be cancelled. */
 static void *answer(void *context)
 {
-    struct node_mount *mount = context;
-    struct fuse_buf request = {.mem = NULL};
+    struct server server = {.slot = context};
+    struct node_mount *mount = server.slot->mount;
     int size, state;
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &state);
     mount_buffer = malloc(MOUNT_DATA_MAX);
-    pthread_cleanup_push(free_buffers, &request);
+    mount_barrier_join(server.slot);
+    pthread_cleanup_push(end_server, &server);
     while (mount_buffer != NULL && !fuse_session_exited(mount->session)) {
+        mount_barrier_mark(server.slot, true);
         pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, &state);
-        size = fuse_session_receive_buf(mount->session, &request);
+        size = fuse_session_receive_buf(mount->session, &server.request);
         pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &state);
+        mount_barrier_mark(server.slot,
+                           size > 0 && ((struct fuse_in_header *)server.request.mem)->opcode == FUSE_RELEASE);
         if (size > 0 && atomic_load(&mount->refuses))
-            refuse_request(mount, &request);
+            refuse_request(mount, &server.request);
         else if (size > 0)
-            fuse_session_process_buf(mount->session, &request);
+            fuse_session_process_buf(mount->session, &server.request);
         else if (size != -EINTR)
             break;
+        mount_barrier_mark(server.slot, false);
     }
     pthread_cleanup_pop(1);
     end_one(mount);
@@ -276,7 +292,8 @@ static int start_threads(struct node_mount *mount)
     atomic_store(&mount->running, 1); /* for this one: none of them is the last before all are there */
     while (n < wanted) {
         atomic_fetch_add(&mount->running, 1);
-        if (node_thread_start("mount", answer, mount, &mount->threads[n]) != 0) {
+        mount->slots[n].mount = mount;
+        if (node_thread_start("mount", answer, &mount->slots[n], &mount->threads[n]) != 0) {
             atomic_fetch_sub(&mount->running, 1);
             break;
         }
@@ -370,6 +387,8 @@ static void stop_threads(struct node_mount *mount)
         pthread_cancel(mount->threads[i]);
     for (unsigned i = 0; i < n; i++)
         pthread_join(mount->threads[i], NULL);
+    if (n > 0)
+        mount_lock_calls_abandon(mount);
     if (n > 0 && atomic_load(&mount->running) > 0)
         mounts_let_go(mount);
 }

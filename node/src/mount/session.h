@@ -29,4 +29,10 @@ bool mount_session_expire(struct node_mount *mount, uint64_t number);
 /* Sends notifications that may wait for a lock in the kernel (notifier.h), and clears `notices`. On a worker only. */
 void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices);
 
+/* barrier.c; for the threads that answer the kernel, each with its own slot */
+void mount_barrier_join(struct mount_barrier_slot *slot);
+void mount_barrier_mark(struct mount_barrier_slot *slot, bool may_have_release);
+/* Returns when every release that the kernel sent before the caller's request has been handled. */
+void mount_barrier_wait(struct node_mount *mount);
+
 #endif

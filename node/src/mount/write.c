@@ -12,16 +12,6 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 
-static struct mount_inode *inode_of(const struct fuse_file_info *info)
-{
-    return (struct mount_inode *)(uintptr_t)info->fh; /* held by its being open */
-}
-
-static bool has_privileges(fuse_req_t req, const struct fuse_file_info *info)
-{
-    return mount_change_has_privileges(fuse_req_userdata(req), inode_of(info));
-}
-
 static int write_data(struct mount_change *change)
 {
     return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
@@ -38,9 +28,10 @@ static void written(struct mount_change *change, int code)
 void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, size_t n, off_t offset,
                           struct fuse_file_info *info)
 {
+    struct mount_inode *inode = mount_file_inode(req, number);
     const struct mount_change change = {.mount = fuse_req_userdata(req),
                                         .req = req,
-                                        .inode = inode_of(info),
+                                        .inode = inode,
                                         .act = write_data,
                                         .done = written,
                                         .keep = UINT64_MAX,
@@ -48,8 +39,8 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                         .n = n,
                                         .offset = (uint64_t)offset,
                                         .takes_privileges =
-                                            mount_takes_privileges && has_privileges(req, info)};
-    (void)number;
+                                            mount_takes_privileges &&
+                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
     mount_defer_on_write(change.inode, info);
     mount_draft_change(&change);
 }
@@ -76,9 +67,10 @@ static void answer(struct mount_change *change, int code)
 void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t offset, off_t n,
                               struct fuse_file_info *info)
 {
+    struct mount_inode *inode = mount_file_inode(req, number);
     const struct mount_change change = {.mount = fuse_req_userdata(req),
                                         .req = req,
-                                        .inode = inode_of(info),
+                                        .inode = inode,
                                         .act = allocate,
                                         .done = answer,
                                         .keep = UINT64_MAX,
@@ -87,8 +79,8 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
                                         .offset = (uint64_t)offset,
                                         /* the kernel does not say who may keep them */
                                         .takes_privileges =
-                                            fuse_req_ctx(req)->uid != 0 && has_privileges(req, info)};
-    (void)number;
+                                            fuse_req_ctx(req)->uid != 0 &&
+                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
     if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         fuse_reply_err(req, EOPNOTSUPP);
     else {
@@ -121,10 +113,10 @@ static void start_sync(struct mount_wait *wait)
 
 void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
 {
-    struct node_file *file = inode_of(info)->file;
+    struct node_file *file = mount_file_inode(req, number)->file;
     struct syncing *syncing = file == NULL ? NULL : malloc(sizeof *syncing);
-    (void)number;
     (void)data_only;
+    (void)info;
     if (syncing == NULL) {
         fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
         return;

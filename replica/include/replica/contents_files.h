@@ -48,6 +48,14 @@ int replica_contents_files_ingest_fd(struct replica_contents *contents, int fd,
 int replica_contents_files_fd(struct replica_contents *contents, const struct replica_content_id *id,
                               int *ret_fd);
 
+/* The bytes of a content that are not holes of whole chunks. If this node does not have its chunk ids, that is its
+ * length. Any thread. */
+uint64_t replica_contents_files_data_bytes(struct replica_contents *contents,
+                                           const struct replica_content_id *id);
+/* The same of a draft, as an upper bound. */
+struct replica_draft;
+uint64_t replica_draft_data_bytes(struct replica_draft *draft);
+
 /* Of such a content, by which whoever reads it can tell damage (replica/contents_files_hash.h); 0: not
  * known. */
 uint64_t replica_contents_files_index_checksum(struct replica_contents *contents,

@@ -25,6 +25,10 @@
 struct replica_map {
     struct replica_kv *kv; /* borrowed */
     struct replica_id volume;
+    /* May be NULL. Shown reads ask it about a removed directory with nothing live below it in the map: whether a view
+     * has something there, which revives the directory too */
+    int (*has_below)(void *context, struct replica_path dir, bool *ret_has);
+    void *context;
 };
 
 /* One version of a target. Owns its bytes: _init before, _close after. */

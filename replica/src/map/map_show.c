@@ -139,6 +139,9 @@ static int show(const struct replica_map *map, struct replica_kv_cursor *cursor,
         *ret_aliased = false; /* the object is gone: only the directory is shown, if there is one */
         found = rv;
     }
+    if (!below && found == 0 && version->entry.kind == REPLICA_KIND_DIRECTORY && map->has_below != NULL &&
+        (rv = map->has_below(map->context, path, &below)) != 0)
+        return rv;
     if (!below)
         return REPLICA_E_NOTFOUND;
     if (found != 0 || version->entry.kind != REPLICA_KIND_DIRECTORY)

@@ -155,6 +155,8 @@ int view_full_path(const struct replica_view *view, struct replica_path path,
 void view_record_key(const struct replica_view *view, const struct replica_target_name *name,
                      struct map_key *ret_key);
 struct replica_map view_map(const struct replica_view *view);
+/* The same for shown reads beneath the overlay: it shows a removed directory in which the overlay has a live path. */
+struct replica_map view_below_map(struct replica_view *view);
 /* The record of one generation. overlay: its key without that. Errors: NOTFOUND. */
 int view_record_get(const struct replica_view *view, const struct map_key *overlay, uint64_t generation,
                     struct view_record *ret_record);

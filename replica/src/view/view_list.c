@@ -303,7 +303,7 @@ static int overlay_place(struct page *page, char text[REPLICA_PATH_MAX + 1], str
 static int list_beneath(struct page *page, struct map_place *place, size_t max, size_t *reads, bool *ret_more,
                         map_list_fn visit, void *context)
 {
-    struct replica_map map = view_map(page->view);
+    struct replica_map map = view_below_map(page->view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path origin;
     struct replica_view *past;

@@ -180,6 +180,7 @@ int view_lookup_nofollow(struct replica_view *view, struct replica_path full,
         return rv == 0 ? show_overlaid(view, full, ret_version) : rv;
     if (view_lookup_is_fresh(view, full))
         return REPLICA_E_NOTFOUND;
+    map = view_below_map(view);
     rv = map_show_find(&map, full, view->info.options.snapshot, ret_version);
     if (rv == 0) {
         view->freshness = VIEW_NOT_FRESH;

@@ -1,0 +1,56 @@
+/* locks: the flock(2) and fcntl(2) locks of a mount, with the semantics that Linux gives them.
+ *
+ * The kernel could keep them itself, but it keeps them by inode, and each version of a file is an inode of its own. Here
+ * they are kept by a key that outlives a reload (inodes_lineage.c). Locks are local to the mount.
+ *
+ * This is the table alone; lock_calls.c serves the kernel from it. Callers hold `mutex`. */
+#ifndef NODE_MOUNT_LOCKS_H
+#define NODE_MOUNT_LOCKS_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define MOUNT_LOCKS_MAX     (1u << 20) /* of a mount, some 80 MiB; further ones fail with ENOLCK */
+#define MOUNT_LOCKS_BUCKETS 1024
+
+struct mount_lock {
+    uint64_t key;         /* of the file */
+    uint64_t owner;       /* a process or an open file description; an owner never conflicts with itself */
+    uint64_t handle;      /* of the open file through which it was taken */
+    uint64_t first, last; /* bytes, both included */
+    int type;             /* F_RDLCK or F_WRLCK; in a request also F_UNLCK */
+    int pid;
+    bool is_flock; /* The two kinds do not conflict with each other. */
+    /* A descriptor of the handle has been closed. If it was the last one, the release may be under way. */
+    bool may_be_released;
+    struct mount_lock *next; /* private */
+};
+
+struct mount_lock_waiter;
+
+struct mount_locks {
+    pthread_mutex_t mutex;
+    atomic_size_t n; /* may be read without the mutex */
+    struct mount_lock *buckets[MOUNT_LOCKS_BUCKETS];
+    struct mount_lock_waiter *waiters; /* oldest first (lock_calls.c) */
+};
+
+void mount_locks_init(struct mount_locks *locks);
+void mount_locks_close(struct mount_locks *locks);
+
+/* The lock of another owner that is in the way of `wanted`; borrowed. NULL: there is none. */
+const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const struct mount_lock *wanted);
+/* Replaces what the owner holds in the range by `wanted` (copied). Returns 0 or an errno. Errors: EAGAIN (a conflict; as
+ * on Linux, a flock that was to be converted is lost then), ENOLCK. */
+int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted);
+/* A process has closed a descriptor of the file, which ends its fcntl locks there. */
+void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, uint64_t handle);
+/* The last descriptor of a handle is gone, which ends the locks that were taken through it. */
+void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handle);
+/* Whether the file has a lock of another handle that may be in the course of being released. */
+bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted);
+
+#endif

@@ -1,0 +1,381 @@
+"""An open file stays the same file, and a reload disturbs only what has changed."""
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import signal
+import struct
+import subprocess
+import sys
+import threading
+import unittest
+
+from remora import REMORA, Alone, Cluster, Threads, scale, wait_for
+from test_mount import FUSE, mounted
+from test_mount_writing import read, write
+
+MIB = 1 << 20
+
+
+def view_of(top):
+    return bytes.fromhex(os.getxattr(top, "user.remora.view").decode())
+
+
+def evict(top):
+    """Makes the kernel forget the unused names and inodes of one mount."""
+    subprocess.run(["mount", "-i", "-o", "remount", top], check=True)
+
+
+class TwoNodes(unittest.TestCase):
+    """A cache has the volume mounted, and publishes only when asked to. The voter plays the other writer."""
+
+    @classmethod
+    def setUpClass(cls):
+        cluster = cls.enterClassContext(Cluster(1))
+        cls.other, cls.node = cluster[1], cluster.add("cache").start()
+        cls.node.wait_cluster()
+
+    def setUp(self):
+        self.volume = f"v{abs(hash(self.id()))}"
+        self.other.cli("volume", "create", self.volume)
+        self.top = self.enterContext(mounted(self.node, self.volume, "--commit", "manual", name=self.volume))
+
+    def path(self, name):
+        return os.path.join(self.top, name)
+
+    def open(self, name, flags):
+        fd = os.open(self.path(name), flags)
+        self.addCleanup(os.close, fd)
+        return fd
+
+    def put(self, name, data):
+        self.other.cli("put", self.volume, "-", f"/{name}", "-f", input=data)
+
+    def published(self, name):
+        return self.other.cli("cat", self.volume, f"/{name}").stdout
+
+    def commit(self):
+        self.node.cli("commit", self.top)
+
+    def reload(self):
+        self.node.cli("reload", self.top)
+
+    def assertFails(self, number, call, *arguments):
+        with self.assertRaises(OSError) as caught:
+            call(*arguments)
+        self.assertEqual(caught.exception.errno, number)
+
+
+class OpenFiles(TwoNodes):
+    def test_appends_follow_their_file_through_renames(self):
+        for i in range(scale(60, 3000)):
+            a, b, old = (self.path(f"{name}{i}") for name in ("a", "b", "old"))
+            for directory in (a, b):
+                os.mkdir(directory)
+                write(f"{directory}/log", b"same\n")
+            fd = os.open(f"{a}/log", os.O_WRONLY | os.O_APPEND)
+            self.commit()  # The next write needs a new draft.
+            start = threading.Barrier(3)
+
+            def rename(_):
+                start.wait()
+                os.rename(a, old)
+                os.rename(b, a)
+
+            def look(stop):
+                start.wait()
+                while not stop.is_set():
+                    with contextlib.suppress(FileNotFoundError):
+                        os.listdir(a)
+
+            with Threads(rename, look):
+                start.wait()
+                for _ in range(3):
+                    os.write(fd, b"more\n")
+            os.write(fd, b"last\n")
+            os.fsync(fd)
+            os.close(fd)
+            self.assertEqual((read(f"{old}/log"), read(f"{a}/log")), (b"same\n" + b"more\n" * 3 + b"last\n", b"same\n"), i)
+
+    def test_a_file_is_written_under_a_hard_link_that_was_never_looked_up(self):
+        write(self.path("first"), b"old")
+        os.link(self.path("first"), self.path("second"))
+        self.commit()
+        evict(self.top)
+        fd = self.open("first", os.O_WRONLY)
+        os.unlink(self.path("first"))
+        os.write(fd, b"new")
+        os.fchmod(fd, 0o600)
+        self.commit()
+        self.assertEqual(self.published("second"), b"new")
+        self.assertEqual(os.stat(self.path("second")).st_mode & 0o777, 0o600)
+
+    def test_changes_to_a_replaced_file_fail_and_leave_the_new_one_alone(self):
+        self.put("f", b"old")
+        self.reload()
+        fd = self.open("f", os.O_RDWR)
+        self.assertEqual(os.pread(fd, 10, 0), b"old")
+        self.put("f", b"newer")
+        self.reload()
+        changes = [(os.fchmod, 0o600), (os.fchown, 1, 1), (os.utime, (1, 1)), (os.setxattr, "user.a", b"b"), (os.write, b"x"),
+                   (os.ftruncate, 1), (os.posix_fallocate, 0, 100)]
+        for is_looked_up in (False, True):
+            for call, *arguments in changes:
+                with self.subTest(call.__name__, is_looked_up=is_looked_up):
+                    self.assertFails(errno.ESTALE, call, fd, *arguments)
+            status = os.stat(self.path("f"))
+            self.assertEqual((status.st_mode & 0o777, status.st_uid, status.st_size), (0o644, 0, 5))
+        wait_for("the kernel drops the bytes of the refused write", lambda: os.pread(fd, 10, 0) == b"old")
+        with self.node.api() as api:
+            self.assertEqual(api.commit(view_of(self.top))["paths"], 0)
+        self.assertIn("write_stale", self.node.tail())
+
+    def test_a_log_whose_directory_another_node_has_renamed_refuses_writes(self):
+        self.put("run/log", b"one\n")
+        self.reload()
+        fd = self.open("run/log", os.O_WRONLY | os.O_APPEND)
+        self.other.cli("mv", self.volume, "/run", "/renamed")
+        self.reload()
+        self.assertFails(errno.ESTALE, os.write, fd, b"two\n")
+
+    def test_a_log_with_uncommitted_lines_keeps_its_directory_and_is_published(self):
+        self.put("run/deep/log", b"one\n")
+        self.put("run/other", b"")
+        self.reload()
+        fd, directory = self.open("run/deep/log", os.O_WRONLY | os.O_APPEND), os.stat(self.path("run")).st_ino
+        os.write(fd, b"two\n")
+        self.other.cli("mv", self.volume, "/run", "/renamed")
+        self.reload()
+        self.assertEqual((sorted(os.listdir(self.top)), os.listdir(self.path("run"))), (["renamed", "run"], ["deep"]))
+        self.assertEqual(os.stat(self.path("run")).st_ino, directory)
+        self.commit()
+        os.write(fd, b"three\n")
+        self.commit()
+        self.assertEqual(self.published("run/deep/log"), b"one\ntwo\nthree\n")
+
+    def test_stores_into_a_mapping_before_a_reload_are_published(self):
+        self.put("f", b"a" * 4096)
+        self.reload()
+        with mmap.mmap(self.open("f", os.O_RDWR), 4096) as memory:
+            self.put("f", b"b" * 4096)
+            memory[:4] = b"mine"
+            self.reload()
+        self.commit()
+        self.assertEqual(self.published("f")[:5], b"minea")
+
+
+class Reloads(TwoNodes):
+    def test_mounts_and_working_directories_inside_stay(self):
+        os.makedirs(self.path("d/inner"))
+        os.mkdir(self.path("d/cwd"))
+        self.commit()
+        subprocess.run(["mount", "-t", "tmpfs", "none", self.path("d/inner")], check=True)
+        write(self.path("d/inner/mark"), b"")
+        cwd = self.open("d/cwd", os.O_RDONLY)
+        for i in range(3):
+            self.put("d/news", b"%d" % i)
+            self.reload()
+            self.assertEqual(read(self.path("d/news")), b"%d" % i)
+            self.assertEqual(os.listdir(self.path("d/inner")), ["mark"])
+            self.assertEqual(os.readlink(f"/proc/self/fd/{cwd}"), self.path("d/cwd"))
+        with self.node.api() as api:  # The same holds for a change through the API.
+            api.write(view_of(self.top), "d/news", b"edited")
+        self.assertEqual((read(self.path("d/news")), os.listdir(self.path("d/inner"))), (b"edited", ["mark"]))
+
+    def test_run_publishes_each_file_in_the_volume_that_is_mounted_there(self):
+        self.other.cli("volume", "create", "inner")
+        place = os.path.join(self.node.directory, "place")
+        os.mkdir(place)
+        script = f"echo a >{place}/a && remora commit {place} && remora reload {place} && echo b >{place}/out/b"
+        self.node.cli("run", "-v", f"{self.volume}:{place}", "-v", f"inner:{place}/out", "--", "sh", "-c", script,
+                      env={"PATH": f"{os.path.dirname(REMORA)}:{os.environ['PATH']}"})
+        self.assertEqual(self.other.cli("cat", "inner", "/b").stdout, b"b\n")
+        self.assertEqual(self.other.cli("ls", self.volume, "/out").stdout, b"")
+
+    def test_readers_never_see_the_old_state_after_the_new_one(self):
+        """Each generation replaces the bytes of some files, and changes only the modification time of others."""
+        replaced, dated = [f"d{i % 3}/r{i}" for i in range(12)], [f"d{i % 3}/t{i}" for i in range(12)]
+        with self.other.api() as api:
+            view = api.view(self.volume)
+
+            def publish(generation):
+                entries = [{"path": name, "kind": "file", "data": b"x" * generation} for name in replaced]
+                entries += [{"path": name, "kind": "file", "data": b"same", "mtime_ns": generation} for name in dated]
+                api.call("fs.put", view=view, entries=entries, parents=True)
+                api.commit(view)
+                self.reload()
+
+            def watch(stop):
+                newest = 0
+                while not stop.is_set():
+                    for pair in zip(replaced, dated):
+                        for name, field in zip(pair, ("st_size", "st_mtime_ns")):
+                            seen = getattr(os.stat(self.path(name)), field)
+                            self.assertGreaterEqual(seen, newest, name)
+                            newest = seen
+
+            publish(1)
+            with Threads(watch, watch):
+                for generation in range(2, scale(40, 1000)):
+                    publish(generation)
+                    self.assertEqual({os.stat(self.path(name)).st_size for name in replaced}, {generation})
+                    self.assertEqual({os.stat(self.path(name)).st_mtime_ns for name in dated}, {generation})
+
+    def test_a_reload_of_more_commits_than_are_read_checks_every_name(self):
+        self.put("d/changed", b"old")
+        self.put("d/inner/f", b"")
+        self.reload()
+        subprocess.run(["mount", "-t", "tmpfs", "none", self.path("d/inner")], check=True)
+        self.assertEqual(read(self.path("d/changed")), b"old")
+        with self.other.api() as api:
+            view = api.view(self.volume)
+            for batch in range(21):  # over OPS_MAX of mount/reload.c
+                api.call("fs.put", view=view, parents=True,
+                         entries=[{"path": f"many/{batch}/{i}", "kind": "file", "data": b""} for i in range(1000)])
+            api.write(view, "d/changed", b"new")
+            api.commit(view)
+        self.reload()
+        self.assertEqual((read(self.path("d/changed")), os.listdir(self.path("d/inner"))), (b"new", []))
+
+
+class Locks(TwoNodes):
+    def try_lock(self, call):
+        """Returns whether another process gets an exclusive lock."""
+        script = f"import fcntl, sys\ntry: fcntl.{call}(open(sys.argv[1], 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)\nexcept BlockingIOError: sys.exit(75)"
+        code = subprocess.run([sys.executable, "-c", script, self.path("lock")], check=False).returncode
+        self.assertIn(code, (0, 75))
+        return code == 0
+
+    def test_a_lock_holds_when_reloads_replace_its_file(self):
+        for call in ("flock", "lockf"):
+            with self.subTest(call):
+                self.put("lock", call.encode())
+                self.reload()
+                with open(self.path("lock"), "r+") as holder:
+                    getattr(fcntl, call)(holder, fcntl.LOCK_EX)
+                    for version in (b"second", b"third"):
+                        self.put("lock", version)
+                        self.reload()
+                        self.assertFalse(self.try_lock(call))
+                        evict(self.top)
+                        self.assertFalse(self.try_lock(call))
+                self.assertTrue(self.try_lock(call))
+
+    def test_a_new_file_under_the_name_has_its_own_locks(self):
+        with open(self.path("lock"), "w") as holder:
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            os.unlink(self.path("lock"))
+            write(self.path("lock"), b"")
+            self.assertTrue(self.try_lock("flock"))
+
+    def test_a_lock_is_free_as_soon_as_its_file_is_closed(self):
+        write(self.path("lock"), b"")
+        whole = struct.pack("hhqqi", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
+        for _ in range(scale(1000, 50_000)):
+            with open(self.path("lock"), "r+b", buffering=0) as first, open(self.path("lock"), "r+b", buffering=0) as second:
+                for file in (first, second):
+                    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    fcntl.fcntl(file, fcntl.F_OFD_SETLK, whole)
+                    file.close()
+
+    def start_waiter(self, script):
+        """Starts a process that prints a line and then waits for a lock."""
+        waiter = self.enterContext(subprocess.Popen([sys.executable, "-c", f"import fcntl, sys\nf = open(sys.argv[1], 'r+')\n{script}",
+                                                     self.path("lock")], stdout=subprocess.PIPE))
+        self.addCleanup(waiter.kill)
+        waiter.stdout.readline()
+        return waiter
+
+    def test_a_waiter_gets_the_lock_or_ends_by_a_signal(self):
+        with open(self.path("lock"), "w") as holder:
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            killed, patient = (self.start_waiter("print(flush=True); fcntl.flock(f, fcntl.LOCK_EX)") for _ in range(2))
+            killed.terminate()
+            self.assertEqual(killed.wait(60), -signal.SIGTERM)
+            self.assertIsNone(patient.poll())
+        self.assertEqual(patient.wait(60), 0)
+
+    def test_a_deadlock_is_detected(self):
+        with open(self.path("lock"), "w") as holder:
+            fcntl.lockf(holder, fcntl.LOCK_EX, 1, 0)
+            other = self.start_waiter("fcntl.lockf(f, fcntl.LOCK_EX, 1, 1); print(flush=True)\n"
+                                      "try: fcntl.lockf(f, fcntl.LOCK_EX, 1, 0)\nexcept OSError as error: sys.exit(error.errno)")
+            own = 0
+            try:
+                fcntl.lockf(holder, fcntl.LOCK_EX, 1, 1)
+            except OSError as error:
+                own = error.errno
+        self.assertEqual(sorted([own, other.wait(60)]), [0, errno.EDEADLK])
+
+
+class Status(TwoNodes):
+    def test_an_incremental_backup_takes_a_file_whose_mtime_was_preserved(self):
+        def put_dated(name, data):
+            with self.other.api() as api:
+                view = api.view(self.volume)
+                api.call("fs.put", view=view, entries=[{"path": name, "kind": "file", "data": data, "mtime_ns": 10**18}])
+                api.commit(view)
+
+        def back_up():
+            state = os.path.join(self.node.directory, f"{self.volume}.state")
+            listed = subprocess.run(["tar", "-g", state, "-cvf", "/dev/null", "."], cwd=self.top, check=True, capture_output=True, text=True)
+            return listed.stdout.split()
+
+        for name in ("changed", "same"):
+            put_dated(name, b"old")
+        self.reload()
+        put_dated("changed", b"new")  # committed before the first backup, but not visible yet
+        wait_for("a backup begins in a later clock tick than the reload", lambda: back_up() == ["./"])
+        self.reload()
+        evict(self.top)
+        self.assertEqual(back_up(), ["./", "./changed"])
+
+    def test_holes_take_no_blocks(self):
+        def assert_about(megabytes):
+            self.assertAlmostEqual(os.stat(self.path("sparse")).st_blocks * 512, megabytes * MIB, delta=MIB // 4)
+
+        for megabytes, offset in ((1, 30 * MIB), (2, 10 * MIB)):
+            with open(self.path("sparse"), "r+b" if megabytes > 1 else "wb", buffering=0) as file:
+                file.truncate(100 * MIB)
+                os.pwrite(file.fileno(), os.urandom(MIB), offset)
+                assert_about(megabytes)
+            for step in (lambda: None, self.commit, self.reload):
+                step()
+                evict(self.top)
+                assert_about(megabytes)
+
+
+class Killed(unittest.TestCase):
+    def test_a_node_that_is_killed_while_it_invalidates_names_leaves_nobody_waiting(self):
+        """The kernel locks a directory to invalidate a name in it, and a program that holds the lock waits for the node."""
+        churn = "import os, sys\nos.chdir(sys.argv[1])\nprint(flush=True)\ntry:\n  while True: os.mkdir(sys.argv[2]); os.rmdir(sys.argv[2])\nexcept OSError: pass"
+        for _ in range(scale(5, 100)):
+            with Alone() as node:
+                node.cli("volume", "create", "v")
+                with mounted(node, "v", "--commit", "manual") as top:
+                    view = view_of(top)
+                    programs = [subprocess.Popen([sys.executable, "-c", churn, top, f"d{i}"], stdout=subprocess.PIPE) for i in range(3)]
+                    edits = []
+
+                    def edit(stop):
+                        with contextlib.suppress(OSError), node.api() as api:
+                            while not stop.is_set():
+                                api.write(view, "f", b"%d" % len(edits))
+                                edits.append(os.stat(os.path.join(top, "f")))
+
+                    for program in programs:
+                        program.stdout.readline()
+                    with Threads(edit):
+                        wait_for("names are invalidated", lambda: len(edits) > 10)
+                        node.signal(signal.SIGKILL)
+                        node.process.wait(120)
+                    for program in programs:
+                        program.communicate(timeout=120)
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

@@ -215,20 +215,40 @@ static void an_older_picture_replaces_nothing(void **state)
     mount_inodes_close(&inodes);
 }
 
-/* A write that comes while somebody looks is later than he thinks it is. */
-static void a_file_is_written_until_its_writer_rests(void **state)
+static void a_copy_over_a_hard_link_is_another_inode(void **state)
 {
     struct mount_inodes inodes;
-    struct mount_inode *f;
+    struct mount_found linked = file(100, 11), copy = file(200, 11);
+    struct mount_inode *inode;
+    (void)state;
+    linked.object = 77;
+    assert_int_equal(mount_inodes_init(&inodes), 0);
+    inode = bind(&inodes, &inodes.root, "f", linked);
+    assert_int_equal(mount_inodes_bind_anew(&inodes, inode, &copy), REPLICA_E_STALE);
+    assert_ptr_not_equal(bind(&inodes, &inodes.root, "f", copy), inode);
+    mount_inodes_close(&inodes);
+}
+
+/* The kernel forgets each new version at once. Only the newest is kept for the open one, however many there are. */
+static void versions_share_a_lock_key_while_an_old_one_is_open(void **state)
+{
+    struct mount_inodes inodes;
+    struct mount_inode *open;
     (void)state;
     assert_int_equal(mount_inodes_init(&inodes), 0);
-    f = bind(&inodes, &inodes.root, "f", file(100, 11));
-    f->written_ms = 10001;
-    assert_false(mount_inodes_are_written(&inodes, 10000, 500)); /* nobody has it open for writing */
-    inodes.writable = f;
-    assert_true(mount_inodes_are_written(&inodes, 10000, 500));
-    assert_true(mount_inodes_are_written(&inodes, 10500, 500));
-    assert_false(mount_inodes_are_written(&inodes, 10501, 500));
+    open = bind(&inodes, &inodes.root, "lock", file(100, 11));
+    open->opens = 1;
+    for (uint64_t version = 1; version < 10; version++) {
+        assert_int_equal(bind(&inodes, &inodes.root, "lock", file(100 + version, 11 + version))->lock_key,
+                         open->lock_key);
+        mount_inodes_forget(&inodes, 100 + version, 1);
+        assert_int_equal(inodes.n, 2);
+    }
+    open->opens = 0;
+    pthread_mutex_lock(&inodes.lock);
+    mount_inodes_lineage_leave(&inodes, open);
+    pthread_mutex_unlock(&inodes.lock);
+    assert_int_equal(inodes.n, 1);
     mount_inodes_close(&inodes);
 }
 
@@ -267,7 +287,8 @@ int main(void)
         cmocka_unit_test(links_come_and_go_by_reloads),
         cmocka_unit_test(a_commit_changes_no_inode),
         cmocka_unit_test(an_older_picture_replaces_nothing),
-        cmocka_unit_test(a_file_is_written_until_its_writer_rests),
+        cmocka_unit_test(a_copy_over_a_hard_link_is_another_inode),
+        cmocka_unit_test(versions_share_a_lock_key_while_an_old_one_is_open),
         cmocka_unit_test(any_number_of_them_is_forgotten_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,6 @@
 #include "api/rescue.h"
 #include "files/files.h"
 #include "mount/mount.h"
-#include "shell/node_full.h"
 
 #include "replica/contents_files.h"
 #include "replica/plural.h"

@@ -1,6 +1,5 @@
 /* Edits of a view, versions of a path, and what callers are told of both. */
 #include "api/fs.h"
-#include "shell/node_full.h"
 
 #include "mount/mount.h"
 #include "process/loop.h"

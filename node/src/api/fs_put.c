@@ -11,7 +11,6 @@
  * A content that no name leads to is collected after a while. That is why not all is read first and named
  * then: each slice is small enough to be named before that. */
 #include "api/fs.h"
-#include "shell/node_full.h"
 
 #include "replica/contents_files.h"
 #include "replica/contents_files_source.h"

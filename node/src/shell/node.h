@@ -4,6 +4,7 @@
 
 #include "config/config.h"
 #include "gossip/peer.h"
+#include "gossip/space.h"
 #include "process/loop.h"
 #include "process/workers.h"
 #include "transport/transport.h"
@@ -127,6 +128,17 @@ struct node_space_wait {
  * so it is worth another try. They are believed to do so as long as any bytes come in, and patience_ms
  * longer. */
 bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int code, uint32_t patience_ms);
+/* A voter that is full (node_full.c) */
+#define NODE_FULL_TEXT 160
+void node_full_note_put(struct node *node);
+/* Commits and puts that were refused for lack of space since the start; 0 on a cache. */
+uint64_t node_full_refusals(const struct node *node);
+/* Whether there was a refusal in the last ten minutes. */
+bool node_full_refused_recently(struct node *node);
+/* How much file data the node stores, its limit, and the size of its history. */
+void node_full_describe(struct node *node, char ret_text[NODE_FULL_TEXT]);
+/* As gossip_space_advise, for this node. */
+void node_full_advise(const struct node *node, char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);
 /* Contents were filled by a job (ingest): the next sync must cover them. */
 void node_step_contents_filled(struct node *node);
 

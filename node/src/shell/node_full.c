@@ -1,4 +1,5 @@
-#include "shell/node_full.h"
+/* A voter that has no space for commits reports it: in the log, to `remora doctor` and as a metric. The writer gets an
+ * error, but is often on another machine. */
 #include "shell/node_internal.h"
 
 #include <assert.h>

@@ -38,7 +38,6 @@
 #include "process/http.h"
 #include "process/log.h"
 #include "shell/node.h"
-#include "shell/node_full.h"
 #include "store/store.h"
 
 #include <pthread.h>
@@ -151,6 +150,15 @@ struct node_limit {
 };
 
 #define NODE_SPACE_ENOUGH 2 /* times the reserve: free again, it can be made anew */
+
+struct node_full {
+    uint64_t puts;       /* Puts on this node whose file did not fit; the peer counts commits. */
+    uint64_t seen;       /* node_full_refusals at the last check. */
+    uint64_t refused_ms; /* When that number last rose; 0: never. */
+    uint64_t log_at_ms;  /* No further line is logged before this time. */
+};
+/* Logs new refusals, at most once a minute. Called every second. */
+void node_full_check(struct node *node);
 
 struct node_space {
     uint64_t kept_free; /* bytes to leave free on the disk */

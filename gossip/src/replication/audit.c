@@ -204,11 +204,14 @@ void audit_follow_change(struct attached_volume *attached, const struct gossip_c
     const bool has_voted = state->held.n > 0 || state->held.since > 0;
     const bool alone = configuration->voters_n == 1 && gossip_configuration_is_voter(configuration, self);
     struct attached_audit *audit = &attached->audit;
-    audit->unchecked =
-        seated && !alone && (audit->unchecked || (!audit->seated && !has_voted && state->applied_seq > 0));
+    const bool foreign = !state->map_lost && is_foreign(&state->ordered, configuration);
+    /* A seat from before a restart is not new. Voters that restart may have no record of holding anything, and if a
+     * majority of them were silent, nobody would answer their audits. */
+    const bool new_seat = audit->loaded ? !audit->seated && state->ordered_seq > 0 : foreign;
+    audit->unchecked = seated && !alone && (audit->unchecked || (new_seat && !has_voted));
     audit->seated = seated;
-    audit->foreign =
-        audit_applies(attached) && !state->map_lost && is_foreign(&state->ordered, configuration);
+    audit->loaded = true;
+    audit->foreign = audit_applies(attached) && foreign;
     /* The seats may be other stores now, so an audit begins again. */
     audit->doubted = audit->doubted || audit->phase == AUDIT_ASKING;
     if (audit->phase == AUDIT_ASKING || !audit_applies(attached))
@@ -223,7 +226,7 @@ void audit_rewound(struct gossip_replication *replication, struct attached_volum
                    struct gossip_update *update)
 {
     const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
-    attached->audit = (struct attached_audit){.seated = attached->audit.seated};
+    attached->audit = (struct attached_audit){.loaded = true, .seated = attached->audit.seated};
     attached->peers_n = 0;
     memset(&attached->floor, 0, sizeof attached->floor);
     replica_vector_clear(&attached->target);

@@ -43,6 +43,7 @@ struct attached_audit {
     gossip_seat_set answered; /* in this audit */
     bool agreed;              /* a seat has had an equal fingerprint since this audit began */
     bool doubted;             /* an audit is due */
+    bool loaded;              /* a configuration has been seen since the start */
     bool seated;              /* this store had a seat in the last configuration */
     /* It got that seat with what it had applied as a cache. It acts as if it had no seat until the audit has
      * ended, so that no other node takes deltas of another history from it */

@@ -2,6 +2,7 @@
 import contextlib
 import errno
 import fcntl
+import glob
 import mmap
 import os
 import signal
@@ -347,10 +348,20 @@ class Status(TwoNodes):
 
 
 class Killed(unittest.TestCase):
+    def freeze_if_notifying(self, node):
+        """Leaves the node stopped, and returns true, if a thread of its child process is in an uninterruptible wait."""
+        node.pause()
+        with contextlib.suppress(OSError):  # Threads come and go.
+            children = b" ".join(map(read, glob.glob(f"/proc/{node.process.pid}/task/*/children"))).decode().split()
+            if any(b") D " in read(path) for child in children for path in glob.glob(f"/proc/{child}/task/*/stat")):
+                return True
+        node.resume()
+        return False
+
     def test_a_node_that_is_killed_while_it_invalidates_names_leaves_nobody_waiting(self):
         """The kernel locks a directory to invalidate a name in it, and a program that holds the lock waits for the node."""
         churn = "import os, sys\nos.chdir(sys.argv[1])\nprint(flush=True)\ntry:\n  while True: os.mkdir(sys.argv[2]); os.rmdir(sys.argv[2])\nexcept OSError: pass"
-        for _ in range(scale(5, 100)):
+        for _ in range(scale(2, 50)):
             with Alone() as node:
                 node.cli("volume", "create", "v")
                 with mounted(node, "v", "--commit", "manual") as top:
@@ -367,7 +378,8 @@ class Killed(unittest.TestCase):
                     for program in programs:
                         program.stdout.readline()
                     with Threads(edit):
-                        wait_for("names are invalidated", lambda: len(edits) > 10)
+                        wait_for("names are invalidated", lambda: len(edits) > 1)
+                        wait_for("the notifier waits for a lock", lambda: self.freeze_if_notifying(node))
                         node.signal(signal.SIGKILL)
                         node.process.wait(120)
                     for program in programs:

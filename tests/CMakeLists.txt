@@ -189,6 +189,7 @@ endforeach()
 add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
+set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
 set_tests_properties(integration.test_commits integration.test_hostile PROPERTIES TIMEOUT 5400) # half an hour in full sizes
 # They compare times with a limit, in their full sizes: `sh tests/run.sh full` runs them one after the other.
 set(TIMED "^integration.(python|test_(cli_waiting|commits|full|hostile|limits|metrics|mount_endurance))$|^browser.test_live$")

@@ -20,6 +20,7 @@
 #   REMORA_FUZZ_SECONDS=10    how long a fuzz target runs; hours find more
 #   REMORA_SEED=S             the first of the seeds that are simulated. They are always the same, but for `full`, which draws fresh ones
 #   REMORA_SOAK_SECONDS=3600  how long nodes are killed under mixed work. From half an hour on the test also says what they take more and more of
+#   REMORA_DIFFERENTIAL_SECONDS=3600   how long the differential tests run random programs
 set -eu
 cd "$(dirname "$0")/.."
 . ./node/packages.sh

@@ -168,6 +168,7 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
         .object_id = version->object,
         .apply_seq = version->apply_seq,
         .commit_ms = version->time_ms,
+        .has_acl = mount_xattr_has_acl(&entry),
         .gives_acl = entry.kind == REPLICA_KIND_DIRECTORY && mount_xattr_gives_acl(&entry),
         .object = mount_attributes_hash_object(&mount->origin.volume, &version->object),
         .draft = is_draft,
@@ -212,7 +213,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     if (inode->found.kind == REPLICA_KIND_DIRECTORY && inode->found.mtime_ns == inode->reloaded_from_ns &&
         inode->reloaded_ns > found.mtime_ns)
         found.mtime_ns = inode->reloaded_ns;
-    if (inode->names == NULL && inode != &mount->inodes.root)
+    if (inode->standing == MOUNT_UNLINKED || (inode->names == NULL && inode != &mount->inodes.root))
         found.links = 0;
     if (inode->file != NULL) {
         file = inode->file;
@@ -250,7 +251,7 @@ void mount_attributes_entry(struct node_mount *mount, struct mount_inode *inode,
     *ret_entry = (struct fuse_entry_param){.ino = inode->number};
     mount_attributes_stat(mount, inode, &ret_entry->attr);
     ret_entry->entry_timeout = mount_cache_name_s(mount, term, name);
-    ret_entry->attr_timeout = mount_cache_attributes_s(mount, term, &ret_entry->attr);
+    ret_entry->attr_timeout = mount_cache_attributes_s(mount, term, inode);
 }
 
 void mount_attributes_brief(const struct mount_inode *inode, struct fuse_entry_param *ret_entry)

@@ -27,9 +27,13 @@ double mount_cache_name_s(const struct node_mount *mount, uint64_t term, const c
     return is_current(mount, term) && strstr(name, ".remora-") == NULL ? VALID_S : 0;
 }
 
-double mount_cache_attributes_s(const struct node_mount *mount, uint64_t term, const struct stat *status)
+double mount_cache_attributes_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode)
 {
-    return is_current(mount, term) && status->st_nlink <= 1 ? VALID_S : 0;
+    bool has_object;
+    pthread_mutex_lock(&mount->inodes.lock);
+    has_object = inode->found.object != 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_current(mount, term) && !has_object ? VALID_S : 0;
 }
 
 /* Waiters */

@@ -21,7 +21,7 @@ uint64_t mount_cache_term(const struct node_mount *mount);
 /* Any thread. For how many seconds the kernel may cache a name, or attributes, that were looked up in that term. To be
  * asked after the lookup. */
 double mount_cache_name_s(const struct node_mount *mount, uint64_t term, const char *name);
-double mount_cache_attributes_s(const struct node_mount *mount, uint64_t term, const struct stat *status);
+double mount_cache_attributes_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode);
 
 /* Loop only. The view is about to change without the kernel. Calls may overlap. */
 void mount_cache_begin_change(struct node_mount *mount);

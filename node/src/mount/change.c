@@ -138,7 +138,7 @@ static void reply_attributes(struct node_mount *mount, fuse_req_t req, struct mo
     struct stat status;
     (void)mount_lookup_at(mount, inode, NULL);
     mount_attributes_stat(mount, inode, &status);
-    fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, &status));
+    fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, inode));
 }
 
 static void begin_dating(const struct mount_edit *edit);

@@ -139,14 +139,22 @@ int mount_edit_locate(struct mount_edit *edit, struct replica_version *version, 
     return mount_lookup_locate(edit->mount, edit->inode, version, edit->text, ret_path);
 }
 
+/* Nothing can be made in a directory that has been removed. */
+static int path_in(const struct mount_edit *edit, const struct mount_inode *directory, const char *name,
+                   char *ret_text, struct replica_path *ret_path)
+{
+    const int rv = mount_inodes_path(&edit->mount->inodes, directory, name, ret_text, ret_path);
+    return rv == REPLICA_E_STALE ? REPLICA_E_NOTFOUND : rv;
+}
+
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path)
 {
     assert(edit->parent != NULL);
-    return mount_inodes_path(&edit->mount->inodes, edit->parent, edit->name, edit->text, ret_path);
+    return path_in(edit, edit->parent, edit->name, edit->text, ret_path);
 }
 
 int mount_edit_target_path(struct mount_edit *edit, struct replica_path *ret_path)
 {
     assert(edit->target != NULL);
-    return mount_inodes_path(&edit->mount->inodes, edit->target, edit->new_name, edit->new_text, ret_path);
+    return path_in(edit, edit->target, edit->new_name, edit->new_text, ret_path);
 }

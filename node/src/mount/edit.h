@@ -54,7 +54,7 @@ void mount_edit_free(struct mount_edit *edit);
  * mount_lookup_locate. */
 int mount_edit_locate(struct mount_edit *edit, struct replica_version *version,
                       struct replica_path *ret_path);
-/* In run: the current paths of name and new_name. Errors: those of mount_inodes_path. */
+/* In run: the current paths of name and new_name. Errors: NOTFOUND (the directory has been removed), TOOBIG. */
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path);
 int mount_edit_target_path(struct mount_edit *edit, struct replica_path *ret_path);
 

@@ -42,16 +42,17 @@ struct mount_found {
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
     uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
     uint64_t commit_ms; /* the writer's wall clock at that commit */
-    bool gives_acl;     /* a directory, to what is made in it */
-    bool draft;    /* the bytes are being written here, and will have another name once they are committed */
-    uint64_t seen; /* the number of the picture that shows it */
+    bool has_acl;
+    bool gives_acl; /* a directory, to what is made in it */
+    bool draft;     /* the bytes are being written here, and will have another name once they are committed */
+    uint64_t seen;  /* the number of the picture that shows it */
 };
 
 /* What has become of the names of an inode. */
 enum mount_standing {
     MOUNT_LINKED, /* The inode has a name, or may have one. */
     MOUNT_UNLINKED, /* Its last name was removed in this view. As in POSIX, it accepts writes and ends with its last user. */
-    MOUNT_STALE, /* A reload replaced or removed it while it was open for writing. */
+    MOUNT_STALE, /* It was replaced or removed without the kernel. It refuses changes, and never gets a name again. */
 };
 
 struct mount_inode;
@@ -191,6 +192,10 @@ void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *
                                bool was_last);
 /* An application has removed or replaced the last name of the inode. */
 void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode);
+/* The inode is not in the newest picture. unless_written: leaves it alone if it is open for writing. A file keeps its names,
+ * which pass its locks on to the next version. */
+void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,
+                                   bool unless_written);
 /* link(2): the inode gets one more name there. Without memory the kernel looks it up anew. */
 void mount_inodes_names_link(struct mount_inodes *inodes, struct mount_inode *inode,
                              struct mount_inode *parent, const char *name);

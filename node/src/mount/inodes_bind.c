@@ -7,7 +7,7 @@
 
 bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found)
 {
-    return inode->standing != MOUNT_UNLINKED && inode->found.kind == found->kind &&
+    return inode->standing == MOUNT_LINKED && inode->found.kind == found->kind &&
            (inode->found.object == 0 || inode->found.object == found->object) &&
            (found->kind == REPLICA_KIND_DIRECTORY || inode->found.bytes == found->bytes ||
             inode->bytes_before == found->bytes);
@@ -20,9 +20,8 @@ static void refresh(struct mount_inodes *inodes, struct mount_inode *inode, cons
     assert(found->seen >= before.seen); /* what is known from a later picture stays */
     inodes_tables_remove_draft(inodes, inode);
     inodes_tables_remove_object(inodes, inode);
-    inodes_ctime_refresh(inode, found);
+    inodes_ctime_refresh(inodes, inode, found);
     inode->found = *found;
-    inode->standing = MOUNT_LINKED;
     if (before.bytes != 0 && inode->bytes_before == found->bytes) {
         inode->found.bytes = before.bytes;
         inode->found.draft = before.draft;

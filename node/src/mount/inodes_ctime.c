@@ -57,10 +57,15 @@ static int64_t last_reload_ns(const struct mount_inodes *inodes)
     return inodes->reloads_n == 0 ? 0 : inodes->reloads[inodes->reloads_n - 1].at_ns;
 }
 
+static void advance(struct mount_inode *inode, int64_t ctime_ns)
+{
+    if (atomic_load(&inode->ctime_ns) < ctime_ns)
+        atomic_store(&inode->ctime_ns, ctime_ns);
+}
+
 void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode)
 {
-    if (atomic_load(&inode->ctime_ns) < last_reload_ns(inodes))
-        atomic_store(&inode->ctime_ns, last_reload_ns(inodes));
+    advance(inode, last_reload_ns(inodes));
 }
 
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
@@ -80,12 +85,13 @@ int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount
     return found->commit_ms < (uint64_t)now_ns / 1000000 ? (int64_t)found->commit_ms * 1000000 : now_ns;
 }
 
-void inodes_ctime_refresh(struct mount_inode *inode, const struct mount_found *found)
+void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode *inode,
+                          const struct mount_found *found)
 {
     const struct mount_found *before = &inode->found;
     if (found->mode != before->mode || found->uid != before->uid || found->gid != before->gid ||
         found->links != before->links || found->xattrs != before->xattrs ||
         (found->mtime_ns != before->mtime_ns && !inode->is_mtime_moving))
-        atomic_store(&inode->ctime_ns, mount_inodes_now_ns());
+        advance(inode, inodes_ctime_first(inodes, found));
     inode->is_mtime_moving = found->draft;
 }

@@ -61,7 +61,8 @@ int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount
 /* A file with hard links has been found under another name, which any reload may have given it. */
 void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode);
 /* Advances the inode's change time if `found`, which is about to replace inode->found, shows a change. */
-void inodes_ctime_refresh(struct mount_inode *inode, const struct mount_found *found);
+void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode *inode,
+                          const struct mount_found *found);
 
 /* inodes.c */
 /* Errors: NOMEM. */

@@ -46,14 +46,33 @@ void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *
     pthread_mutex_unlock(&inodes->lock);
 }
 
+static void drop_names(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    while (inode->names != NULL) {
+        inode->names->parent->changed = inodes->newest;
+        inodes_cached_drop(inodes, inode->names);
+    }
+}
+
 void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode)
 {
     pthread_mutex_lock(&inodes->lock);
     assert(inodes_is_held(inode));
     lose_name(inodes, inode, true);
-    while (inode->names != NULL) {
-        inode->names->parent->changed = inodes->newest;
-        inodes_cached_drop(inodes, inode->names);
+    drop_names(inodes, inode);
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,
+                                   bool unless_written)
+{
+    pthread_mutex_lock(&inodes->lock);
+    assert(inodes_is_held(inode));
+    if (inode != &inodes->root && inode->standing == MOUNT_LINKED &&
+        !(unless_written && inode->writers > 0)) {
+        inode->standing = MOUNT_STALE;
+        if (inode->found.kind == REPLICA_KIND_DIRECTORY)
+            drop_names(inodes, inode);
     }
     pthread_mutex_unlock(&inodes->lock);
 }

@@ -47,7 +47,7 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
 {
     struct node_mount *mount = invalidation->mount;
     const struct mount_cached_name *names;
-    bool is_looked_up, has_writers;
+    bool is_looked_up, has_writers, may_have_changed = !invalidation->is_everything;
     size_t n;
     pthread_mutex_lock(&mount->inodes.lock);
     is_looked_up = inode->lookups > 0;
@@ -64,6 +64,7 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     for (size_t i = 0; i < n; i++) {
         if (!is_outdated(invalidation, &names[i]))
             continue;
+        may_have_changed = true;
         /* Stores into a mapping must reach the draft while the file still has its name. */
         if (has_writers && invalidation->is_ahead)
             mount_notifier_add_inode(&invalidation->notices, inode->number, true);
@@ -71,6 +72,9 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
         send_if_full(invalidation);
     }
     send_if_full(invalidation);
+    /* A descriptor shows what the inode was when it last had a name. stale.c decides about files with writers. */
+    if (!invalidation->is_ahead && may_have_changed && mount_lookup_at(mount, inode, NULL) == REPLICA_E_STALE)
+        mount_inodes_names_make_stale(&mount->inodes, inode, true);
 }
 
 /* The table has replaced these names since the change, so check_inode has not met them. */

@@ -49,8 +49,8 @@ int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const 
         rv = look_in(mount, parent, name, ret_inode);
     if (rv == REPLICA_E_TOOBIG)
         return ENAMETOOLONG;
-    return rv == REPLICA_E_NOTDIR ? ENOENT
-                                  : mount_attributes_errno(rv); /* its parent is another thing by now */
+    /* The parent has been removed or replaced. */
+    return rv == REPLICA_E_NOTDIR || rv == REPLICA_E_STALE ? ENOENT : mount_attributes_errno(rv);
 }
 
 /* A name that cannot be read is dropped too. Below a directory without a name there is nothing to drop: the kernel loses
@@ -175,7 +175,7 @@ static bool find_other_name(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     object = inode->found.object_id;
     pthread_mutex_unlock(&mount->inodes.lock);
-    if (replica_id_is_zero(&object) || inode->standing == MOUNT_UNLINKED ||
+    if (replica_id_is_zero(&object) || inode->standing != MOUNT_LINKED ||
         mount_picture_read_at(mount, &mount->inodes.root, NULL, false, &reader) != 0)
         return false;
     rv = replica_view_links_find(reader.view, &object, reader.text, &reader.path);
@@ -232,7 +232,7 @@ void mount_lookup_on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file
     rv = mount_lookup_at(mount, inode, NULL);
     if (rv == 0 || rv == REPLICA_E_STALE) {
         mount_attributes_stat(mount, inode, &status);
-        fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, &status));
+        fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, inode));
     } else {
         fuse_reply_err(req, mount_attributes_errno(rv));
     }

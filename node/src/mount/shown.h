@@ -67,6 +67,7 @@ int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const 
                     struct mount_inode **ret_inode);
 
 /* xattr.c */
+bool mount_xattr_has_acl(const struct replica_entry *entry);
 /* Whether what is made in a directory gets an access control list from it. */
 bool mount_xattr_gives_acl(const struct replica_entry *directory);
 

@@ -22,7 +22,7 @@ void mount_stale_find(struct node_mount *mount, bool is_local)
         if (is_local)
             mount_inodes_names_unlink(&mount->inodes, inode);
         else
-            inode->standing = MOUNT_STALE;
+            mount_inodes_names_make_stale(&mount->inodes, inode, false);
     }
     mount_inodes_leave_writable(&mount->inodes, &files);
 }

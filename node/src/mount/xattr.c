@@ -54,8 +54,9 @@ static void reply_bytes(fuse_req_t req, const void *data, size_t n, size_t size)
         fuse_reply_buf(req, data, n);
 }
 
-/* The kernel asks for file capabilities before each write: most files have no attributes at all. */
-static bool has_xattrs(struct node_mount *mount, fuse_ino_t number)
+/* The kernel asks for file capabilities before each write: most files have no attributes at all. It asks for the
+ * access control list at a permission check, also of a file that has no name any more. */
+static bool may_have(struct node_mount *mount, fuse_ino_t number, const char *name)
 {
     struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
     bool has = true;
@@ -63,7 +64,9 @@ static bool has_xattrs(struct node_mount *mount, fuse_ino_t number)
         return true;
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode != &mount->inodes.root) /* that is never looked up */
-        has = inode->found.xattrs != 0;
+        has = strcmp(name, MOUNT_ACL_ACCESS) == 0 && inode->standing != MOUNT_LINKED
+                  ? inode->found.has_acl
+                  : inode->found.xattrs != 0;
     pthread_mutex_unlock(&mount->inodes.lock);
     mount_inodes_leave(&mount->inodes, inode);
     return has;
@@ -89,7 +92,7 @@ void mount_xattr_on_getxattr(fuse_req_t req, fuse_ino_t number, const char *name
         reply_bytes(req, view, sizeof view - 1, size);
         return;
     }
-    if (!has_xattrs(mount, number)) {
+    if (!may_have(mount, number, name)) {
         fuse_reply_err(req, missing(name));
         return;
     }
@@ -197,6 +200,11 @@ int mount_xattr_follow_mode(struct mount_edit *edit, struct replica_entry *entry
     attribute.value = edit->bytes.data;
     attribute.n = edit->bytes.size;
     return set(edit, entry, &attribute);
+}
+
+bool mount_xattr_has_acl(const struct replica_entry *entry)
+{
+    return entry->xattrs != NULL && find(entry, MOUNT_ACL_ACCESS).value != NULL;
 }
 
 bool mount_xattr_gives_acl(const struct replica_entry *directory)

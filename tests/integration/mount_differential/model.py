@@ -143,6 +143,10 @@ class Reload:
         self.model.scan()
         for path, file in self.model.paths.items():
             self._inherit(file, self.after[path], old.get(path))
+        for path, theirs in self.copy.paths.items():  # A directory shows the time at which a change to one of its entries was reloaded.
+            parent = self.model.paths.get(os.path.dirname(path))
+            if parent is not None and self.copied_ctimes_ns.get(theirs) != theirs.status().st_ctime_ns:
+                parent.has_exact_times = False
         for path in unshared:
             old[path].locks = self.model.paths[path].locks = None
 

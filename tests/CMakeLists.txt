@@ -50,7 +50,7 @@ foreach(source ${UNIT_TESTS})
   set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${UNIT_TIMEOUT} LABELS unit)
 endforeach()
 
-target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write)
+target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
 target_link_options(test_node_request PRIVATE LINKER:--wrap=malloc)

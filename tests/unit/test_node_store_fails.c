@@ -1,4 +1,5 @@
 /* The disk refuses one write, whichever of all that a commit needs: what its caller is told is how it ends. */
+#include "gossip/peer.h"
 #include "node_fixture.h"
 #include "replica/kv.h"
 
@@ -13,6 +14,7 @@ static struct fault {
     atomic_int writes_left;              /* until the one that fails; 0: none does */
     atomic_bool arrives;                 /* the write that is said to have failed is there all the same */
     _Atomic(struct replica_kv *) failed; /* as it is from then on */
+    atomic_bool loses_log, loses_map;    /* The first write into that batch of a step fails. */
 } * fault;
 
 int __real_replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch *batch);
@@ -28,6 +30,28 @@ int __wrap_replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch
         (void)__real_replica_kv_write(kv, batch);
     atomic_store(&fault->failed, kv);
     return REMORA_E_NOSPACE;
+}
+
+int __real_gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                            struct gossip_update *update);
+int __wrap_gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                            struct gossip_update *update);
+
+static void lose_batch(struct replica_kv_batch *batch)
+{
+    replica_kv_batch_clear(batch);
+    batch->failed = true;
+}
+
+int __wrap_gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                            struct gossip_update *update)
+{
+    const int rv = __real_gossip_peer_step(peer, event, update);
+    if (update->log.count > 0 && atomic_load(&fault->loses_log))
+        lose_batch(&update->log);
+    if (update->map.count > 0 && atomic_load(&fault->loses_map))
+        lose_batch(&update->map);
+    return rv;
 }
 
 /* What a commit of text came to, when the write fails that is the n-th from its beginning on. */
@@ -93,10 +117,47 @@ static void a_commit_ends_as_was_told(void **state)
     try_every_write(fixture, true);
 }
 
+static bool has_logged(const struct fixture *fixture, const char *text)
+{
+    FILE *log = fopen(fixture->log, "re");
+    char line[1024];
+    bool found = false;
+    assert_non_null(log);
+    while (!found && fgets(line, sizeof line, log) != NULL)
+        found = strstr(line, text) != NULL;
+    fclose(log);
+    return found;
+}
+
+static void commit_with_lost_batch(struct fixture *fixture, atomic_bool *loses)
+{
+    struct remora_view view = new_volume(fixture, "v");
+    struct remora_commit done;
+    write_text(fixture, &view, "f", "text");
+    atomic_store(loses, true);
+    assert_int_not_equal(remora_commit(fixture->remora, &view, &done), 0);
+    (void)fixture_end(fixture, SIGKILL);
+    atomic_store(loses, false);
+    assert_true(has_logged(fixture, "store_failed"));
+}
+
+/* A batch whose first write failed is empty, and must not count as written. */
+static void a_failed_log_batch_fails_the_store(void **state)
+{
+    commit_with_lost_batch(*state, &fault->loses_log);
+}
+
+static void a_failed_map_batch_fails_the_store(void **state)
+{
+    commit_with_lost_batch(*state, &fault->loses_map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_commit_ends_as_was_told, fixture_setup, fixture_teardown)};
+        cmocka_unit_test_setup_teardown(a_commit_ends_as_was_told, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(a_failed_log_batch_fails_the_store, fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(a_failed_map_batch_fails_the_store, fixture_setup, fixture_teardown)};
     fault = mmap(NULL, sizeof *fault, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert(fault != MAP_FAILED);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -170,6 +170,8 @@ static int apply(struct node *node)
     struct gossip_update *update = &node->update;
     int rv = 0;
     assert(node->failed == 0);
+    if (update->log.failed || update->map.failed) /* Its first write may have failed, so it can look empty. */
+        return REPLICA_E_NOMEM;
     if (update->log.count > 0) {
         node_space_look(node); /* before the last of it is gone */
         rv = replica_kv_write(node->store->log, &update->log);

@@ -275,7 +275,7 @@ int files_lent_recover(struct files *files)
            (rv = let_lender_go(files, &batch, &id, NULL)) == 0)
         after = &id;
     if (rv == REPLICA_E_NOTFOUND)
-        rv = batch.count > 0 ? replica_kv_write(files->log, &batch) : 0;
+        rv = replica_kv_write(files->log, &batch);
     replica_kv_batch_close(&batch);
     return rv;
 }

@@ -125,7 +125,7 @@ static int release_all(struct files *files)
             atomic_fetch_sub(&files->releasing, releases[i].place.stored);
         }
     }
-    if (rv == 0 && batch.count > 0)
+    if (rv == 0 && (batch.count > 0 || batch.failed))
         rv = replica_kv_write(files->log, &batch);
     replica_kv_batch_close(&batch);
     free(releases);

@@ -102,9 +102,9 @@ static bool write_batches(struct world *world, size_t at)
 {
     struct node *node = node_at(world, at);
     struct gossip_update *update = &world->update;
-    if (update->log.count > 0 && replica_kv_write(node->disk.log, &update->log) != 0)
+    if (replica_kv_write(node->disk.log, &update->log) != 0)
         world_fail(world, "node %zu: the log refuses a batch", at);
-    if (update->map.count > 0 && replica_kv_write(node->disk.map, &update->map) != 0)
+    if (replica_kv_write(node->disk.map, &update->map) != 0)
         world_fail(world, "node %zu: the map refuses a batch", at);
     if (update->log.count == 0)
         return true;

@@ -21,20 +21,49 @@
 
 #define NAMES_LOOKED_AT 1000 /* of one content; with more it counts as pinned, where its volume has pins */
 
-/* K volume path → the targets (replica_path_set_pack) */
+/* The targets of a pin (replica_path_set_pack) may exceed the size of a value, so they are stored in parts:
+ *   K volume path            part 0
+ *   k volume path 00 part    each further part; the number is one byte
+ * Every part but the last has PART_SIZE bytes. The last is shorter, and may be empty. */
+#define PART_SIZE ((size_t)REPLICA_KV_VALUE_MAX)
+#define PARTS_MAX (REPLICA_PATH_SET_BYTES_MAX / PART_SIZE + 1)
+_Static_assert(PARTS_MAX <= UINT8_MAX, "the number of a part is one byte");
+
 struct pin_key {
-    uint8_t bytes[1 + REPLICA_ID_SIZE + REPLICA_PATH_MAX];
+    uint8_t bytes[1 + REPLICA_ID_SIZE + REPLICA_PATH_MAX + 2];
     size_t size;
 };
 
-static struct pin_key key_of(const struct replica_id *volume, struct replica_path path)
+static struct pin_key key_of(const struct peer_pin *pin, size_t part)
 {
-    struct pin_key key = {.bytes = {'K'}, .size = 1 + REPLICA_ID_SIZE + path.size};
-    assert(path.size <= REPLICA_PATH_MAX);
-    memcpy(key.bytes + 1, volume->bytes, REPLICA_ID_SIZE);
-    if (path.size > 0)
-        memcpy(key.bytes + 1 + REPLICA_ID_SIZE, path.text, path.size);
+    struct pin_key key = {.bytes = {part == 0 ? 'K' : 'k'}, .size = 1 + REPLICA_ID_SIZE + pin->size};
+    assert(pin->size <= REPLICA_PATH_MAX);
+    memcpy(key.bytes + 1, pin->volume.bytes, REPLICA_ID_SIZE);
+    memcpy(key.bytes + 1 + REPLICA_ID_SIZE, pin->path, pin->size);
+    if (part > 0) {
+        key.bytes[key.size++] = 0;
+        key.bytes[key.size++] = (uint8_t)part;
+    }
     return key;
+}
+
+/* Deletes the records that hold the pin's current targets. A packed set is never larger than the set in memory. */
+static void delete_parts(const struct peer_pin *pin, struct replica_kv_batch *log)
+{
+    for (size_t part = 0; part <= pin->targets.bytes / PART_SIZE; part++) {
+        const struct pin_key key = key_of(pin, part);
+        replica_kv_batch_delete(log, key.bytes, key.size);
+    }
+}
+
+static void put_parts(const struct peer_pin *pin, const struct replica_buffer *packed,
+                      struct replica_kv_batch *log)
+{
+    for (size_t at = 0; at <= packed->size; at += PART_SIZE) {
+        const struct pin_key key = key_of(pin, at / PART_SIZE);
+        const size_t n = packed->size - at < PART_SIZE ? packed->size - at : PART_SIZE;
+        replica_kv_batch_put(log, key.bytes, key.size, n > 0 ? packed->data + at : key.bytes, n);
+    }
 }
 
 static struct replica_path path_of(const struct peer_pin *pin)
@@ -100,14 +129,24 @@ void peer_pins_close(struct gossip_peer *peer)
     free(peer->pins.items);
 }
 
-static int load_targets(struct peer_pin *pin, const struct replica_kv_cursor *cursor)
+static int load_targets(struct peer_pin *pin, struct replica_kv *log)
 {
-    const uint8_t *value;
-    size_t n;
-    int rv;
-    replica_kv_cursor_value(cursor, &value, &n);
-    rv = replica_path_set_read(value, n, &pin->targets);
-    return rv == 0 || rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
+    struct replica_buffer packed, value;
+    int rv = 0;
+    replica_buffer_init(&packed);
+    replica_buffer_init(&value);
+    for (size_t part = 0; rv == 0 && part < PARTS_MAX && packed.size == part * PART_SIZE; part++) {
+        const struct pin_key key = key_of(pin, part);
+        rv = replica_kv_get(log, key.bytes, key.size, &value);
+        if (rv == 0 && value.size > 0)
+            rv = replica_buffer_append(&packed, value.data, value.size);
+    }
+    if (rv == 0)
+        rv = replica_path_set_read(packed.data, packed.size, &pin->targets);
+    replica_buffer_close(&packed);
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_MALFORMED || rv == REPLICA_E_LIMIT ? REPLICA_E_CORRUPT
+                                                                                          : rv;
 }
 
 int peer_pins_load(struct gossip_peer *peer)
@@ -129,7 +168,7 @@ int peer_pins_load(struct gossip_peer *peer)
                  ? REPLICA_E_CORRUPT
                  : add(&peer->pins, &volume, path, 0, &pin);
         if (rv == 0)
-            rv = load_targets(pin, cursor);
+            rv = load_targets(pin, peer->log);
     }
     return replica_kv_cursor_end(&cursor, rv);
 }
@@ -145,32 +184,51 @@ static struct peer_pin *find_lasting(const struct peer_pins *pins, const struct 
     return NULL;
 }
 
-/* Gives the pin a copy of the request's targets, and writes its record if that is new or has changed. Errors: NOMEM. */
-static int set_targets(struct peer_pin *pin, const struct gossip_peer_request *request,
-                       struct gossip_update *update)
+/* The copy leaves out the paths that lie below another one. Errors: NOMEM. */
+static int copy_targets(const struct replica_path_set *targets, struct replica_path_set *ret_copy)
 {
-    const struct pin_key key = key_of(&request->volume, request->path);
-    struct replica_buffer before, after;
-    struct replica_path_set targets;
+    struct replica_buffer packed;
     int rv;
+    replica_buffer_init(&packed);
+    if (targets != NULL)
+        replica_path_set_pack(&packed, targets);
+    rv = packed.failed ? REPLICA_E_NOMEM : replica_path_set_read(packed.data, packed.size, ret_copy);
+    replica_buffer_close(&packed);
+    return rv;
+}
+
+/* Replaces the pin's records by ones with these targets. An update that changes nothing writes nothing. */
+static void store_targets(const struct peer_pin *pin, const struct replica_path_set *targets, bool is_update,
+                          struct replica_kv_batch *log)
+{
+    struct replica_buffer before, after;
     replica_buffer_init(&before);
     replica_buffer_init(&after);
     replica_path_set_pack(&before, &pin->targets);
-    if (request->targets != NULL)
-        replica_path_set_pack(&after, request->targets);
-    rv = before.failed || after.failed ? REPLICA_E_NOMEM
-                                       : replica_path_set_read(after.data, after.size, &targets);
-    if (rv == 0) {
-        replica_path_set_close(&pin->targets);
-        pin->targets = targets;
+    replica_path_set_pack(&after, targets);
+    if (before.failed || after.failed) {
+        log->failed = true;
+    } else if (!is_update || replica_bytes_compare(before.data, before.size, after.data, after.size) != 0) {
+        delete_parts(pin, log);
+        put_parts(pin, &after, log);
     }
-    if (rv == 0 && !request->held &&
-        (!request->updates || replica_bytes_compare(before.data, before.size, after.data, after.size) != 0))
-        replica_kv_batch_put(&update->log, key.bytes, key.size, after.size > 0 ? after.data : key.bytes,
-                             after.size);
     replica_buffer_close(&before);
     replica_buffer_close(&after);
-    return rv;
+}
+
+/* Gives the pin a copy of the request's targets, and stores a pin that lasts. Errors: NOMEM. */
+static int set_targets(struct peer_pin *pin, const struct gossip_peer_request *request,
+                       struct gossip_update *update)
+{
+    struct replica_path_set targets;
+    const int rv = copy_targets(request->targets, &targets);
+    if (rv != 0)
+        return rv;
+    if (!request->held)
+        store_targets(pin, &targets, request->updates, &update->log);
+    replica_path_set_close(&pin->targets);
+    pin->targets = targets;
+    return 0;
 }
 
 int peer_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *request,
@@ -204,11 +262,10 @@ static uint64_t unpin(struct peer_pins *pins, const struct replica_id *volume, s
 {
     uint64_t count = 0;
     for (size_t i = pins->lasting_n; i-- > 0;) {
-        const struct pin_key key = key_of(&pins->items[i]->volume, path_of(pins->items[i]));
         if (!replica_id_equal(&pins->items[i]->volume, volume) ||
             !is_at_or_below(path_of(pins->items[i]), dir))
             continue;
-        replica_kv_batch_delete(&update->log, key.bytes, key.size);
+        delete_parts(pins->items[i], &update->log);
         drop(pins, i);
         count++;
     }

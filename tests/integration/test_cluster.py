@@ -313,9 +313,34 @@ class Strangers(unittest.TestCase):
             cache.wait_cluster()
             refused = cache.cli("put", "v", "-", "/large", input=os.urandom(20 << 20), check=None)
             self.assertEqual(refused.returncode, 5, refused.stderr)
-            self.assertIn(b"room", refused.stderr)
+            self.assertIn(b"has room for it; nothing was committed", refused.stderr)
             cache.cli("put", "v", "-", "/small", input=os.urandom(2 << 20))
             self.assertEqual(cluster[2].cli("ls", "v").stdout, b"small\n")
+
+    def test_the_files_of_a_refused_commit_are_listed_with_their_size(self):
+        with remora.Cluster(1, arguments=["--capacity", "8M"]) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            cache = cluster.add("cache").start()
+            cache.wait_cluster()
+
+            def listed():
+                (kept,) = json.loads(cache.cli("discard", "--json").stdout)["drafts"]
+                self.assertGreater(kept["written_ms"], 0)
+                return kept["bytes"]
+
+            with cache.api() as api:
+                view = api.view("v", label="job")
+                api.write(view, "committed", os.urandom(1000))
+                api.commit(view)
+                for i in range(12):
+                    api.write(view, f"shard-{i}", os.urandom(1 << 20))
+                self.assertEqual(listed(), 12 << 20)
+                with self.assertRaisesRegex(remora.ApiError, "the drafts are kept"):
+                    api.commit(view)
+                self.assertEqual(listed(), 12 << 20)
+                api.call("fs.remove", view=view, path="shard-0")
+                api.write(view, "log", bytes(1000))
+                self.assertEqual(listed(), (11 << 20) + 1000)
 
     def test_garbage_at_the_ports_disturbs_nobody(self):
         with remora.Cluster(3) as cluster:

@@ -132,7 +132,7 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
         return quorum_writer_end_fail(
             quorum, commit, REPLICA_E_EXPIRED,
             "the commit was under way for so long that the volume's voters take it no more; "
-            "nothing happened and the drafts are kept: commit again",
+            "nothing was committed: try again",
             update);
     return 0; /* not able yet: the retry asks again */
 }

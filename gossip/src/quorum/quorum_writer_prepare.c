@@ -105,8 +105,17 @@ static gossip_seat_set collect_codes(const struct commit *commit, bool definite,
     return all;
 }
 
+/* A private view ends with its connection, so the user of a command such as `remora put` is left with no drafts. */
+static const char *describe_outcome(const struct gossip_quorum *quorum, const struct commit *commit)
+{
+    const struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    return view == NULL || (replica_view_info(view)->options.flags & REPLICA_VIEW_PRIVATE) != 0
+               ? "nothing was committed"
+               : "the drafts are kept";
+}
+
 static void describe_full_voters(const struct commit *commit, const struct gossip_volume *volume,
-                                 char ret_text[REASON_MAX])
+                                 const char *outcome, char ret_text[REASON_MAX])
 {
     char advice[GOSSIP_SPACE_ADVICE_SIZE];
     uint64_t history_bytes = 0;
@@ -114,35 +123,32 @@ static void describe_full_voters(const struct commit *commit, const struct gossi
         if (commit->answers[i].history_bytes > history_bytes)
             history_bytes = commit->answers[i].history_bytes;
     gossip_space_advise(history_bytes, "a voter", advice);
-    snprintf(
-        ret_text, REASON_MAX,
-        "no majority of the voters of \"%s\" has room for it; the drafts are kept: raise --capacity or free "
-        "disk space on the voters%s",
-        volume->name, advice);
+    snprintf(ret_text, REASON_MAX,
+             "no majority of the voters of \"%s\" has room for it; %s: raise --capacity or free disk space "
+             "on the voters%s",
+             volume->name, outcome, advice);
 }
 
 static void describe_refusal(const struct commit *commit, int code, const struct gossip_volume *volume,
-                             char ret_text[REASON_MAX])
+                             const char *outcome, char ret_text[REASON_MAX])
 {
     if (code == REPLICA_E_DENIED)
         snprintf(ret_text, REASON_MAX, "this node's credential may not write to the volume \"%s\"",
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
-        describe_full_voters(commit, volume, ret_text);
+        describe_full_voters(commit, volume, outcome, ret_text);
     else if (code == REPLICA_E_BUSY)
-        snprintf(ret_text, REASON_MAX,
-                 "the voters of \"%s\" keep too much that is not committed yet; the drafts are kept",
-                 volume->name);
+        snprintf(ret_text, REASON_MAX, "the voters of \"%s\" keep too much that is not committed yet; %s",
+                 volume->name, outcome);
     else if (code == REPLICA_E_LIMIT && volume->version == 1)
         snprintf(ret_text, REASON_MAX,
                  "\"%s\" would hold more than %d files and directories, the most for a volume of version 1; "
-                 "remove some, or use a volume of version 2; the drafts are kept",
-                 volume->name, GOSSIP_VERSION1_INODES_MAX);
+                 "remove some, or use a volume of version 2; %s",
+                 volume->name, GOSSIP_VERSION1_INODES_MAX, outcome);
     else if (code == REPLICA_E_LIMIT)
         snprintf(ret_text, REASON_MAX,
-                 "a directory of \"%s\" would hold more than %d names; spread them over several; the drafts "
-                 "are kept",
-                 volume->name, GOSSIP_VERSION2_CHILDREN_MAX);
+                 "a directory of \"%s\" would hold more than %d names; spread them over several; %s",
+                 volume->name, GOSSIP_VERSION2_CHILDREN_MAX, outcome);
     else
         snprintf(ret_text, REASON_MAX, "the voters of \"%s\" refuse it: %s", volume->name,
                  replica_error_text(code));
@@ -153,7 +159,7 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_volume *volume, int code, struct gossip_update *update)
 {
     char reason[REASON_MAX];
-    describe_refusal(commit, code, volume, reason);
+    describe_refusal(commit, code, volume, describe_outcome(quorum, commit), reason);
     return quorum_writer_end_fail(quorum, commit, code == REPLICA_E_LIMIT ? REPLICA_E_NOSPACE : code, reason,
                                   update);
 }
@@ -189,10 +195,9 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
         return rv;
     if (volume != NULL && gossip_configuration_blocked(&volume->configuration, refuse))
         return fail_refused(quorum, commit, volume, code, update);
-    snprintf(
-        reason, sizeof reason,
-        "no majority of the volume's voters was ready in time; nothing happened and the drafts are kept%s%s",
-        refuse != 0 ? "; some say: " : "", refuse != 0 ? replica_error_text(code) : "");
+    snprintf(reason, sizeof reason, "no majority of the volume's voters was ready in time; %s%s%s",
+             describe_outcome(quorum, commit), refuse != 0 ? "; some say: " : "",
+             refuse != 0 ? replica_error_text(code) : "");
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_UNAVAILABLE, reason, update);
 }
 

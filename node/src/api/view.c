@@ -6,10 +6,12 @@
 #include "mount/mount.h"
 
 #include "replica/contents_draft.h"
+#include "replica/view_settled.h"
 
 #include <string.h>
 
-#define DRAFTS_LOOKED_AT 1000 /* of a view, for its size: about a millisecond */
+#define DRAFTS_LOOKED_AT  1000 /* of a view, for its size: about a millisecond */
+#define CHANGES_LOOKED_AT 4000 /* to find as many files among directories and removals */
 
 /* view.close */
 
@@ -50,12 +52,19 @@ void api_view_close(struct api_call *call)
 
 /* view.list */
 
-/* What was written and not committed, as far as it lies in drafts. */
+/* What was written and not committed: drafts, and the contents that a commit has made of drafts. */
 struct drafts {
     struct replica_contents *contents;
     uint64_t bytes, written_ms;
     size_t n;
 };
+
+static void count_file(struct drafts *drafts, uint64_t size, int64_t mtime_ns)
+{
+    drafts->bytes += size;
+    if (mtime_ns > 0 && (uint64_t)mtime_ns / 1000000 > drafts->written_ms)
+        drafts->written_ms = (uint64_t)mtime_ns / 1000000;
+}
 
 static int add_draft(void *context, uint64_t draft, struct replica_path path)
 {
@@ -63,13 +72,19 @@ static int add_draft(void *context, uint64_t draft, struct replica_path path)
     uint64_t size;
     int64_t mtime_ns;
     (void)path;
-    if (drafts->n++ == DRAFTS_LOOKED_AT)
+    if (drafts->n++ >= DRAFTS_LOOKED_AT)
         return 1;
-    if (replica_draft_glance(drafts->contents, draft, &size, &mtime_ns) != 0)
-        return 0;
-    drafts->bytes += size;
-    if (mtime_ns > 0 && (uint64_t)mtime_ns / 1000000 > drafts->written_ms)
-        drafts->written_ms = (uint64_t)mtime_ns / 1000000;
+    if (replica_draft_glance(drafts->contents, draft, &size, &mtime_ns) == 0)
+        count_file(drafts, size, mtime_ns);
+    return 0;
+}
+
+static int add_settled(void *context, const struct replica_entry *entry)
+{
+    struct drafts *drafts = context;
+    if (drafts->n++ >= DRAFTS_LOOKED_AT)
+        return 1;
+    count_file(drafts, entry->size, entry->mtime_ns);
     return 0;
 }
 
@@ -78,8 +93,8 @@ static void pack_drafts(struct api_call *call, struct replica_buffer *out, struc
     struct drafts drafts = {.contents = api_contents(call)};
     const struct replica_view_info *info = replica_view_info(view);
     const uint64_t committing = info->commit == REPLICA_COMMIT_NONE ? 0 : info->committing;
-    if (info->dirty + committing > 0)
-        (void)replica_view_each_draft(view, add_draft, &drafts);
+    if (info->dirty + committing > 0 && replica_view_each_draft(view, add_draft, &drafts) == 0)
+        (void)replica_view_settled_each(view, CHANGES_LOOKED_AT, add_settled, &drafts);
     api_pack_uint(out, "committing", committing);
     api_pack_uint(out, "bytes", drafts.bytes);
     api_pack_uint(out, "written_ms", drafts.written_ms);

@@ -1,0 +1,52 @@
+#include "replica/view_settled.h"
+
+#include "replica/error.h"
+#include "view/view.h"
+
+#define HEAD (1 + REPLICA_ID_SIZE) /* of a `y` key: prefix and view. Generation and target follow. */
+
+/* Reads the record that a `y` key leads to. Errors: NOTFOUND: it is not the newest one of its target, or is staged. */
+static int read_newest(const struct replica_view *view, const uint8_t *key, size_t n,
+                       struct view_record *ret_record)
+{
+    const uint64_t generation = replica_u64_decode(key + HEAD);
+    struct map_key overlay;
+    int rv;
+    map_key_start(&overlay, 'x', &view->info.options.id);
+    map_key_append(&overlay, key + HEAD + 8, n - HEAD - 8);
+    rv = view_record_newest(view, &overlay, generation - 1, view->generation, ret_record);
+    return rv == 0 && ret_record->generation != generation ? REPLICA_E_NOTFOUND : rv;
+}
+
+static bool is_settled(const struct view_record *record)
+{
+    return !record->tombstone && !record->kept && record->entry.kind == REPLICA_KIND_FILE &&
+           record->entry.blob.kind != REPLICA_BLOB_DRAFT;
+}
+
+int replica_view_settled_each(const struct replica_view *view, size_t changes_max,
+                              int (*visit)(void *context, const struct replica_entry *entry), void *context)
+{
+    struct replica_kv_cursor *cursor;
+    struct view_record record;
+    struct map_key first;
+    const uint8_t *key;
+    size_t n;
+    int rv = replica_kv_cursor_open(view->views->log, &cursor);
+    if (rv != 0)
+        return rv;
+    view_record_init(&record);
+    view_index_generation_key(
+        view, view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->dirty_low, &first);
+    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
+         rv == 0 && changes_max-- > 0 && replica_kv_cursor_within(cursor, first.bytes, HEAD, 8, &key, &n);
+         replica_kv_cursor_next(cursor)) {
+        rv = read_newest(view, key, n, &record);
+        if (rv == REPLICA_E_NOTFOUND)
+            rv = 0;
+        else if (rv == 0 && is_settled(&record))
+            rv = visit(context, &record.entry);
+    }
+    view_record_close(&record);
+    return replica_kv_cursor_end(&cursor, rv);
+}

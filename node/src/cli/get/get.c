@@ -213,6 +213,16 @@ static int fetch(struct get *get, uint64_t bytes)
 
 /* Writing */
 
+/* The target of a single link is never part of the copy. As in a tree, a target outside the volume gets no warning. */
+static void warn_of_link(const struct get *get)
+{
+    const struct remora_entry *entry = &get->entry;
+    if (entry->kind == REMORA_SYMLINK && entry->target != NULL &&
+        !cli_path_leads_out(entry->path, entry->target))
+        cli_warn("the symbolic link %s -> %s was copied without its target; -L copies the targets of links",
+                 entry->path, entry->target);
+}
+
 static int get_file(struct get *get)
 {
     struct cli_restore restore;
@@ -340,6 +350,7 @@ static int get_entry(struct get *get)
     cli_progress_hide(&get->cli->progress);
     if (code != 0)
         return code;
+    warn_of_link(get);
     tell_got(get);
     return get->left_out > 0 ? CLI_FAILED : CLI_DONE;
 }

@@ -12,6 +12,10 @@
 #define SHOWN_MAX   160 /* bytes of a path in a reason, which names up to three */
 #define SHOWN_TEXT  (SHOWN_MAX + sizeof "...")
 
+struct shown_link {
+    char path[SHOWN_TEXT], target[SHOWN_TEXT];
+};
+
 struct resolver {
     struct replica_view *view; /* NULL: paths are looked up in map, at apply_seq */
     const struct replica_map *map;
@@ -22,7 +26,11 @@ struct resolver {
     size_t pending_n;
     /* The last written_n bytes of pending come from the caller's path. All before them come from following `link`. */
     size_t written_n;
-    char link[SHOWN_TEXT], target[SHOWN_TEXT];
+    struct shown_link link;
+    /* For a sub-path: ".." may not leave the directory of the link that was followed last. */
+    bool is_confined;
+    struct shown_link last_link;
+    size_t floor; /* the size of that directory's path */
 };
 
 static int look_up(const struct resolver *resolver, struct replica_path path)
@@ -51,7 +59,7 @@ static void abbreviate(struct replica_path path, char ret_text[SHOWN_TEXT])
 static int blame_link(const struct resolver *resolver, int code, const char *problem)
 {
     snprintf(resolver->resolved->reason, sizeof resolver->resolved->reason,
-             "the symbolic link /%s -> %s %.240s", resolver->link, resolver->target, problem);
+             "the symbolic link /%s -> %s %.240s", resolver->link.path, resolver->link.target, problem);
     return code;
 }
 
@@ -71,6 +79,14 @@ static int blame_escape(const struct resolver *resolver, bool is_absolute)
                           "leads out of the sub-path; use a sub-path that also contains the target");
     return blame_link(resolver, REPLICA_E_INVALID,
                       "leads out of the volume; only relative links within the volume are followed");
+}
+
+static int blame_redirection(struct resolver *resolver)
+{
+    resolver->link = resolver->last_link;
+    return blame_link(resolver, REPLICA_E_INVALID,
+                      "leads out of its own directory, which a link in a sub-path may not do; "
+                      "use the target itself as the sub-path");
 }
 
 static int blame_loop(const struct resolver *resolver)
@@ -130,15 +146,16 @@ static int follow(struct resolver *resolver, bool is_written)
 {
     const struct replica_entry *entry = &resolver->version->entry;
     assert(entry->target_size > 0);
-    if (is_written) {
-        abbreviate(resolver->resolved->path, resolver->link);
-        abbreviate((struct replica_path){entry->target, entry->target_size}, resolver->target);
-    }
+    abbreviate(resolver->resolved->path, resolver->last_link.path);
+    abbreviate((struct replica_path){entry->target, entry->target_size}, resolver->last_link.target);
+    if (is_written)
+        resolver->link = resolver->last_link;
     if (++resolver->resolved->links > REPLICA_RESOLVE_LINKS_MAX)
         return blame_loop(resolver);
     if (entry->target[0] == '/')
         return blame_escape(resolver, true);
     go_up(resolver->resolved);
+    resolver->floor = resolver->resolved->path.size;
     return prepend(resolver, entry->target, entry->target_size) == 0 ? 0 : blame_loop(resolver);
 }
 
@@ -181,6 +198,8 @@ static int resolve_next(struct resolver *resolver)
         return enter(resolver, name, is_written);
     if (resolver->resolved->path.size == 0)
         return blame_escape(resolver, false);
+    if (resolver->is_confined && resolver->resolved->path.size <= resolver->floor)
+        return blame_redirection(resolver);
     go_up(resolver->resolved);
     return 0;
 }
@@ -227,19 +246,14 @@ int replica_resolve_sub(const struct replica_map *map, uint64_t apply_seq, struc
                         struct replica_resolved *ret_resolved)
 {
     struct replica_version version;
+    struct resolver resolver = {.map = map,
+                                .apply_seq = apply_seq,
+                                .resolved = ret_resolved,
+                                .version = &version,
+                                .is_confined = true};
     int rv;
     replica_version_init(&version);
-    rv = replica_resolve_in_map(map, apply_seq, sub, ret_resolved, &version);
+    rv = resolve_path(&resolver, sub);
     replica_version_close(&version);
     return (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR) && ret_resolved->reason[0] == '\0' ? 0 : rv;
-}
-
-bool replica_resolve_is_sub(const struct replica_map *map, const struct replica_view_options *view,
-                            struct replica_path sub)
-{
-    struct replica_resolved resolved;
-    if (replica_bytes_compare(sub.text, sub.size, view->sub.text, view->sub.size) == 0)
-        return true;
-    return map != NULL && replica_resolve_sub(map, view->snapshot, sub, &resolved) == 0 &&
-           replica_bytes_compare(resolved.text, resolved.path.size, view->sub.text, view->sub.size) == 0;
 }

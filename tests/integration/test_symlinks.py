@@ -42,6 +42,7 @@ BROKEN = {"bad/dangling": ("NOTFOUND", "/bad/dangling -> nothing is dangling: /b
           "bad/up": ("INVALID", "/bad/up -> ../../x leads out of the volume"),
           "bad/absolute": ("INVALID", "/bad/absolute -> /checkpoint-10 leads out of the volume"),
           "bad/loop": ("INVALID", "/bad/loop -> loop cannot be followed: too many levels")}
+UP_IN_SUB = "/bad/up -> ../../x leads out of its own directory"
 
 
 class OnOneNode(remora.AloneTest):
@@ -90,7 +91,7 @@ class Api(OnOneNode):
             with self.subTest(path):
                 self.assert_fails(symbol, text, "fs.open", view=view, path=path)
                 self.assert_fails(symbol, text, "fs.fetch", view=view, path=path + "/below")
-                self.assert_fails(symbol, text, "view.open", volume="v", sub=path)
+                self.assert_fails(symbol, UP_IN_SUB if path == "bad/up" else text, "view.open", volume="v", sub=path)
                 self.assert_fails(symbol, text, "volume.warm", name="v", paths=[path])
                 self.assert_fails(symbol, text, "volume.pin", name="v", paths=[path])
                 self.assert_refused(text, "cat", "v", path)
@@ -111,6 +112,34 @@ class Api(OnOneNode):
         self.api.write(new, "log", b"line")
         self.api.commit(new)
         self.assertEqual(self.node.cli("cat", "v", "checkpoint-11/logs/log").stdout, b"line")
+
+    def test_a_confined_writer_cannot_redirect_a_sub_path(self):
+        publish(self.node, {"team/a/d/file": b"a", "team/b/file": b"b"})
+        view = self.api.view("v", sub="team/a")
+        links = {"out": "../b", "back": "../a/d", "far": "d/../../b", "d/up": "..", "chain": "d/up/../b", "alias": "out", "in": "d/../d"}
+        self.api.call("fs.put", view=view, entries=[{"path": path, "kind": "symlink", "mode": 0o777, "target": target}
+                                                    for path, target in links.items()])
+        with self.assertRaises(remora.ApiError):
+            self.api.call("fs.put", view=view, entries=[{"path": "", "kind": "symlink", "mode": 0o777, "target": "b"}])
+        self.api.commit(view)
+        for path, link in {"out": "out", "out/new": "out", "back": "back", "far": "far", "chain": "d/up", "alias": "out"}.items():
+            self.assert_fails("INVALID", f"/team/a/{link} -> {links[link]} leads out of its own directory",
+                              "view.open", volume="v", sub=f"team/a/{path}")
+        self.assertEqual(self.api.read(self.api.view("v", sub="team/a/in"), "file"), b"a")
+        self.assertEqual(self.node.cli("cat", "v", "team/a/out/file").stdout, b"b")
+
+    def test_a_view_is_attached_again_after_its_link_has_moved(self):
+        view = self.api.view("v", sub="latest", label="serving")
+        publish(self.node, latest="checkpoint-11")
+        self.api.reload(view)
+        self.node.stop()
+        self.node.start().wait_cluster()
+        self.api = self.enterContext(self.node.api())
+        for sub in ["latest", "checkpoint-10"]:
+            self.assertEqual(self.api.view("v", sub=sub, label="serving"), view)
+        self.assertEqual(self.api.read(view, "model"), b"ten")
+        for sub in ["checkpoint-11", ""]:
+            self.assert_fails("REFUSED", "with another `sub`", "view.open", volume="v", sub=sub, label="serving")
 
     def test_no_link_leads_out_of_a_sub_path(self):
         view = self.api.view("v", sub="hub/snapshots/s")
@@ -192,8 +221,10 @@ class Commands(OnOneNode):
 
     def test_get_keeps_links_unless_the_path_goes_through_them(self):
         self.assertEqual(self.get("latest"), {"latest": "checkpoint-10"})
+        self.assertIn(b"latest -> checkpoint-10 was copied without its target; -L", self.said)
         self.assertEqual(self.get("latest/"), {"latest/model": b"ten"})
         self.assertEqual(self.get("latest/model"), {"model": b"ten"})
+        self.assertNotIn(b"warning", self.said)
         self.assertEqual(self.node.cli("get", "v", "hub/snapshots/s/model", "-").stdout, b"weights")
         self.assertEqual(self.get("hub")["hub/snapshots/s/model"], "../../blobs/aa")
         self.assertNotIn(b"warning", self.said)
@@ -256,7 +287,24 @@ class Commands(OnOneNode):
             self.node.cli("umount", self.at)
         self.assertEqual(self.node.cli("run", "-v", f"v:{self.at}:sub=latest", "--", "cat", f"{self.at}/model").stdout, b"ten")
         self.assert_refused(BROKEN["bad/dangling"][1], "mount", "v:bad/dangling", self.at)
-        self.assert_refused(BROKEN["bad/up"][1], "run", "-v", f"v:{self.at}:sub=bad/up", "--", "true")
+        self.assert_refused(UP_IN_SUB, "run", "-v", f"v:{self.at}:sub=bad/up", "--", "true")
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_a_mount_gets_its_changes_back_after_its_link_has_moved(self):
+        mount = ["mount", "v:latest", self.at, "--commit", "manual"]
+        self.node.cli(*mount)
+        self.addCleanup(subprocess.run, ["fusermount3", "-uzq", self.at])
+        publish(self.node, latest="checkpoint-11")
+        self.node.cli("reload", self.at)
+        with open(os.path.join(self.at, "log"), "wb", buffering=0) as file:
+            file.write(b"line")
+            os.fsync(file.fileno())
+        self.node.kill()
+        self.node.start().wait_cluster()
+        self.node.cli(*mount)
+        self.assertEqual(tree_of(self.at), {"model": b"ten", "log": b"line"})
+        self.node.cli("commit", self.at)
+        self.node.cli("umount", self.at)
 
 
 class OnACache(unittest.TestCase):
@@ -295,6 +343,29 @@ class OnACache(unittest.TestCase):
         publish(self.voter, {f"blobs/{i}": b"x" for i in range(130)} | {f"set/{i}": f"../blobs/{i}" for i in range(120)})
         self.assertEqual(self.json("pin", "v", "set", "--wait")["files"], 120)
         self.assertEqual(self.json("pin")["pins"][0]["files"], 120)
+
+    def test_a_pin_with_megabytes_of_targets_survives_a_restart(self):
+        """The target paths take more than the 1 MiB that one value of the store holds."""
+        deep = "/".join(letter * 250 for letter in "abcdefghijklmno")
+        with self.voter.api() as api:
+            view = api.view("v")
+            for i in range(300):
+                api.call("fs.put", view=view, parents=True, entries=[
+                    {"path": f"{deep}/{i:03}", "kind": "file", "mode": 0o644, "data": content("last") if i == 299 else b"x"},
+                    {"path": f"set/{i}", "kind": "symlink", "mode": 0o777, "target": f"../{deep}/{i:03}"}])
+            api.commit(view)
+
+        def pins_after_restart():
+            self.cache.kill()
+            self.cache.start().wait_cluster()
+            return len(self.json("pin")["pins"])
+
+        self.assertEqual(self.json("pin", "v", "set", "--wait")["files"], 300)
+        self.assertEqual(pins_after_restart(), 1)
+        remora.wait_for("eviction", lambda: self.cache.cli("evict", "v", check=None).returncode == 0)
+        self.assertTrue(self.json("stat", "v", f"{deep}/299")["complete"])
+        self.cache.cli("unpin", "v", "set")
+        self.assertEqual(pins_after_restart(), 0)
 
     def test_broken_links_in_a_tree_are_reported(self):
         self.assertIn(b"4 links were skipped; the first: the symbolic link /bad/absolute", self.cache.cli("warm", "v", "--wait").stderr)

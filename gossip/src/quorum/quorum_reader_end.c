@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/resolve.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -131,28 +132,27 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
     return true;
 }
 
-/* Replaces the sub-path by the path that its symbolic links lead to. The view keeps that root if a link moves later.
- * Errors: those of replica_resolve_sub; the reload has then failed. */
+/* Finds the root of the new view: the path that the symbolic links in the sub-path lead to. The view keeps that root if a
+ * link moves later. Errors: those of replica_resolve_sub; the reload has then failed. */
 static int resolve_sub(struct gossip_quorum *quorum, struct reload *reload,
-                       const struct attached_volume *attached, struct gossip_update *update)
+                       const struct attached_volume *attached, struct gossip_update *update,
+                       struct replica_resolved *ret_root)
 {
-    struct replica_resolved resolved;
     int rv = replica_resolve_sub(replica_volume_map(attached->volume), reload->options.snapshot,
-                                 reload->options.sub, &resolved);
-    if (rv != 0) {
+                                 reload->options.sub, ret_root);
+    if (rv != 0)
         quorum_reader_end_fail(quorum, reload, rv,
-                               resolved.reason[0] != '\0' ? resolved.reason : replica_error_text(rv), update);
-        return rv;
-    }
-    memcpy(reload->sub, resolved.text, resolved.path.size);
-    reload->options.sub.size = resolved.path.size;
-    return 0;
+                               ret_root->reason[0] != '\0' ? ret_root->reason : replica_error_text(rv),
+                               update);
+    return rv;
 }
 
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                            const struct attached_volume *attached, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    struct replica_resolved root = {.path = reload->options.sub};
+    struct replica_view_options options;
     struct replica_view *view;
     struct replica_buffer payload;
     int rv;
@@ -165,10 +165,12 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
         update->again = true;
         return 0;
     }
-    rv = reload->options.sub.size > 0 ? resolve_sub(quorum, reload, attached, update) : 0;
+    rv = reload->options.sub.size > 0 ? resolve_sub(quorum, reload, attached, update, &root) : 0;
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : 0;
-    rv = replica_view_open(quorum->views, &reload->options, &update->log, &view);
+    options = reload->options;
+    options.sub = root.path;
+    rv = replica_view_open(quorum->views, &options, &update->log, &view);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,
                                rv == REPLICA_E_NOSPACE ? "too many views are open on this node"
@@ -176,6 +178,7 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                                update);
         return rv == REPLICA_E_NOMEM ? rv : 0;
     }
+    replica_view_sub_set_requested(view, reload->options.sub, &update->log);
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 2);
     replica_pack_id(&payload, &reload->options.id);

@@ -2,7 +2,7 @@
 #include "api/api_internal.h"
 #include "api/methods.h"
 #include "api/rescue.h"
-#include "replica/resolve.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -78,15 +78,13 @@ static int check_attached(struct api_call *call, const struct replica_view *view
                           const struct opening *opening, uint32_t flags)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &opening->volume);
     const char *other = NULL;
     if (!api_view_owner_allows(call, view)) {
         api_call_fail(call, REPLICA_E_DENIED, "the view \"%s\" belongs to user %u; choose another label",
                       opening->label, (unsigned)options->uid);
         return REPLICA_E_DENIED;
     }
-    if (!replica_resolve_is_sub(volume != NULL ? replica_volume_map(volume) : NULL, options,
-                                opening->sub.path))
+    if (!replica_view_sub_matches(view, opening->sub.path))
         other = "with another `sub`";
     else if ((options->flags ^ flags) & REPLICA_VIEW_READ_ONLY)
         other = "with another `read_only`";

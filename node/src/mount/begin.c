@@ -12,7 +12,7 @@
 #include "config/config.h"
 #include "process/log.h"
 #include "replica/error.h"
-#include "replica/resolve.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -174,15 +174,6 @@ static void take_sub(struct node_mount *mount, struct replica_path sub)
     mount->options.sub.size = sub.size;
 }
 
-/* Whether asking for sub gives the root of that view. */
-static bool has_sub(const struct node_mount *mount, const struct replica_view_info *info,
-                    struct replica_path sub)
-{
-    const struct replica_volume *volume =
-        gossip_peer_volume(node_get_peer(mount->node), &info->options.volume);
-    return replica_resolve_is_sub(volume != NULL ? replica_volume_map(volume) : NULL, &info->options, sub);
-}
-
 static void begin_session(struct node_mount *mount)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
@@ -270,7 +261,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
     return (info->options.flags & ~(uint32_t)REPLICA_VIEW_HELD) == flags_of(&mount->options) &&
-           has_sub(mount, info, mount->options.sub);
+           replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
+                                    mount->options.sub);
 }
 
 /* NULL: no earlier mount there has left one. */
@@ -356,7 +348,7 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                    options->fd < 0 && replica_id_equal(&mount->origin.volume, &own.volume) &&
                    flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
                    mount->options.gid == own.gid && mount->options.user == own.user &&
-                   has_sub(mount, replica_view_info(view), own.sub)
+                   replica_view_sub_matches(view, own.sub)
                ? mount
                : NULL;
 }

@@ -35,12 +35,10 @@ int replica_resolve_in_map(const struct replica_map *map, uint64_t apply_seq, st
 int replica_resolve_in_view(struct replica_view *view, struct replica_path path,
                             struct replica_resolved *ret_resolved, struct replica_version *ret_version);
 
-/* Resolves the sub-path of a new view, which need not exist. Errors: as above, but NOTFOUND and NOTDIR only for a
- * dangling link. */
+/* Resolves the sub-path of a new view, which need not exist. A link may not lead out of its own directory here:
+ * otherwise a writer that is confined to one directory could redirect a later view to any other.
+ * Errors: as above, but NOTFOUND and NOTDIR only for a dangling link, and INVALID also for such a link. */
 int replica_resolve_sub(const struct replica_map *map, uint64_t apply_seq, struct replica_path sub,
                         struct replica_resolved *ret_resolved);
-/* Whether sub is the view's sub-path, or leads to it in the view's snapshot. map: of the view's volume; may be NULL. */
-bool replica_resolve_is_sub(const struct replica_map *map, const struct replica_view_options *view,
-                            struct replica_path sub);
 
 #endif

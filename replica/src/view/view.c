@@ -9,6 +9,7 @@
 
 #define VIEW_ITEMS          (12 + 2 * VIEW_COMMIT_ITEMS + 4)
 #define VIEW_ITEMS_FORMAT_2 (VIEW_ITEMS - 2) /* a store of format 2 says nothing of parts */
+#define VIEW_ITEMS_LINKED   (VIEW_ITEMS + 1) /* with a requested sub-path that led through links */
 #define PARTS_UNKNOWN       UINT64_MAX       /* until all of such a view is loaded */
 
 void view_save(const struct replica_view *view, struct replica_kv_batch *log)
@@ -19,7 +20,7 @@ void view_save(const struct replica_view *view, struct replica_kv_batch *log)
     assert(view->now == NULL);
     memcpy(key + 1, options->id.bytes, REPLICA_ID_SIZE);
     replica_buffer_init(&value);
-    replica_pack_array(&value, VIEW_ITEMS);
+    replica_pack_array(&value, view->requested_sub_n > 0 ? VIEW_ITEMS_LINKED : VIEW_ITEMS);
     replica_pack_id(&value, &options->volume);
     replica_pack_str(&value, options->sub.text, options->sub.size);
     replica_pack_uint(&value, options->flags);
@@ -38,6 +39,8 @@ void view_save(const struct replica_view *view, struct replica_kv_batch *log)
     replica_pack_uint(&value, view->stage);
     replica_pack_bool(&value, view->info.parted);
     replica_pack_uint(&value, view->parts_low);
+    if (view->requested_sub_n > 0)
+        replica_pack_str(&value, view->requested_sub, view->requested_sub_n);
     replica_kv_batch_put(log, key, sizeof key, value.data, value.size);
     if (value.failed)
         log->failed = true;
@@ -57,9 +60,9 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
 {
     struct replica_view_options *options = &view->info.options;
     struct replica_pack_reader reader;
-    const char *sub, *label;
+    const char *sub, *label, *requested = "";
     uint64_t flags, uid, commit;
-    size_t items, own, sub_n, label_n;
+    size_t items, own, sub_n, label_n, requested_n = 0;
     replica_pack_reader_init(&reader, data, n);
     replica_pack_read_array(&reader, 128, &items);
     replica_pack_read_id(&reader, &options->volume);
@@ -77,19 +80,25 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
     view_own_read(&reader, &view->frozen);
     view_own_read(&reader, &view->last);
     replica_pack_read_array(&reader, VIEW_OWN_MAX * VIEW_COMMIT_ITEMS, &own);
-    if (reader.failed || (items != VIEW_ITEMS && items != VIEW_ITEMS_FORMAT_2) ||
+    if (reader.failed ||
+        (items != VIEW_ITEMS && items != VIEW_ITEMS_LINKED && items != VIEW_ITEMS_FORMAT_2) ||
         own % VIEW_COMMIT_ITEMS != 0)
         return REPLICA_E_CORRUPT;
     for (view->own_n = 0; view->own_n < own / VIEW_COMMIT_ITEMS; view->own_n++)
         view_own_read(&reader, &view->own[view->own_n]);
     replica_pack_read_uint(&reader, UINT64_MAX, &view->stage);
     view->parts_low = PARTS_UNKNOWN;
-    if (items == VIEW_ITEMS) {
+    if (items >= VIEW_ITEMS) {
         replica_pack_read_bool(&reader, &view->info.parted);
         replica_pack_read_uint(&reader, UINT64_MAX, &view->parts_low);
     }
-    if (replica_pack_reader_finish(&reader) != 0 || !replica_path_is_canonical(sub, sub_n))
+    if (items == VIEW_ITEMS_LINKED)
+        replica_pack_read_str(&reader, REPLICA_PATH_MAX, &requested, &requested_n);
+    if (replica_pack_reader_finish(&reader) != 0 || !replica_path_is_canonical(sub, sub_n) ||
+        !replica_path_is_canonical(requested, requested_n))
         return REPLICA_E_CORRUPT;
+    memcpy(view->requested_sub, requested, requested_n);
+    view->requested_sub_n = requested_n;
     memcpy(view->sub, sub, sub_n);
     options->sub = (struct replica_path){view->sub, sub_n};
     memcpy(options->label, label, label_n);

@@ -62,8 +62,10 @@ struct replica_view {
     struct replica_views *views;
     struct replica_view_info info;
     char sub[REPLICA_PATH_MAX + 1];
-    uint64_t generation; /* the one written to */
-    uint64_t dirty_low;  /* the lowest dirty one */
+    char requested_sub[REPLICA_PATH_MAX]; /* replica/view_sub.h */
+    size_t requested_sub_n;               /* 0: it is the same as sub */
+    uint64_t generation;                  /* the one written to */
+    uint64_t dirty_low;                   /* the lowest dirty one */
     uint64_t floor; /* records at or below are covered by the snapshot: ignored, and forgotten bit by bit */
     struct view_commit frozen; /* info.commit != NONE */
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */

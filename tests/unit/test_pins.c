@@ -5,6 +5,7 @@
 #include "replica_support.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static int pin(struct gossip_peer *peer, size_t number, bool held)
 {
@@ -84,9 +85,57 @@ static void the_newest_targets_of_a_pin_survive_a_restart(void **state)
     replica_kv_destroy(&before.log);
 }
 
+/* Pins n targets, each of which is packed into 256 bytes, and returns how many are loaded after a restart. */
+static size_t store_and_load(struct gossip_peer *peer, size_t n)
+{
+    static struct gossip_peer restarted;
+    struct replica_path_set targets = {0};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
+                                                .token = 1,
+                                                .volume = support_id(1, 1),
+                                                .path = support_path("set"),
+                                                .targets = &targets};
+    struct gossip_update update;
+    char path[256];
+    size_t loaded;
+    for (size_t i = 0; i < n; i++) {
+        snprintf(path, sizeof path, "%0254zu", i);
+        assert_int_equal(replica_path_set_add(&targets, support_path(path)), 0);
+    }
+    gossip_update_init(&update);
+    assert_int_equal(peer_pins_add(peer, &request, &update), 0);
+    assert_int_equal(replica_kv_write(peer->log, &update.log), 0);
+    gossip_update_close(&update);
+    replica_path_set_close(&targets);
+    memset(&restarted, 0, sizeof restarted);
+    restarted.log = peer->log;
+    assert_int_equal(peer_pins_load(&restarted), 0);
+    loaded = restarted.pins.items[0]->targets.n;
+    peer_pins_close(&restarted);
+    return loaded;
+}
+
+static void targets_that_exceed_one_value_are_stored_in_parts(void **state)
+{
+    static struct gossip_peer peer;
+    const size_t full = REPLICA_KV_VALUE_MAX / 256, counts[] = {full - 1, full, 3 * full + 1, full, 1};
+    struct replica_kv_cursor *cursor;
+    (void)state;
+    assert_int_equal(replica_kv_memory_new(&peer.log), 0);
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
+        assert_int_equal(store_and_load(&peer, counts[i]), counts[i]);
+    assert_int_equal(replica_kv_cursor_open(peer.log, &cursor), 0);
+    replica_kv_cursor_seek(cursor, "k", 1);
+    assert_false(replica_kv_cursor_valid(cursor)); /* No part is left over. */
+    assert_int_equal(replica_kv_cursor_close(&cursor), 0);
+    peer_pins_close(&peer);
+    replica_kv_destroy(&peer.log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_held_takes_no_room_from_what_lasts),
-                                       cmocka_unit_test(the_newest_targets_of_a_pin_survive_a_restart)};
+                                       cmocka_unit_test(the_newest_targets_of_a_pin_survive_a_restart),
+                                       cmocka_unit_test(targets_that_exceed_one_value_are_stored_in_parts)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,10 +47,10 @@ static struct pin_key key_of(const struct peer_pin *pin, size_t part)
     return key;
 }
 
-/* Deletes the records that hold the pin's current targets. A packed set is never larger than the set in memory. */
-static void delete_parts(const struct peer_pin *pin, struct replica_kv_batch *log)
+/* Deletes the parts of the pin's current targets from `first` on. A packed set is never larger than the set in memory. */
+static void delete_parts(const struct peer_pin *pin, size_t first, struct replica_kv_batch *log)
 {
-    for (size_t part = 0; part <= pin->targets.bytes / PART_SIZE; part++) {
+    for (size_t part = first; part <= pin->targets.bytes / PART_SIZE; part++) {
         const struct pin_key key = key_of(pin, part);
         replica_kv_batch_delete(log, key.bytes, key.size);
     }
@@ -209,7 +209,7 @@ static void store_targets(const struct peer_pin *pin, const struct replica_path_
     if (before.failed || after.failed) {
         log->failed = true;
     } else if (!is_update || replica_bytes_compare(before.data, before.size, after.data, after.size) != 0) {
-        delete_parts(pin, log);
+        delete_parts(pin, after.size / PART_SIZE + 1, log);
         put_parts(pin, &after, log);
     }
     replica_buffer_close(&before);
@@ -265,7 +265,7 @@ static uint64_t unpin(struct peer_pins *pins, const struct replica_id *volume, s
         if (!replica_id_equal(&pins->items[i]->volume, volume) ||
             !is_at_or_below(path_of(pins->items[i]), dir))
             continue;
-        delete_parts(pins->items[i], &update->log);
+        delete_parts(pins->items[i], 0, &update->log);
         drop(pins, i);
         count++;
     }

@@ -395,6 +395,14 @@ class Node:
         with open(f"/proc/{self.process.pid}/status") as status:
             return next(int(line.split()[1]) for line in status if line.startswith("RssAnon:")) << 10
 
+    def children(self):
+        """The ids of its child processes."""
+        found = []
+        for thread in os.listdir(f"/proc/{self.process.pid}/task"):
+            with contextlib.suppress(OSError), open(f"/proc/{self.process.pid}/task/{thread}/children") as file:  # Threads come and go.
+                found += map(int, file.read().split())
+        return found
+
     def descriptors(self):
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 

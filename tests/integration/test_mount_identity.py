@@ -165,6 +165,40 @@ class OpenFiles(TwoNodes):
         self.commit()
         self.assertEqual(self.published("f")[:5], b"minea")
 
+    def test_stores_into_a_mapping_after_a_reload_fail_the_next_commit(self):
+        self.put("f", b"a" * 4096)
+        self.reload()
+        with open(self.path("f"), "r+b") as file:
+            memory = mmap.mmap(file.fileno(), 4096)
+        self.put("f", b"b" * 4096)
+        self.reload()
+        memory[:4] = b"mine"
+        memory.close()  # It ignores errors, as NumPy does.
+        write(self.path("other"), b"saved")
+        self.assertIn(b"through a memory mapping were not stored", self.node.cli("commit", self.top, check=1).stderr)
+        self.assertEqual((self.published("f")[:4], self.published("other")), (b"bbbb", b"saved"))
+        self.commit()
+
+    def test_run_fails_if_stores_into_a_mapping_were_refused(self):
+        self.put("f", b"a" * 4096)
+        place = os.path.join(self.node.directory, "mapped")
+        script = f'''import mmap, subprocess
+with open("{place}/f", "r+b") as file:
+    memory = mmap.mmap(file.fileno(), 4096)
+subprocess.run(["{REMORA}", "rm", "{self.volume}", "/f"], check=True)
+subprocess.run(["{REMORA}", "reload", "{place}"], check=True)
+memory[:4] = b"mine"'''
+        result = self.node.cli("run", "-v", f"{self.volume}:{place}", "--", sys.executable, "-c", script, check=1)
+        self.assertIn(b"through a memory mapping were not stored", result.stderr)
+
+    def test_a_replaced_file_cannot_be_opened_for_writing_again(self):
+        self.put("f", b"old")
+        self.reload()
+        fd = self.open("f", os.O_RDONLY)
+        self.put("f", b"new")
+        self.reload()
+        self.assertFails(errno.ESTALE, os.open, f"/proc/self/fd/{fd}", os.O_WRONLY)
+
 
 class Reloads(TwoNodes):
     def test_mounts_and_working_directories_inside_stay(self):
@@ -193,6 +227,15 @@ class Reloads(TwoNodes):
                       env={"PATH": f"{os.path.dirname(REMORA)}:{os.environ['PATH']}"})
         self.assertEqual(self.other.cli("cat", "inner", "/b").stdout, b"b\n")
         self.assertEqual(self.other.cli("ls", self.volume, "/out").stdout, b"")
+
+    def test_a_volume_stays_mounted_when_another_node_removes_its_directory(self):
+        self.other.cli("volume", "create", "nested")
+        place = os.path.join(self.node.directory, "outer")
+        script = (f"remora commit {place} && remora rm -r {self.volume} /deep && remora reload {place} && "
+                  f"mkdir -p {place}/deep/out && echo b >{place}/deep/out/b")
+        self.node.cli("run", "-v", f"{self.volume}:{place}", "-v", f"nested:{place}/deep/out", "--", "sh", "-c", script,
+                      env={"PATH": f"{os.path.dirname(REMORA)}:{os.environ['PATH']}"})
+        self.assertEqual((self.other.cli("cat", "nested", "/b").stdout, self.other.cli("ls", self.volume).stdout), (b"b\n", b""))
 
     def test_readers_never_see_the_old_state_after_the_new_one(self):
         """Each generation replaces the bytes of some files, and changes only the modification time of others."""
@@ -352,8 +395,7 @@ class Killed(unittest.TestCase):
         """Leaves the node stopped, and returns true, if a thread of its child process is in an uninterruptible wait."""
         node.pause()
         with contextlib.suppress(OSError):  # Threads come and go.
-            children = b" ".join(map(read, glob.glob(f"/proc/{node.process.pid}/task/*/children"))).decode().split()
-            if any(b") D " in read(path) for child in children for path in glob.glob(f"/proc/{child}/task/*/stat")):
+            if any(b") D " in read(path) for child in node.children() for path in glob.glob(f"/proc/{child}/task/*/stat")):
                 return True
         node.resume()
         return False

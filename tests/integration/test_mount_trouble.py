@@ -151,10 +151,11 @@ class Trouble(unittest.TestCase):
                         wait_for("it waits", lambda: self.asks_the_node(waiting.pid))
                         api.call("fs.set", view=view, path="f", mode=0o600)
                         self.assertEqual(os.stat(os.path.join(top, "f")).st_mode & 0o7777, 0o600)
-                        wait_for("the kernel is told", lambda: self.asks_the_node(reader.process.pid))
-                        for mode in range(0o601, 0o607):  # however often it changes, one thread tells the kernel, and no other call has to wait
-                            api.call("fs.set", view=view, path="f", mode=mode)
-                        waiting_threads = self.count_waiting(reader.process.pid)
+                        api.call("fs.set", view=view, path="f", size=0)
+                        wait_for("the kernel is told", lambda: any(map(self.asks_the_node, reader.children())))
+                        for size in range(1, 7):  # however often it changes, one thread tells the kernel, and no other call has to wait
+                            api.call("fs.set", view=view, path="f", size=size)
+                        waiting_threads = sum(map(self.count_waiting, [reader.process.pid, *reader.children()]))
                         reader.stop()
                         self.assertNotEqual(waiting.communicate()[1], b"")
                     self.assertLess(waiting_threads, 4)  # as many as do what apps ask for; a reader may be among them

@@ -58,8 +58,9 @@ class ColdFiles(unittest.TestCase):
         self.voter.cli("put", "v", ".", "/", cwd=source)
         self.path = self.stack.enter_context(mounted(self.cache, "v"))
 
-    def start(self, name, statement, handle=None):
-        """Starts a program that runs `statement` on the open file `fd`. It calls libc, because Python hides EINTR."""
+    def start(self, name, statement, handle=None, is_held=False):
+        """Starts a program that runs `statement` on the open file `fd`. It calls libc, because Python hides EINTR.
+        is_held: it first waits until its standard input is closed."""
         program = f"""
 import ctypes, mmap, os, signal, sys
 libc = ctypes.CDLL(None, use_errno=True)
@@ -80,11 +81,14 @@ def fault():
     memory.madvise(mmap.MADV_RANDOM)  # Without read-ahead the fault itself waits for the request.
     return memory[:4096]
 print(flush=True)
+sys.stdin.read()
 {statement}
 """
-        process = subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, bufsize=0)
+        process = subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
         self.stack.enter_context(process)
         self.stack.callback(process.kill)
+        if not is_held:
+            process.stdin.close()
         self.assertEqual(process.stdout.readline(), b"\n")
         return process
 
@@ -121,10 +125,14 @@ print(flush=True)
         signals = (signal.SIGKILL, signal.SIGINT)
         files = {f"{name}-{number}": os.urandom(MIB + 100) for name in statements for number in signals}
         self.mount({**files, "clock": os.urandom(MIB)})
+        # All programs start before any of them waits, since a wait times out and a slow machine takes long to start them.
+        clock = self.start("clock", "direct()", is_held=True)
+        programs = [(self.start(f"{name}-{number}", statement, is_held=True), number)
+                    for name, statement in statements.items() for number in signals]
+        programs += [(self.start("", "os.fsync(fd)", is_held=True), number) for number in signals]
         with open(os.path.join(self.path, "new"), "wb"), paused(self.voter):
-            clock = self.start("clock", "direct()")
-            programs = [(self.start(f"{name}-{number}", statement), number) for name, statement in statements.items() for number in signals]
-            programs += [(self.start("", "os.fsync(fd)"), number) for number in signals]
+            for process in (clock, *(process for process, _ in programs)):
+                process.stdin.close()
             for process, number in programs:
                 self.wait_blocked(process)
                 process.send_signal(number)

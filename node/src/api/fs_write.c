@@ -48,10 +48,11 @@ struct writing {
 /* Also of a change that failed, or whose app has gone: some of it may be there. */
 static void tell_mounts(struct writing *writing)
 {
+    const uint64_t inode = node_mounts_share_inode(writing->share);
     node_mounts_share_close(&writing->share); /* first: nobody needs to be told of his own writes */
     if (writing->is_changing)
         node_mounts_written(node_get_mounts(api_node(writing->call->api)), &writing->origin.view,
-                            writing->path.path);
+                            writing->path.path, inode);
     writing->is_changing = false;
 }
 

@@ -168,6 +168,7 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
         take_fd(call, true, &options.fd) != 0)
         return;
     options.view = of->id;
+    options.client = (uintptr_t)call->session;
     options.sub = of->sub;
     options.volume = of->volume;
     options.no_links = of->flags & REPLICA_VIEW_NO_LINKS;

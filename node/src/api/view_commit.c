@@ -16,8 +16,14 @@ static void on_committed(struct api_call *call, void *context, int code, const u
     struct replica_buffer reply;
     struct replica_id commit;
     char text[33];
+    char refusal[1024];
     size_t items;
     (void)context;
+    if (code == 0 && (code = node_mounts_refused(node_get_mounts(api_node(call->api)), &call->view_id,
+                                                 refusal, sizeof refusal)) != 0) {
+        api_call_fail(call, code, "%s", refusal);
+        return;
+    }
     if (!api_call_enter_answer(call, code, result, n, 16, &reader, &items))
         return;
     api_call_reply_begin(call, &reply);

@@ -2,7 +2,6 @@
  * share the next one. */
 #include "mount/cache.h"
 
-#include "process/log.h"
 #include "replica/error.h"
 
 #include <assert.h>

@@ -35,6 +35,9 @@ void mount_cache_end_change(struct node_mount *mount, const struct replica_buffe
 int mount_invalidate(struct node_mount *mount, const struct replica_buffer *numbers, bool is_ahead,
                      void (*done)(void *context), void *context);
 
+/* anchor.c. Loop only. Marks the directories that a reload must leave in place, and appends to `numbers` those to check. */
+void mount_anchor_update(struct node_mount *mount, struct replica_buffer *numbers);
+
 /* reload.c. Loop only. If a reload is being prepared, makes a new picture show the view after it. */
 bool mount_reload_is_prepared(const struct node_mount *mount);
 void mount_reload_advance(struct node_mount *mount, struct replica_view_picture *picture);

@@ -25,6 +25,8 @@ static void reply_to(struct mount_change *change, int code)
 {
     if (code == 0)
         mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
+    if (code < 0 && code != REPLICA_E_CANCELLED && change->is_writeback)
+        mount_refused_note(change->mount, change->inode, code);
     if (code == REPLICA_E_STALE)
         mount_stale_report(change->mount, change->inode);
     if (code != 0 && change->data != NULL) /* The kernel has put the bytes into its pages before it asked. */

@@ -24,6 +24,7 @@ struct mount_change {
     /* First the file loses its privileges (edit.h). If they cannot be taken, nothing is done: whoever hears of an
      * error may rely on what the file was. */
     bool takes_privileges;
+    bool is_writeback; /* of a mapping: no program waits for the result */
     /* The inode's, for act; set here. It lives while act runs, though the inode may lose it meanwhile (carry.c). */
     struct node_file *file;
 

@@ -34,7 +34,8 @@ void node_mounts_edited(struct node_mounts *mounts, const struct replica_id *vie
     struct node_mount *mount = find_told(mounts, view);
     if (mount == NULL)
         return;
-    assert(!mount->is_edited); /* A step carries out one edit. */
+    assert(!mount->is_edited);      /* A step carries out one edit. */
+    mount_stale_find(mount, false); /* Only what this edit removes may count as unlinked afterwards. */
     mount->is_edited = true;
     mount_inodes_ctime_touch(&mount->inodes, NULL);
     mount_cache_begin_change(mount);
@@ -108,7 +109,8 @@ void mount_edited_tell(struct node_mount *mount, const struct replica_kv_batch *
 
 /* Bytes */
 
-void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path)
+void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path,
+                         uint64_t number)
 {
     struct node_mount *mount = find_told(mounts, view);
     struct replica_buffer numbers;
@@ -116,14 +118,14 @@ void node_mounts_written(struct node_mounts *mounts, const struct replica_id *vi
     if (mount == NULL)
         return;
     mount_cache_begin_change(mount);
-    inode = mount_inodes_find(&mount->inodes, path);
+    replica_buffer_init(&numbers);
+    inode = number != 0 ? mount_inodes_use(&mount->inodes, number) : mount_inodes_find(&mount->inodes, path);
     if (inode != NULL) {
         mount_inodes_ctime_touch(&mount->inodes, inode);
         mount_pages_drop(mount, inode);
+        (void)replica_buffer_append(&numbers, &inode->number, sizeof inode->number);
         mount_inodes_leave(&mount->inodes, inode);
     }
-    replica_buffer_init(&numbers);
-    mount_inodes_cached_path(&mount->inodes, path, &numbers);
     mount_cache_end_change(mount, &numbers);
     replica_buffer_close(&numbers);
 }

@@ -46,6 +46,15 @@ static void tell_unpublished(struct node_mount *mount, int code)
                  "; it is unmounted, and what was written is kept");
 }
 
+/* The owner of a lent view gets a refusal with its own commit. */
+static void answer_unmounted(struct node_mount *mount)
+{
+    const bool is_asked = mount->asker.done != NULL && !mount->is_lent && !mount->mounts->leaving;
+    mounts_answer(mount, is_asked ? node_mounts_refused(mount->mounts, &mount->origin.view, mount->message,
+                                                        sizeof mount->message)
+                                  : 0);
+}
+
 static void on_last_commit(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct node_mount *mount = context;
@@ -56,8 +65,10 @@ static void on_last_commit(void *context, int code, const uint8_t *result, size_
     if (code != 0) {
         mounts_take_reason(mount, code, result, n);
         tell_unpublished(mount, code);
+        mounts_answer(mount, code);
+    } else {
+        answer_unmounted(mount);
     }
-    mounts_answer(mount, code);
     mounts_let_go(mount);
 }
 
@@ -69,7 +80,7 @@ static void commit_last(struct node_mount *mount)
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     if (mount->is_lent || mount->options.read_only || mount->options.manual || mount->mounts->leaving ||
         view == NULL || mounts_view_is_idle(replica_view_info(view))) {
-        mounts_answer(mount, 0);
+        answer_unmounted(mount);
         return;
     }
     mounts_keep(mount);

@@ -4,6 +4,7 @@
  * Files are opened by their numbers, and not by name: whoever syncs a directory keeps others from looking names up
  * in it, until the commit that he asked for is done. */
 #include "mount/interrupt.h"
+#include "mount/notifier.h"
 #include "mount/opened.h"
 #include "mount/session.h"
 #include "mount/shown.h"
@@ -40,7 +41,9 @@ static int open_inode(int root, const struct mount_inode *inode)
  * is not root, is sent by having the kernel drop its pages. */
 static void send_some(struct node_mount *mount, int root, struct mount_inode *const *inodes, size_t n)
 {
+    struct replica_buffer notices;
     int fds[ROUND_MAX];
+    replica_buffer_init(&notices);
     for (size_t i = 0; i < n; i++) {
         fds[i] = open_inode(root, inodes[i]);
         if (fds[i] >= 0)
@@ -48,13 +51,15 @@ static void send_some(struct node_mount *mount, int root, struct mount_inode *co
     }
     for (size_t i = 0; i < n; i++) {
         if (fds[i] < 0) {
-            (void)fuse_lowlevel_notify_inval_inode(mount->session, inodes[i]->number, 0, 0);
+            mount_notifier_add_inode(&notices, inodes[i]->number, true);
             continue;
         }
         (void)sync_file_range(
             fds[i], 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
         close(fds[i]);
     }
+    mount_session_notify(mount, &notices);
+    replica_buffer_close(&notices);
 }
 
 static void send_all(struct node_mount *mount, const struct mount_writable *files)
@@ -149,6 +154,8 @@ static void committed(void *context, int code, const uint8_t *result, size_t n, 
         return;
     if (code != 0 && code != REPLICA_E_CANCELLED)
         log_refusal(commit->wait.mount, code, result, n);
+    if (code == 0 && commit->is_root && commit->wait.req != NULL)
+        code = node_mounts_refused(commit->wait.mount->mounts, &commit->wait.mount->origin.view, NULL, 0);
     if (code == 0 && commit->is_root && commit->wait.req == NULL)
         node_log(NODE_LOG_INFO, "sync_interrupted",
                  "path=\"%s\" text=\"a signal interrupted the program's fsync of the mount; the node has "

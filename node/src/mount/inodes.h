@@ -80,6 +80,7 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
+    bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */
     bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */
     uint64_t bytes_before;    /* found.bytes before a commit gave them another name */
     int64_t atime_ns;         /* 0: as mtime */
@@ -221,6 +222,13 @@ void mount_inodes_cached_path(struct mount_inodes *inodes, struct replica_path p
 /* Appends those of a link object (mount_found.object). */
 void mount_inodes_cached_object(struct mount_inodes *inodes, uint64_t object, struct replica_buffer *numbers);
 void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer *numbers);
+
+/* Moves the mark of an anchor from the directories in `before` to those in `after`. */
+void mount_inodes_cached_anchor(struct mount_inodes *inodes, const struct replica_buffer *before,
+                                const struct replica_buffer *after);
+/* The anchor under that name, with one lookup more. NULL: there is none. */
+struct mount_inode *mount_inodes_cached_find_anchor(struct mount_inodes *inodes,
+                                                    const struct mount_inode *parent, const char *name);
 
 struct mount_cached_name {
     uint64_t parent;

@@ -156,7 +156,8 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
     int rv;
     if (found->seen < parent->changed)
         return REPLICA_E_AGAIN;
-    if (name != NULL && found->seen < name->inode->found.seen) {
+    if (name != NULL && (found->seen < name->inode->found.seen ||
+                         (old->is_anchor && found->kind != REPLICA_KIND_DIRECTORY))) {
         *ret_inode = name->inode;
         return 0;
     }
@@ -197,7 +198,7 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
     inodes_tables_grow(inodes);
     rv = bind(inodes, parent, name, name_n, found, &inode);
     if (rv == 0) {
-        if (found->seen >= inode->found.seen)
+        if (found->seen >= inode->found.seen && found->kind == inode->found.kind)
             refresh(inodes, inode, found);
         inode->lookups++;
         *ret_inode = inode;

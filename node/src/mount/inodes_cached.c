@@ -47,6 +47,40 @@ void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer 
     pthread_mutex_unlock(&inodes->lock);
 }
 
+static void mark_anchors(struct mount_inodes *inodes, const struct replica_buffer *numbers, bool is_anchor)
+{
+    for (size_t i = 0; i < numbers->size / sizeof(uint64_t); i++) {
+        struct mount_inode *inode =
+            inodes_tables_find_number(inodes, ((const uint64_t *)(const void *)numbers->data)[i]);
+        if (inode != NULL)
+            inode->is_anchor = is_anchor && inode->found.kind == REPLICA_KIND_DIRECTORY;
+    }
+}
+
+void mount_inodes_cached_anchor(struct mount_inodes *inodes, const struct replica_buffer *before,
+                                const struct replica_buffer *after)
+{
+    pthread_mutex_lock(&inodes->lock);
+    mark_anchors(inodes, before, false);
+    mark_anchors(inodes, after, true);
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+struct mount_inode *mount_inodes_cached_find_anchor(struct mount_inodes *inodes,
+                                                    const struct mount_inode *parent, const char *text)
+{
+    const struct mount_name *name;
+    struct mount_inode *anchor = NULL;
+    pthread_mutex_lock(&inodes->lock);
+    name = inodes_tables_find_name(inodes, parent, text, strlen(text));
+    if (name != NULL && name->inode->is_anchor) {
+        anchor = name->inode;
+        anchor->lookups++;
+    }
+    pthread_mutex_unlock(&inodes->lock);
+    return anchor;
+}
+
 static void add_name(const struct mount_inode *parent, const char *text, size_t n,
                      struct replica_buffer *names)
 {
@@ -75,7 +109,7 @@ int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_in
     name = inodes_tables_find_name(inodes, parent, text, strlen(text));
     if (name != NULL && (found->seen < parent->changed || found->seen < name->inode->found.seen))
         rv = REPLICA_E_AGAIN;
-    else if (name != NULL &&
+    else if (name != NULL && !name->inode->is_anchor &&
              (!inodes_bind_is_same(name->inode, found) || name->inode->found.object != found->object))
         rv = REPLICA_E_STALE;
     pthread_mutex_unlock(&inodes->lock);

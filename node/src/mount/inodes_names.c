@@ -68,7 +68,7 @@ void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_ino
 {
     pthread_mutex_lock(&inodes->lock);
     assert(inodes_is_held(inode));
-    if (inode != &inodes->root && inode->standing == MOUNT_LINKED &&
+    if (inode != &inodes->root && !inode->is_anchor && inode->standing == MOUNT_LINKED &&
         !(unless_written && inode->writers > 0)) {
         inode->standing = MOUNT_STALE;
         if (inode->found.kind == REPLICA_KIND_DIRECTORY)

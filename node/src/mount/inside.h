@@ -72,6 +72,7 @@ struct node_mounts {
     struct node_timer *tick;
     size_t inodes_most; /* of all mounts, since memory was last given back */
     struct node_job trim;
+    struct mount_refusal *refusals; /* refused.c */
     bool is_trimming;
     bool trims_again;   /* some were still on their way out */
     bool has_run;       /* the loop */
@@ -110,8 +111,10 @@ struct node_mount {
     struct listing *listings; /* open directories; under the lock of inodes */
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
     uint64_t snapshot;    /* that the picture shows; loop only */
+    uint64_t undone;      /* replica_view_reader_undone, as of the picture; loop only */
     bool is_edited;       /* by an app, in the step in hand; loop only */
     struct mount_renaming renaming;
+    struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */
 
     struct fuse_session *session;
     struct mount_cache cache;
@@ -121,9 +124,10 @@ struct node_mount {
      * may come. Then … */
     atomic_uint visits;
     atomic_bool is_closed;
-    atomic_bool refuses;   /* … all that the kernel asks is answered by an error, so that they return */
-    atomic_bool passes;    /* files may be read by the kernel itself (passthrough.h) */
-    _Atomic uint64_t init; /* the INIT request, until it is answered */
+    atomic_bool is_pausing; /* … because the next node of this process takes the mount over */
+    atomic_bool refuses;    /* … all that the kernel asks is answered by an error, so that they return */
+    atomic_bool passes;     /* files may be read by the kernel itself (passthrough.h) */
+    _Atomic uint64_t init;  /* the INIT request, until it is answered */
     pthread_t threads[MOUNT_THREADS_MAX];
     struct mount_barrier_slot slots[MOUNT_THREADS_MAX]; /* one for each of the threads */
     atomic_uint threads_n;                              /* that are not joined */

@@ -156,6 +156,6 @@ int mount_invalidate(struct node_mount *mount, const struct replica_buffer *numb
         (numbers->size > 0 &&
          replica_buffer_append(&invalidation->numbers, numbers->data, numbers->size) != 0);
     mounts_keep(mount);
-    node_workers_submit(node_get_notifier(mount->node), &invalidation->job);
+    node_workers_submit(node_get_invalidators(mount->node), &invalidation->job);
     return 0;
 }

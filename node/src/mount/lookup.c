@@ -38,7 +38,14 @@ static int look_in(struct node_mount *mount, struct mount_inode *parent, const c
     struct mount_reader at;
     struct mount_found found;
     const int rv = look_up(mount, parent, name, false, NULL, &at, &found);
-    return rv == 0 ? mount_inodes_bind(&mount->inodes, parent, name, strlen(name), &found, ret_inode) : rv;
+    struct mount_inode *anchor;
+    if (rv == 0)
+        return mount_inodes_bind(&mount->inodes, parent, name, strlen(name), &found, ret_inode);
+    anchor = mount_inodes_cached_find_anchor(&mount->inodes, parent, name);
+    if (anchor == NULL)
+        return rv;
+    *ret_inode = anchor;
+    return 0;
 }
 
 int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const char *name,

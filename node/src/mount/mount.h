@@ -8,6 +8,8 @@
  *   picture     what the threads read
  *   lookup, directory, file, xattr     what the kernel asks for
  *   names, change, write, draft, edit  what changes that
+ *   refused     stores into mappings that failed after the program had made them
+ *   anchor      directories on which other volumes are mounted
  *   tracker, stale                     open files whose names change
  *   locks, lock_calls, barrier         flock(2) and fcntl(2) locks
  *   flush       what a commit waits for
@@ -59,6 +61,7 @@ struct node_mount_options {
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool no_links;     /* of a volume of version 1 */
     uint32_t uid, gid; /* that all files show; NODE_MOUNT_OWNER_ANY */
+    uint64_t client;   /* the API connection that has lent the view; 0: it is not lent */
     uint32_t user;     /* who asked for it */
     int fd;            /* of a mount that somebody else made; taken. -1: it is made here */
     uint32_t
@@ -141,8 +144,11 @@ int node_mounts_share_open(const struct node_mounts *mounts, const struct replic
 struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *share);
 /* A beginning that uses the tracker must have ended or been cancelled. *share may be NULL. */
 void node_mounts_share_close(struct node_mounts_share **share);
-/* An app has changed the bytes of the file at path. */
-void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path);
+/* The number of the shared file's inode, which follows renames; 0 if share is NULL. */
+uint64_t node_mounts_share_inode(const struct node_mounts_share *share);
+/* An app has changed the bytes of the file with that inode number, or, if that is 0, of the file at path. */
+void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path,
+                         uint64_t number);
 /* Before the step that puts blob in the place of a draft: the bytes are the same. */
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
                          const struct replica_blob *blob);
@@ -150,6 +156,11 @@ void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *vi
 /* Returns true if the background commit of a view must wait for a program that is writing a file. After false, the
  * caller starts that commit. */
 bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view);
+
+/* Returns the error of a store into a mapped file that the view's mount has refused since the last call, with a message
+ * of at most `size` bytes, or else 0. An explicit commit must report it, because the program may never learn of it. */
+int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *view, char *ret_message,
+                        size_t size);
 
 /* Before a view is committed: has the kernel send what programs wrote into mapped files, then calls done. False:
  * there is nothing to wait for, and done is not called. */

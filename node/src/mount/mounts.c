@@ -46,6 +46,7 @@ void mounts_let_go(struct node_mount *mount)
         fuse_session_destroy(mount->session);
     mount_directory_close_all(mount);
     replica_buffer_close(&mount->cache.pending);
+    replica_buffer_close(&mount->anchors);
     mount_inodes_close(&mount->inodes);
     mount_locks_close(&mount->locks);
     pthread_mutex_destroy(&mount->lock);
@@ -316,16 +317,18 @@ static void on_tick(void *context)
 
 /* What happens to a view */
 
-/* A snapshot moves unprepared if its reload began before the view was mounted. */
+/* The kernel is not prepared for a reload that began before the view was mounted, or for changes that a commit undoes. */
 static void publish_step(struct node_mount *mount)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    const bool moves = view != NULL && replica_view_info(view)->options.snapshot != mount->snapshot;
     const bool is_prepared = mount_reload_is_prepared(mount);
-    const bool is_unprepared = moves && !is_prepared && mount->state != MOUNT_OPENING;
+    const bool is_unprepared =
+        view != NULL && mount->state != MOUNT_OPENING &&
+        ((!is_prepared && replica_view_info(view)->options.snapshot != mount->snapshot) ||
+         replica_view_reader_undone(view) != mount->undone);
     if (is_unprepared)
         mount_cache_begin_change(mount);
-    if (mount_picture_publish(mount) == 0 && !mount->is_edited && (moves || is_prepared))
+    if (mount_picture_publish(mount) == 0 && !mount->is_edited && (is_prepared || is_unprepared))
         mount_stale_find(mount, false);
     if (is_unprepared)
         mount_cache_end_change(mount, NULL);
@@ -400,6 +403,7 @@ void node_mounts_destroy(struct node_mounts **mounts)
             mount_point_clear_dead(mount->path);
         mounts_unlist(mount);
     }
+    mount_refused_close(gone);
     mount_wanted_destroy(&gone->wanted);
     node_loop_timer_destroy(&gone->tick);
     free(gone);

@@ -130,18 +130,22 @@ static bool hand_over(const int fds[2], uint64_t last_request, const struct repl
 }
 
 /* False: the child has died before it was done. */
-static bool wait_for_child(int socket, bool (*is_ending)(void *context), void *context)
+static bool wait_for_child(int socket, enum mount_notifier_session (*state)(void *context), void *context)
 {
     struct pollfd answer = {.fd = socket, .events = POLLIN};
     char done;
-    while (poll(&answer, 1, POLL_MS) <= 0)
-        if (is_ending(context))
+    while (poll(&answer, 1, POLL_MS) <= 0) {
+        const enum mount_notifier_session session = state(context);
+        if (session == MOUNT_NOTIFIER_PAUSED)
+            (void)send(socket, "", 1, MSG_NOSIGNAL);
+        if (session != MOUNT_NOTIFIER_SERVED)
             return true;
+    }
     return read(socket, &done, 1) == 1;
 }
 
 void mount_notifier_send(int fd, uint64_t last_request, const struct replica_buffer *notices,
-                         bool (*is_ending)(void *context), void *context)
+                         enum mount_notifier_session (*state)(void *context), void *context)
 {
     bool is_done = false;
     int ends[2];
@@ -149,7 +153,7 @@ void mount_notifier_send(int fd, uint64_t last_request, const struct replica_buf
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0) {
         is_done = hand_over((int[]){fd, ends[1]}, last_request, notices);
         close(ends[1]);
-        is_done = is_done && wait_for_child(ends[0], is_ending, context);
+        is_done = is_done && wait_for_child(ends[0], state, context);
         close(ends[0]);
     }
     if (!is_done)

@@ -27,18 +27,25 @@ void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, b
 /* The kernel waits for the lookups that are under way in a directory. */
 void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory);
 
-/* Returns when the kernel has processed the notices, or when is_ending, which is polled, says that nobody serves the
- * connection any more. fd: of /dev/fuse, borrowed. last_request: the id of a recent request. If there is no child
+enum mount_notifier_session {
+    MOUNT_NOTIFIER_SERVED,
+    MOUNT_NOTIFIER_PAUSED, /* Other threads will serve the connection later. */
+    MOUNT_NOTIFIER_ENDED,
+};
+
+/* Returns when the kernel has processed the notices, or when `state`, which is polled, says that the connection is not
+ * served any more. fd: of /dev/fuse, borrowed. last_request: the id of a recent request. If there is no child
  * process, the calling thread makes the writes. */
 void mount_notifier_send(int fd, uint64_t last_request, const struct replica_buffer *notices,
-                         bool (*is_ending)(void *context), void *context);
+                         enum mount_notifier_session (*state)(void *context), void *context);
 
 /* To be called first by a main function; only then does this program start itself as the child. In the child it does
  * not return. */
 void mount_notifier_enter(int argc, char **argv);
 
 /* Between notifier.c and notifier_child.c: a message on the child's standard input is the id of a recent request and the
- * notices, with two descriptors: the mount's, and a socket on which the child writes one byte when it is done. */
+ * notices, with two descriptors: the mount's, and a socket on which the child writes one byte when it is done. If the node closes that
+ * socket first, without having written a byte to it, the child refuses the kernel's requests. */
 #define NOTIFIER_MESSAGE_MAX (sizeof(uint64_t) + 2 * (size_t)MOUNT_NOTIFIER_BATCH)
 void notifier_write_all(int fd, const uint8_t *notices, size_t n);
 int notifier_child_main(void);

@@ -37,6 +37,11 @@ void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info
 /* Any thread. The kernel's pages of a file (held by the caller) differ from its bytes. */
 void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode);
 
+/* refused.c */
+/* Any thread. The kernel has written back pages of a mapping, and that fails with this code of the replica library. */
+void mount_refused_note(struct node_mount *mount, const struct mount_inode *inode, int code);
+void mount_refused_close(struct node_mounts *mounts);
+
 /* stale.c */
 /* Loop only. Finds the files that are open for writing but no longer in the view, after a reload or (is_local) after an
  * application on this node has edited the view. */

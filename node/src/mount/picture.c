@@ -83,6 +83,7 @@ int mount_picture_publish(struct node_mount *mount)
     if (picture == NULL)
         return REPLICA_E_NOMEM;
     mount->pictures++;
+    mount->undone = replica_view_reader_undone(view);
     if (mount_reload_is_prepared(mount))
         ahead = new_picture(view, mount->pictures);
     if (ahead != NULL)

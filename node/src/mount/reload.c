@@ -214,6 +214,7 @@ static void prepare(struct mount_reload *reload)
     assert(reload->state == RELOAD_QUEUED);
     reload->state = RELOAD_PREPARING;
     mount_cache_begin_change(mount);
+    mount_anchor_update(mount, &reload->numbers);
     if (volume != NULL) {
         reload->target = (struct gossip_snapshot){.apply_seq = replica_volume_state(volume)->applied_seq,
                                                   .vector = replica_volume_state(volume)->applied};

@@ -434,7 +434,12 @@ static void end_visits(struct node_mount *mount)
 
 int mount_session_pause(struct node_mount *mount)
 {
-    if (!close_to_visits(mount, VISITS_MS))
+    bool is_free;
+    atomic_store(&mount->is_pausing,
+                 true); /* A notification may wait for an edit that only the next node answers. */
+    is_free = close_to_visits(mount, VISITS_MS);
+    atomic_store(&mount->is_pausing, false);
+    if (!is_free)
         return REPLICA_E_IO;
     stop_threads(mount);
     return atomic_load(&mount->running) > 0 && notify(mount, NOTIFY_RESEND) == 0 ? 0 : REPLICA_E_IO;
@@ -472,17 +477,20 @@ bool mount_session_expire(struct node_mount *mount, uint64_t number)
     return fuse_lowlevel_notify_inval_inode(mount->session, number, -1 /* no pages */, 0) != -ENOENT;
 }
 
-static bool is_ending(void *context)
+static enum mount_notifier_session state_of(void *context)
 {
     struct node_mount *mount = context;
-    return atomic_load(&mount->refuses) || atomic_load(&mount->threads_n) == 0;
+    if (atomic_load(&mount->is_pausing))
+        return MOUNT_NOTIFIER_PAUSED;
+    return atomic_load(&mount->refuses) || atomic_load(&mount->threads_n) == 0 ? MOUNT_NOTIFIER_ENDED
+                                                                               : MOUNT_NOTIFIER_SERVED;
 }
 
 void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices)
 {
     if (notices->size > 0 && mount_session_enter(mount)) {
         mount_notifier_send(fuse_session_fd(mount->session), atomic_load(&mount->last_request), notices,
-                            is_ending, mount);
+                            state_of, mount);
         mount_session_leave(mount);
     }
     replica_buffer_clear(notices);

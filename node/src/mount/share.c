@@ -47,6 +47,11 @@ struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *sh
     return share == NULL ? NULL : &share->tracker.base;
 }
 
+uint64_t node_mounts_share_inode(const struct node_mounts_share *share)
+{
+    return share == NULL ? 0 : share->tracker.inode->number;
+}
+
 void node_mounts_share_close(struct node_mounts_share **share)
 {
     struct node_mounts_share *gone = *share;

@@ -22,7 +22,7 @@
  * GiB takes. A second one would only take the disk from everybody else. */
 #define SEARCHERS 1
 /* They wait for locks in the kernel, and one busy mount should not delay the reloads of the others. */
-#define NOTIFIERS 4
+#define INVALIDATORS 3
 /* How long a start brings the map up to the log before the loop runs. If that takes longer, the node serves
  * meanwhile, and only who needs a view has to wait. */
 #define CATCH_UP_MS 5000
@@ -59,7 +59,9 @@ static int start_threads(struct node *node)
     if (rv == 0)
         rv = node_workers_new(node->loop, "app-files", WORKERS, &node->app_workers);
     if (rv == 0)
-        rv = node_workers_new(node->loop, "notifier", NOTIFIERS, &node->notifier);
+        rv = node_workers_new(node->loop, "notifier", 1, &node->notifier);
+    if (rv == 0)
+        rv = node_workers_new(node->loop, "invalidator", INVALIDATORS, &node->invalidators);
     if (rv == 0)
         rv = node_workers_new(node->loop, "mover", movers, &node->movers);
     if (rv == 0)
@@ -361,6 +363,8 @@ static void end_threads(struct node *node)
         node_workers_destroy(&node->searcher);
     if (node->notifier != NULL)
         node_workers_destroy(&node->notifier);
+    if (node->invalidators != NULL)
+        node_workers_destroy(&node->invalidators);
     if (node->app_workers != NULL)
         node_workers_destroy(&node->app_workers);
     if (node->workers != NULL)
@@ -460,6 +464,11 @@ struct node_workers *node_get_workers(struct node *node)
 struct node_workers *node_get_app_workers(struct node *node)
 {
     return node->app_workers;
+}
+
+struct node_workers *node_get_invalidators(struct node *node)
+{
+    return node->invalidators;
 }
 
 struct node_workers *node_get_notifier(struct node *node)

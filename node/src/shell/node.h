@@ -62,6 +62,8 @@ struct node_workers *node_get_workers(struct node *node);
 struct node_workers *node_get_app_workers(struct node *node);
 /* One thread for what tells the kernel of changed files, and may wait there for their readers. */
 struct node_workers *node_get_notifier(struct node *node);
+/* For dropping names from the kernel's cache. Reloads wait for that, so it must not queue behind the notifier. */
+struct node_workers *node_get_invalidators(struct node *node);
 /* For short jobs on contents: never behind a long one. */
 struct node_workers *node_get_movers(struct node *node);
 struct replica_contents *node_get_contents(struct node *node); /* thread safe object */

@@ -33,6 +33,9 @@ void replica_view_reader_destroy(struct replica_view **reader);
 /* Whether what a batch of the log writes may change what that view shows, so that a new picture is due. */
 bool replica_view_reader_is_stale(const struct replica_kv_batch *log, const struct replica_id *view);
 
+/* How often changes of the view have been undone because their data was lost (replica_view_lost_*), since it was loaded. */
+uint64_t replica_view_reader_undone(const struct replica_view *view);
+
 /* Visits the paths, as callers of the view name them, of which such a batch says what is there; not what lies
  * below a directory that was moved or removed whole. Stops at the first non-zero result of visit, and returns
  * it. */

@@ -91,6 +91,7 @@ struct replica_view {
     struct view_known listed; /* it and all above it are shown as directories */
     struct view_known fresh;  /* the directory that was asked about last: is it new in this view? */
     enum view_freshness freshness;
+    uint64_t undone; /* replica_view_reader_undone */
     bool closing;
 };
 

@@ -146,6 +146,7 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
     if (rv != 0)
         return rv;
     *ret_n = 0;
+    view->undone++;
     replica_u64_encode(draft, number);
     map_key_start(&prefix, 'D', &view->info.options.id);
     map_key_append(&prefix, number, sizeof number);
@@ -345,6 +346,7 @@ int replica_view_lost_undo_content(struct replica_view *view, const struct repli
     view_index_content_key(view, content, &named);
     if (view->move != NULL)
         view->move->stale = true;
+    view->undone++;
     view_lookup_forget_all(view);
     rv = undo_named(&undoing, &named);
     return rv != 0 || view->grafts_n == 0 ? rv : map_reference_each(&map, content, undo_moved, &undoing);

@@ -138,6 +138,11 @@ bool replica_view_reader_is_stale(const struct replica_kv_batch *log, const stru
     return replica_kv_batch_each(log, concerns, &id) != 0;
 }
 
+uint64_t replica_view_reader_undone(const struct replica_view *view)
+{
+    return view->undone;
+}
+
 struct paths {
     const struct replica_view_info *view;
     int (*visit)(void *context, struct replica_path path);

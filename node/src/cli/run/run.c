@@ -233,6 +233,19 @@ static int publish(struct run *run, const struct run_place *place)
     return cli_commit(run->cli, what, NULL);
 }
 
+/* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused. Its other
+ * errors, as for a deleted volume, do not concern a program that has written nothing. */
+static int check_refusals(struct run *run, const struct run_place *place)
+{
+    struct remora_commit nothing;
+    const int error = remora_commit(run->cli->remora, &place->view, &nothing);
+    if (error == 0)
+        remora_commit_free(&nothing);
+    return error == REPLICA_E_STALE || error == REPLICA_E_NOSPACE || error == REPLICA_E_IO
+               ? cli_call_fail(run->cli, error, NULL)
+               : 0;
+}
+
 static void unmount(struct run *run, struct run_place *place)
 {
     struct replica_buffer params;
@@ -269,15 +282,22 @@ static int end_places(struct run *run, bool has_succeeded)
     for (size_t i = 0; i < run->n; i++) {
         struct run_place *place = &run->places[i];
         uint64_t changes = 0;
-        int code = place->is_open && !place->words.read_only ? count_changes(run, place, &changes) : 0;
+        const bool is_writable = place->is_open && !place->words.read_only;
+        int code = is_writable ? count_changes(run, place, &changes) : 0;
         /* an error means that the node is gone, and then the program had no volumes in the end, or that it does
          * not know the view: that is no success */
         has_succeeded = has_succeeded && code == 0;
+        first = first == 0 ? code : first;
         if (changes > 0 && (has_succeeded || place->words.automatic)) {
             code = publish(run, place);
-            changes = code == 0 ? 0 : changes;
+            first = first == 0 ? code : first;
+            if (code == 0)
+                changes = 0;
+            else /* A commit that reports a refusal has published the rest. */
+                code = count_changes(run, place, &changes);
+        } else if (is_writable && has_succeeded && first == 0) {
+            first = check_refusals(run, place);
         }
-        first = first == 0 ? code : first;
         unmount(run, place);
         /* What is not published is kept in the store, and can be taken up again. */
         if (changes > 0 || code != 0)

@@ -5,6 +5,7 @@
 #include "replica/error.h"
 #include "shell/node.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -154,11 +155,28 @@ void node_mounts_renamed(struct node_mounts *mounts, const struct replica_id *vi
     (void)to;
 }
 
-void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path)
+void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path,
+                         uint64_t number)
 {
     (void)mounts;
     (void)view;
     (void)path;
+    (void)number;
+}
+
+uint64_t node_mounts_share_inode(const struct node_mounts_share *share)
+{
+    (void)share;
+    return 0;
+}
+
+int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *view, char *ret_message,
+                        size_t size)
+{
+    (void)mounts;
+    (void)view;
+    snprintf(ret_message, size, "%s", "");
+    return 0;
 }
 
 int node_mounts_share_open(const struct node_mounts *mounts, const struct replica_id *view,

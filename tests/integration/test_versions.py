@@ -1,4 +1,5 @@
-"""Versions side by side: a store that the first release wrote, and nodes of which some speak a later protocol."""
+"""Versions side by side: stores that earlier releases wrote, and nodes of which some speak a later protocol."""
+import glob
 import json
 import os
 import re
@@ -15,6 +16,9 @@ import remora
 NEXT = os.environ.get("REMORA_NEXT")
 HERE = os.path.dirname(os.path.abspath(__file__))
 STORE = os.path.join(HERE, "store-2.tar.xz")
+STORE_3 = os.path.join(HERE, "store-3.tar.xz")
+MOUNT_3 = "/tmp/remora-store-3"  # the view's label in STORE_3 has this path
+BASE_3 = 3 << 20  # several chunks, so that a draft stores only those that it changes
 PROTOCOL = os.path.join(HERE, "protocol-1.json")
 LISTS = (b"\4\4", b"\4\6")  # ASK and CANCEL are lists without fields
 FILES = {"tiny": 100, "packed": 5000, "whole": 200_000}
@@ -94,23 +98,68 @@ def make():
             archive.add(node.data, "store", filter=lambda entry: None if entry.name == "store/RESERVE" else entry)
 
 
+def make_store_3():
+    """Writes STORE_3: python3 test_versions.py make-store-3, as root, with the last release of format 3 (72f448f0) in REMORA."""
+    with remora.Alone() as node:
+        fill(node)
+        node.cli("pin", "v", "/d", "--wait")
+        node.cli("volume", "create", "m")
+        node.cli("put", "m", "-", "/base", input=data("base", BASE_3))
+        node.cli("mount", "m", MOUNT_3, "--commit", "manual")
+        with open(f"{MOUNT_3}/base", "r+b") as changed, open(f"{MOUNT_3}/new", "wb") as new:
+            os.pwrite(changed.fileno(), b"changed", BASE_3 // 2)
+            new.write(data("new", 5000))
+        assert node.stop() == 0
+        os.rmdir(MOUNT_3)
+        omitted = ("RESERVE", "MOUNTS", "LOG")  # With MOUNTS, a test would mount at MOUNT_3. LOG has the store's path.
+        with tarfile.open(STORE_3, "w:xz") as archive:
+            archive.add(node.data, "store", filter=lambda entry: None if os.path.basename(entry.name) in omitted else entry)
+
+
 class Store(unittest.TestCase):
+    def start(self, directory, store):
+        with tarfile.open(store) as archive:
+            archive.extractall(directory)
+        node = remora.Node(directory, "store", remora.free_ports(1)[0], ["--history", "36500"]).start()
+        node.wait_cluster()
+        with open(os.path.join(node.data, "FORMAT"), "rb") as file:
+            self.assertEqual(file.readline(), b"remora store 4\n")
+        return node
+
+    def check_filled(self, node):
+        """The node has all that `fill` wrote, and accepts commits."""
+        for name, size in FILES.items():
+            self.assertEqual(node.cli("cat", "v", f"/d/{name}").stdout, b"second" if name == "tiny" else data(name, size))
+        self.assertEqual(node.cli("ls", "-r", "v").stdout.split(), [b"d", b"d/packed", b"d/tiny", b"d/whole", b"empty", b"linked"])
+        self.assertEqual(json.loads(node.cli("stat", "v", "/linked", "--json").stdout)["links"], 2)
+        commits = json.loads(node.cli("log", "v", "--json").stdout)["commits"]
+        self.assertEqual(len(commits), 3)
+        self.assertEqual(node.cli("cat", "v", "/d/tiny", "--at", commits[-1]["commit"]).stdout, data("tiny", FILES["tiny"]))
+        self.assertEqual(json.loads(node.cli("volume", "info", "old", "--json").stdout)["version"], 1)
+        node.cli("commit", "v", "--label", "work")
+        self.assertEqual(node.cli("cat", "v", "/draft").stdout, b"not committed")
+        node.cli("volume", "fsck", "v")
+        node.cli("put", "v", "-", "/new", input=b"by this version")
+
+    def test_format_3_opens_with_its_pin_and_the_drafts_of_a_mount(self):
+        with remora.scratch() as directory:
+            node = self.start(directory, STORE_3)
+            self.assertEqual(len(glob.glob(os.path.join(node.data, "contents/draft/*.base"))), 1)
+            self.check_filled(node)
+            self.assertEqual([(pin["volume"], pin["path"]) for pin in json.loads(node.cli("pin", "--json").stdout)["pins"]], [("v", "d")])
+            expected = bytearray(data("base", BASE_3))
+            self.assertTrue(node.cli("cat", "m", "/base").stdout == expected)
+            node.cli("commit", "m", "--label", f"mount:{MOUNT_3}")
+            expected[BASE_3 // 2:BASE_3 // 2 + 7] = b"changed"
+            self.assertTrue(node.cli("cat", "m", "/base").stdout == expected)
+            self.assertEqual(node.cli("cat", "m", "/new").stdout, data("new", 5000))
+            node.cli("volume", "fsck", "m")
+            self.assertNotIn("draft_lost", node.tail(1 << 20))
+
     def test_one_that_the_first_release_wrote_is_taken_up(self):
         with remora.scratch() as directory:
-            with tarfile.open(STORE) as archive:
-                archive.extractall(directory)
-            node = remora.Node(directory, "store", remora.free_ports(1)[0], ["--history", "36500"]).start()
-            node.wait_cluster()
-            for name, size in FILES.items():
-                self.assertEqual(node.cli("cat", "v", f"/d/{name}").stdout, b"second" if name == "tiny" else data(name, size))
-            self.assertEqual(node.cli("ls", "-r", "v").stdout.split(), [b"d", b"d/packed", b"d/tiny", b"d/whole", b"empty", b"linked"])
-            self.assertEqual(json.loads(node.cli("stat", "v", "/linked", "--json").stdout)["links"], 2)
-            self.assertEqual(len(json.loads(node.cli("log", "v", "--json").stdout)["commits"]), 3)
-            self.assertEqual(json.loads(node.cli("volume", "info", "old", "--json").stdout)["version"], 1)
-            node.cli("commit", "v", "--label", "work")
-            self.assertEqual(node.cli("cat", "v", "/draft").stdout, b"not committed")
-            node.cli("volume", "fsck", "v")
-            node.cli("put", "v", "-", "/new", input=b"by this version")
+            node = self.start(directory, STORE)
+            self.check_filled(node)
             node.cli("pin", "v", "/d", "--wait")
             self.assertEqual(node.stop(), 0)
             with open(os.path.join(node.data, "FORMAT"), "w") as f:
@@ -210,5 +259,7 @@ class Protocol(unittest.TestCase):
 if __name__ == "__main__":
     if sys.argv[1:] == ["make"]:
         make()
+    elif sys.argv[1:] == ["make-store-3"]:
+        make_store_3()
     else:
         unittest.main(verbosity=2)

@@ -1,7 +1,10 @@
 """A cache changes, commits and reads a large file that is on other nodes, and transfers only the chunks it needs."""
 import contextlib
+import glob
 import os
 import random
+import re
+import subprocess
 import sys
 import unittest
 
@@ -11,6 +14,7 @@ from test_mount import FUSE, mounted
 from test_mount_waits import MIB, paused, read
 
 SIZE = 24 * MIB + 1000
+TROUBLESHOOTING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/troubleshooting.md")
 
 
 class RemoteFile(unittest.TestCase):
@@ -24,6 +28,7 @@ class RemoteFile(unittest.TestCase):
         self.cache.start().wait_cluster()
         self.voter.cli("volume", "create", "v")
         self.expected = bytearray(random.Random(1).randbytes(SIZE))
+        self.original = bytes(self.expected)
         self.voter.cli("put", "v", "-", "/big", input=self.expected)
         self.path = self.stack.enter_context(mounted(self.cache, "v"))
         self.big = os.path.join(self.path, "big")
@@ -68,10 +73,35 @@ class RemoteFile(unittest.TestCase):
     def wait_released(self):
         wait_for(lambda: f"drafts are left: {self.drafts()}", lambda: not self.drafts())
 
-    def assert_set_aside(self, end):
-        quarantine = os.path.join(self.cache.data, "contents/quarantine")
-        self.assertEqual([read(os.path.join(quarantine, name))[-len(end):] for name in os.listdir(quarantine)], [end])
-        self.assertIn("draft_lost", self.cache.tail())
+    def set_aside(self):
+        """The path in the `draft_lost` event of the newest draft, once the node has released all drafts."""
+        self.wait_released()
+        paths = re.findall(r'draft_lost .*aside="([^"]+)"', self.cache.tail(1 << 20))
+        self.assertTrue(paths, self.cache.tail())
+        return max(paths)
+
+    def assert_recoverable(self):
+        """The script in the docs restores the changes from the quarantine."""
+        script = re.search(r"## Recovering a lost draft.*?```python\n(.*?)```", read(TROUBLESHOOTING).decode(), re.DOTALL)[1]
+        copy = os.path.join(self.cache.directory, "copy")
+        with open(copy, "wb") as file:
+            file.write(self.original)
+        subprocess.run([sys.executable, "-c", script, self.set_aside(), copy], check=True)
+        self.assertTrue(read(copy) == self.expected)
+
+    def derive_twice(self):
+        """Leaves a derived draft on top of another one."""
+        self.write(b"first", 7 * MIB + 3)
+        self.fail_to_commit()
+        self.write(b"second\n")
+        self.fail_to_commit()
+
+    def restart_after(self, damage, suffix, drafts=1):
+        """Calls damage with the path of the file with this suffix, for each of the newest derived drafts."""
+        self.cache.kill()
+        for ids in sorted(glob.glob(os.path.join(self.cache.data, "contents/draft/*.ids")))[-drafts:]:
+            damage(ids.removesuffix(".ids") + suffix)
+        self.restart()
 
     def test_each_change_and_its_commit_fetch_a_few_chunks(self):
         self.begin(voters=3)
@@ -196,20 +226,37 @@ class RemoteFile(unittest.TestCase):
                         raise
         self.cache.cli("commit", self.path)
         self.assertEqual(self.voter.cli("cat", "v", "/other").stdout, b"kept")
-        self.wait_released()
-        self.assert_set_aside(b"mine\n")
+        self.assert_recoverable()
 
-    def test_a_draft_whose_record_of_ids_is_damaged_is_set_aside(self):
+    def test_drafts_whose_records_of_ids_are_damaged_are_recovered_from_the_quarantine(self):
         self.begin()
-        self.write(b"mine\n")
-        self.fail_to_commit()
-        self.cache.kill()
-        name, = (name for name in self.drafts() if name.endswith(".ids"))
-        os.truncate(os.path.join(self.cache.data, "contents/draft", name), 100)
-        self.restart()
+        self.derive_twice()
+        self.restart_after(lambda path: os.truncate(path, 100), ".ids", drafts=2)
+        self.assertTrue(read(self.big) == self.original)
+        self.assert_recoverable()
+
+    def test_a_draft_whose_base_record_is_damaged_is_set_aside_with_the_draft_below(self):
+        self.begin()
+        self.derive_twice()
+        self.restart_after(lambda path: os.truncate(path, 10), ".base")
         self.assertEqual(os.stat(self.big).st_size, SIZE)
-        self.wait_released()
-        self.assert_set_aside(b"mine\n")
+        self.cache.cli("commit", self.path)
+        aside = self.set_aside()
+        self.assertEqual(read(aside)[SIZE:], b"second\n")
+        below, = (name for name in glob.glob(os.path.join(os.path.dirname(aside), "*[0-9]")) if name != aside)
+        self.assertEqual(read(below)[7 * MIB + 3:][:5], b"first")
+
+    def test_a_draft_that_misses_a_file_is_reported(self):
+        self.begin()
+        for suffix in ("", ".base"):
+            reported = self.cache.tail(1 << 20).count("draft_lost")
+            self.write(b"mine\n")
+            self.fail_to_commit()
+            self.restart_after(os.unlink, suffix)
+            self.assertEqual(os.stat(self.big).st_size, SIZE)
+            self.wait_released()
+            self.assertEqual(self.cache.tail(1 << 20).count("draft_lost"), reported + 1)
+        self.assertEqual(read(self.set_aside())[SIZE:], b"mine\n")
 
     @full("a commit that needs a chunk of the paused voter waits for its timeout")
     def test_random_changes_commits_and_restarts(self):

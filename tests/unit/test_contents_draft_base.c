@@ -276,29 +276,34 @@ static void what_a_draft_rests_on_stays(void **state)
     assert_int_equal(replica_contents_remove(fixture->contents, &over.base), 0);
 }
 
+static void damage_base(const struct over *over, off_t offset)
+{
+    char name[200], hex[65];
+    struct timespec times[2];
+    struct stat status;
+    int fd;
+    replica_hex_format(over->base.root, sizeof over->base.root, hex);
+    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", over->fixture->path, hex, hex,
+             (unsigned long long)over->base.length);
+    assert_int_equal(stat(name, &status), 0);
+    assert_int_equal(chmod(name, 0600), 0);
+    fd = open(name, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(pwrite(fd, "damage", 6, offset), 6);
+    times[0] = status.st_atim;
+    times[1] = status.st_mtim;
+    assert_int_equal(futimens(fd, times), 0); /* as a disk would */
+    close(fd);
+}
+
 /* Bytes of the base that have rotted are noticed, and become part of nothing. */
 static void damage_of_a_base_is_not_taken_along(void **state)
 {
     struct fixture *fixture = *state;
     struct replica_content_id id;
-    char name[200], hex[65];
-    struct timespec times[2];
-    struct stat status;
     struct over over;
-    int fd;
     begin_over(&over, fixture);
     write_over(&over, "change", 6, 5);
-    replica_hex_format(over.base.root, sizeof over.base.root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", fixture->path, hex, hex,
-             (unsigned long long)over.base.length);
-    assert_int_equal(stat(name, &status), 0);
-    assert_int_equal(chmod(name, 0600), 0);
-    fd = open(name, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "damage", 6, 2 * MIB), 6);
-    times[0] = status.st_atim;
-    times[1] = status.st_mtim;
-    assert_int_equal(futimens(fd, times), 0); /* as a disk would */
-    close(fd);
+    damage_base(&over, 2 * MIB);
     assert_int_equal(replica_draft_make_whole(over.draft), REPLICA_E_ABSENT); /* it is read for that */
     assert_int_equal(replica_contents_files_ingest_draft(fixture->contents, replica_draft_number(over.draft),
                                                          NULL, NULL, &id),
@@ -308,6 +313,51 @@ static void damage_of_a_base_is_not_taken_along(void **state)
     ingest(fixture->contents, fixture->bytes, 4 * MIB); /* it comes again */
     adopt_over(&over, 1, &id);
     end_over(&over);
+}
+
+/* A chunk is verified when it is copied from the base, also if another draft lies in between. */
+static void damage_is_found_through_a_lower_draft(void **state)
+{
+    struct over over;
+    begin_over(&over, *state);
+    begin_next(&over);
+    damage_base(&over, 2 * MIB);
+    assert_int_equal(replica_draft_write(over.draft, "x", 1, 2 * MIB + 100), REPLICA_E_ABSENT);
+    assert_true(replica_contents_files_damage_known(over.fixture->contents, &over.base));
+    end_over(&over);
+}
+
+static void damage_is_found_when_a_short_draft_is_copied(void **state)
+{
+    struct replica_draft_base base = {.kind = REPLICA_DRAFT_DRAFT, .keep = 100};
+    struct replica_draft *copy;
+    struct over over;
+    begin_over(&over, *state);
+    replica_draft_freeze(over.draft);
+    damage_base(&over, 0);
+    base.draft = over.draft;
+    assert_int_equal(replica_draft_new(over.fixture->contents, &base, &copy), REPLICA_E_ABSENT);
+    end_over(&over);
+}
+
+/* The drafts below a lost one hold a part of its changes, and outlive the sweep in the quarantine. */
+static void a_draft_is_set_aside_with_those_below(void **state)
+{
+    struct fixture *fixture = *state;
+    uint64_t number, last;
+    struct over over;
+    begin_over(&over, fixture);
+    begin_next(&over);
+    begin_next(&over);
+    number = replica_draft_number(over.draft);
+    replica_draft_close(&over.draft);
+    reopen(fixture);
+    for (int i = 0; i < 2; i++) /* as for a file with two names */
+        assert_int_equal(replica_draft_files_set_aside(fixture->contents, number), 0);
+    assert_int_equal(replica_draft_files_keep(fixture->contents, NULL, 0, &last), 0);
+    assert_int_equal(count_files(fixture, "draft"), 0);
+    assert_int_equal(count_files(fixture, "quarantine"), 3 /* drafts */ * 2 /* with their records */);
+    free(over.expected);
 }
 
 /* After a loss of power a chunk that was taken over since the last sync may have lost its bytes: it is the base's again. */
@@ -507,6 +557,9 @@ int main(void)
         FILES(unused_drafts_take_no_descriptors),
         FILES(what_a_draft_rests_on_stays),
         FILES(damage_of_a_base_is_not_taken_along),
+        FILES(damage_is_found_through_a_lower_draft),
+        FILES(damage_is_found_when_a_short_draft_is_copied),
+        FILES(a_draft_is_set_aside_with_those_below),
         FILES(a_record_that_cannot_be_is_refused),
         FILES(a_draft_goes_back_to_its_last_sync),
         FILES(what_fails_half_way_leaves_the_time),

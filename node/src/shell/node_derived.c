@@ -144,8 +144,8 @@ static void retire(struct node *node, const struct retired *item)
     if (!item->is_committed && derived->is_broken)
         node_log(NODE_LOG_ERROR, "draft_lost",
                  "aside=\"%s/contents/quarantine/draft-%llu\" text=\"a changed file could not be committed, "
-                 "because part of it is damaged or no node has its unchanged part any more; the changed part "
-                 "was set aside\"",
+                 "because part of it is damaged or no node has its unchanged part any more; what is left of "
+                 "the changes was set aside: see docs/troubleshooting.md, 'Recovering a lost draft'\"",
                  node->config->data, (unsigned long long)derived->draft);
 }
 

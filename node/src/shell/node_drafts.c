@@ -254,8 +254,7 @@ static int set_lost_aside(struct node *node, struct drafts *drafts)
             continue;
         }
         rv = loss == LOSS_MISSING ? 0 : replica_draft_files_set_aside(node->store->contents, item.draft);
-        /* NOTFOUND: it has several names, and was set aside under the first */
-        if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        if (rv == 0)
             rv = forget(node, &item, loss);
     }
     for (size_t i = kept; rv == 0 && i < drafts->n; i++)

@@ -118,7 +118,8 @@ uint64_t replica_contents_files_releasing(struct replica_contents *contents);
 /* Files that are being written (replica/contents_draft.h), by their numbers. Whoever has one open goes on
  * reading. */
 int replica_draft_files_remove(struct replica_contents *contents, uint64_t number);
-/* Of an earlier life: moves a draft to quarantine/draft-N, for people. Errors: NOTFOUND, IO. */
+/* Durably links a draft that takes no more writes, its records and the drafts below it into quarantine/, as far as they
+ * exist. The caller still has to remove the draft. Errors: NOSPACE, IO. */
 int replica_draft_files_set_aside(struct replica_contents *contents, uint64_t number);
 /* Removes every draft but those named (sorted, n of them), and makes these durable. Numbers given later are
  * greater than *ret_last. Before any draft is made in this life. Errors: IO, NOSPACE. */

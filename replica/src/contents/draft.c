@@ -213,7 +213,7 @@ static int copy_base(struct replica_draft *draft, const struct replica_draft_bas
     if (bytes == NULL)
         return REPLICA_E_NOMEM;
     rv = base->kind == REPLICA_DRAFT_DRAFT
-             ? replica_draft_read(base->draft, bytes, n, 0, &got)
+             ? draft_bytes_read(base->draft, bytes, n, 0, true, &got)
              : replica_contents_read(&draft->files->base, &base->content, 0, bytes, n, &got);
     if (rv == 0 && got < n)
         rv = REPLICA_E_IO;

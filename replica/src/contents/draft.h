@@ -68,6 +68,9 @@ int draft_enter(struct replica_draft *draft, bool alone);
 void draft_leave(struct replica_draft *draft);
 void draft_set_became(struct replica_draft *draft, const struct replica_content_id *content);
 int draft_bytes_date(struct replica_draft *draft, int64_t mtime_ns);
+/* As replica_draft_read. verified: bytes of the base content are checked against their ids, through any lower drafts. */
+int draft_bytes_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, bool verified,
+                     size_t *ret_n);
 
 /* Resting on another. */
 int draft_open_below(struct files *files, uint64_t number, struct replica_draft **ret_below);
@@ -147,7 +150,8 @@ int draft_derived_add(struct replica_draft *draft, const struct replica_derived 
                       const struct replica_hash *ids);
 void draft_derived_name(uint64_t number, const char *end,
                         char ret_name[FILES_NAME_MAX]); /* as draft_record_name */
-/* At the start: registers the content of that draft. Errors: NOTFOUND (it has none), CORRUPT, IO, NOMEM. */
+/* At the start: registers the content of that draft. Errors: NOTFOUND (it has none), CORRUPT (the draft cannot be
+ * opened; the content is registered as broken, and its release removes the files), NOSPACE, IO, NOMEM. */
 int draft_derived_load(struct files *files, uint64_t number);
 void draft_derived_close_all(struct files *files);
 

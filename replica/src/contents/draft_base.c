@@ -296,7 +296,7 @@ int draft_base_read(struct draft_base *base, void *data, size_t n, uint64_t offs
     int rv = 0;
     assert(base->reader != NULL || base->below != NULL); /* else all chunks are the draft's own */
     if (known > 0 && base->reader == NULL)
-        rv = replica_draft_read(base->below, data, known, offset, &got);
+        rv = draft_bytes_read(base->below, data, known, offset, verified, &got);
     else if (known > 0 && verified)
         rv = replica_contents_read(base->contents, replica_contents_reader_id(base->reader), offset, data,
                                    known, &got);

@@ -41,7 +41,7 @@ static uint64_t end_of_run(const struct draft_base *base, uint64_t offset, uint6
 
 /* Lock held. */
 static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n, uint64_t offset,
-                     size_t *ret_n)
+                     bool verified, size_t *ret_n)
 {
     uint64_t size, end;
     int64_t mtime_ns;
@@ -52,7 +52,7 @@ static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n,
     while (rv == 0 && offset < end) {
         size_t part = (size_t)(end_of_run(draft->base, offset, end) - offset);
         rv = draft_base_has(draft->base, offset / REPLICA_CHUNK_SIZE)
-                 ? draft_base_read(draft->base, data, part, offset, false)
+                 ? draft_base_read(draft->base, data, part, offset, verified)
                  : files_read_all(draft->fd, data, part, offset);
         data += part;
         offset += part;
@@ -60,15 +60,21 @@ static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n,
     return rv;
 }
 
-int replica_draft_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, size_t *ret_n)
+int draft_bytes_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, bool verified,
+                     size_t *ret_n)
 {
     int rv;
     if (draft->base == NULL)
         return read_own(draft, data, n, offset, ret_n);
     pthread_rwlock_rdlock(&draft->lock);
-    rv = read_over(draft, data, n, offset, ret_n);
+    rv = read_over(draft, data, n, offset, verified, ret_n);
     pthread_rwlock_unlock(&draft->lock);
     return rv;
+}
+
+int replica_draft_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, size_t *ret_n)
+{
+    return draft_bytes_read(draft, data, n, offset, false, ret_n);
 }
 
 /* Where the file system says; -1: there is no data up to the end. */

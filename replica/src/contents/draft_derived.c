@@ -40,23 +40,26 @@ static struct draft_derived **seek(struct files *files, uint64_t number)
     return at;
 }
 
-static int insert(struct replica_draft *draft, const struct replica_derived *derived)
+/* draft: NULL if it cannot be opened. */
+static int insert(struct files *files, struct replica_draft *draft, const struct replica_derived *derived)
 {
     struct draft_derived *entry = malloc(sizeof *entry), **at;
     if (entry == NULL)
         return REPLICA_E_NOMEM;
-    draft_set_became(draft, &derived->content);
-    pthread_mutex_lock(&draft->files->drafts_lock);
-    at = seek(draft->files, derived->draft);
+    if (draft != NULL)
+        draft_set_became(draft, &derived->content);
+    pthread_mutex_lock(&files->drafts_lock);
+    at = seek(files, derived->draft);
     if (*at != NULL && (*at)->about.draft == derived->draft) { /* a second view or commit has settled it */
         free(entry);
     } else {
         entry->next = *at;
         *at = entry;
-        draft->derived++;
+        if (draft != NULL)
+            draft->derived++;
     }
     (*at)->about = *derived;
-    pthread_mutex_unlock(&draft->files->drafts_lock);
+    pthread_mutex_unlock(&files->drafts_lock);
     return 0;
 }
 
@@ -173,7 +176,7 @@ int draft_derived_add(struct replica_draft *draft, const struct replica_derived 
         rv = files_errno();
     if (rv != 0)
         unlinkat(directory, temporary, 0);
-    return rv == 0 ? insert(draft, derived) : rv;
+    return rv == 0 ? insert(draft->files, draft, derived) : rv;
 }
 
 static int open_record(const struct files *files, uint64_t number, int *ret_fd)
@@ -219,6 +222,16 @@ static int read_record(int fd, struct replica_derived *derived)
     return rv;
 }
 
+/* The draft is set aside at once, because it does not hold the drafts below it until its release. */
+static int load_damaged(struct files *files, struct replica_derived *derived)
+{
+    int rv = replica_draft_files_set_aside(&files->base, derived->draft);
+    derived->is_broken = true;
+    if (rv == 0)
+        rv = insert(files, NULL, derived);
+    return rv == 0 ? REPLICA_E_CORRUPT : rv;
+}
+
 int draft_derived_load(struct files *files, uint64_t number)
 {
     struct replica_derived derived = {.draft = number};
@@ -228,14 +241,17 @@ int draft_derived_load(struct files *files, uint64_t number)
         return rv;
     rv = read_record(fd, &derived);
     close(fd);
-    if (rv ==
-        REPLICA_E_CORRUPT) /* Under an id that nothing references, it is retired, reported and set aside. */
+    /* Under an id that nothing references, it is retired, reported and set aside. */
+    if (rv == REPLICA_E_CORRUPT)
         derived = (struct replica_derived){.content.length = 1, .draft = number, .is_broken = true};
-    if (rv == 0 || rv == REPLICA_E_CORRUPT)
-        rv = replica_draft_open(&files->base, number, &draft);
-    if (rv != 0)
+    else if (rv != 0)
         return rv;
-    rv = insert(draft, &derived);
+    rv = replica_draft_open(&files->base, number, &draft);
+    if (rv != 0)
+        return rv == REPLICA_E_CORRUPT || rv == REPLICA_E_NOTFOUND ? load_damaged(files, &derived) : rv;
+    if (draft->base == NULL) /* its `.base` record is missing */
+        derived.is_broken = true;
+    rv = insert(files, draft, &derived);
     replica_draft_close(&draft);
     return rv;
 }
@@ -379,14 +395,6 @@ static void follow_commit(struct replica_draft *draft, const struct replica_deri
         (void)replica_contents_remove(contents, &base);
 }
 
-static bool link_into_quarantine(const struct files *files, uint64_t number)
-{
-    char name[FILES_NAME_MAX], aside[FILES_NAME_MAX];
-    draft_files_name(number, name);
-    snprintf(aside, sizeof aside, "draft-%llu", (unsigned long long)number);
-    return linkat(files->draft, name, files->quarantine, aside, 0) == 0;
-}
-
 /* After an error the draft and its record stay until the next start. */
 void replica_derived_release(struct replica_contents *contents, const struct replica_derived *derived,
                              bool is_committed)
@@ -395,16 +403,21 @@ void replica_derived_release(struct replica_contents *contents, const struct rep
     struct replica_draft *draft;
     char name[FILES_NAME_MAX];
     bool is_removed;
-    if (!is_committed && derived->is_broken && !link_into_quarantine(files, derived->draft))
+    int rv;
+    if (!is_committed && derived->is_broken && replica_draft_files_set_aside(contents, derived->draft) != 0)
         return;
-    if (replica_draft_open(contents, derived->draft, &draft) != 0)
+    draft_derived_name(derived->draft, "", name);
+    rv = replica_draft_open(contents, derived->draft, &draft);
+    if (derived->is_broken && (rv == REPLICA_E_CORRUPT || rv == REPLICA_E_NOTFOUND) &&
+        unlinkat(files->draft, name, 0) == 0)
+        (void)replica_draft_files_remove(contents, derived->draft);
+    if (rv != 0)
         return;
     if (is_committed)
         follow_commit(draft, derived);
-    draft_derived_name(derived->draft, "", name);
     pthread_mutex_lock(&files->drafts_lock);
-    assert(draft->derived > 0);
-    if (--draft->derived == 0)
+    /* The count is 0 if the draft could not be opened at the start, and has been repaired since. */
+    if (draft->derived == 0 || --draft->derived == 0)
         unlinkat(files->draft, name, 0);
     draft->is_committed = is_committed;
     is_removed = draft->removed;

@@ -33,6 +33,47 @@ int replica_draft_files_remove(struct replica_contents *contents, uint64_t numbe
     return rv;
 }
 
+/* Quarantine */
+
+/* Replaces an earlier file of that name. A file that does not exist is no error. */
+static int link_aside(const struct files *files, const char *name)
+{
+    char aside[FILES_NAME_MAX + sizeof "draft-"];
+    int rv;
+    snprintf(aside, sizeof aside, "draft-%s", name);
+    rv = linkat(files->draft, name, files->quarantine, aside, 0);
+    if (rv != 0 && errno == EEXIST && unlinkat(files->quarantine, aside, 0) == 0)
+        rv = linkat(files->draft, name, files->quarantine, aside, 0);
+    return rv == 0 || errno == ENOENT ? 0 : files_errno();
+}
+
+static int link_draft_aside(const struct files *files, uint64_t number)
+{
+    char name[FILES_NAME_MAX], base[FILES_NAME_MAX], ids[FILES_NAME_MAX];
+    int rv;
+    draft_files_name(number, name);
+    draft_record_name(number, "", base);
+    draft_derived_name(number, "", ids);
+    rv = link_aside(files, name);
+    if (rv == 0)
+        rv = link_aside(files, base);
+    return rv == 0 ? link_aside(files, ids) : rv;
+}
+
+int replica_draft_files_set_aside(struct replica_contents *contents, uint64_t number)
+{
+    const struct files *files = files_of(contents);
+    int rv = 0;
+    while (rv == 0 && number != 0) {
+        rv = link_draft_aside(files, number);
+        if (rv == 0)
+            rv = replica_draft_record_below(contents, number, &number);
+    }
+    if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
+        return rv;
+    return fsync(files->quarantine) == 0 ? 0 : files_errno();
+}
+
 /* Earlier lives */
 
 /* A draft that an earlier life left. */
@@ -63,14 +104,17 @@ static struct left *find_left(const struct keeping *keeping, uint64_t number)
                            : bsearch(&wanted, keeping->items, keeping->n, sizeof wanted, compare_drafts);
 }
 
+/* A derived draft counts even if only its record of ids is left, so that the loss is reported. */
 static int add_left(void *context, const char *name)
 {
     struct keeping *keeping = context;
-    char again[FILES_NAME_MAX];
+    char again[FILES_NAME_MAX], ids[FILES_NAME_MAX];
     uint64_t number = strtoull(name, NULL, 10);
     int rv;
     draft_files_name(number, again);
-    if (strcmp(name, again) != 0)
+    draft_derived_name(number, "", ids);
+    if (strcmp(name, again) != 0 &&
+        (strcmp(name, ids) != 0 || faccessat(keeping->files->draft, again, F_OK, 0) == 0))
         return 0;
     rv = replica_grow(&keeping->items, keeping->n, &keeping->capacity, sizeof *keeping->items);
     if (rv == 0)
@@ -85,7 +129,8 @@ static int load_derived(const struct keeping *keeping)
         const int rv = draft_derived_load(keeping->files, keeping->items[i].number);
         if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
             return rv;
-        keeping->items[i].needed = rv == 0;
+        keeping->items[i].needed = rv != REPLICA_E_NOTFOUND;
+        keeping->items[i].stays = rv == REPLICA_E_CORRUPT; /* until its release */
     }
     return 0;
 }
@@ -114,6 +159,24 @@ static int mark_needed(const struct keeping *keeping, const uint64_t *named, siz
             below->needed = true;
     }
     return 0;
+}
+
+/* A damaged record does not say which draft is below it. Any older draft that no view names may hold a part of the
+ * changes, so all of these are set aside before they are removed. */
+static int set_orphans_aside(const struct keeping *keeping)
+{
+    struct replica_contents *contents = &keeping->files->base;
+    bool is_below_damage = false;
+    int rv = 0;
+    for (size_t i = keeping->n; rv == 0 && i > 0; i--) {
+        const struct left *left = &keeping->items[i - 1];
+        uint64_t below;
+        if (!is_below_damage)
+            is_below_damage = replica_draft_record_below(contents, left->number, &below) == REPLICA_E_CORRUPT;
+        else if (!left->stays)
+            rv = link_draft_aside(keeping->files, left->number);
+    }
+    return rv == 0 && is_below_damage && fsync(keeping->files->quarantine) != 0 ? files_errno() : rv;
 }
 
 static int sync_one(void *context, const char *name)
@@ -201,6 +264,8 @@ int replica_draft_files_keep(struct replica_contents *contents, const uint64_t *
     if (rv == 0)
         rv = mark_needed(&keeping, named, n);
     if (rv == 0)
+        rv = set_orphans_aside(&keeping);
+    if (rv == 0)
         rv = each_and_sync(files, keep_one, &keeping);
     if (rv == 0) {
         pthread_mutex_lock(&files->lock);
@@ -218,18 +283,4 @@ int replica_draft_files_sync(struct replica_contents *contents)
 {
     struct files *files = files_of(contents);
     return each_and_sync(files, sync_one, files);
-}
-
-int replica_draft_files_set_aside(struct replica_contents *contents, uint64_t number)
-{
-    struct files *files = files_of(contents);
-    char name[FILES_NAME_MAX], aside[FILES_NAME_MAX];
-    draft_files_name(number, name);
-    snprintf(aside, sizeof aside, "draft-%llu", (unsigned long long)number);
-    if (renameat(files->draft, name, files->quarantine, aside) != 0)
-        return errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
-    draft_record_name(number, "", name);
-    snprintf(aside, sizeof aside, "draft-%llu.base", (unsigned long long)number);
-    (void)renameat(files->draft, name, files->quarantine, aside); /* if it has one */
-    return 0;
 }

@@ -86,6 +86,16 @@ class Readiness(unittest.TestCase):
             cluster[3].environment = {}
             wait_ready(cluster[3].start(), cluster[1])
 
+    def test_the_refusal_names_a_full_voter(self):
+        with Cluster(3) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            wait_ready(*cluster.nodes)
+            cluster[3].stop()
+            cluster[1].cli("put", "v", "-", "/large", input=os.urandom(24 << 20))
+            cluster[3].environment = {"REMORA_CAPACITY": "16M"}
+            cluster[3].start()
+            wait_refusal(cluster[1], "volume v: voter n3 lacks commits and may be full")
+
     def test_a_founder_with_an_empty_disk_is_ready_once_it_has_replaced_its_earlier_store(self):
         with Cluster(3, arguments=["--replace-after", str(5 * SLOW)]) as cluster:
             data = os.urandom(1 << 20)

@@ -18,9 +18,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define POLLS_MAX 32   /* volumes polled at once; each takes about 14 KB */
-#define POLL_MS   2000 /* lets a probe with a timeout of 3 s report the reason */
-#define REPEAT_MS 200  /* between requests to a voter that is not current */
+#define POLLS_MAX 32                  /* volumes polled at once; each takes about 14 KB */
+#define POLL_MS   2000                /* lets a probe with a timeout of 3 s report the reason */
+#define REPEAT_MS 200                 /* between requests to a voter that is not current */
+#define LOW_SPACE ((uint64_t)1 << 30) /* below this, a lack of space is a likely reason for a voter to lag */
 #define TEXT_MAX  (256 + GOSSIP_VOLUME_NAME_MAX + GOSSIP_NAME_MAX)
 
 /* The poll of one group of voters. A voter's progress is a version vector. For the control log the vector has
@@ -82,7 +83,7 @@ static bool has_passed(const struct gossip_peer *peer, const struct poll *poll)
 static void explain(const struct gossip_peer *peer, const struct poll *poll, char ret_text[TEXT_MAX])
 {
     const struct gossip_configuration *configuration = &poll->configuration;
-    struct gossip_member_record self;
+    struct gossip_member_record self, voter;
     char name[GOSSIP_NAME_MAX + 1];
     gossip_member_self(peer->member, &self);
     for (size_t i = 0; i < configuration->voters_n; i++) {
@@ -92,7 +93,16 @@ static void explain(const struct gossip_peer *peer, const struct poll *poll, cha
         gossip_member_name(peer->member, &configuration->voters[i], name);
         if (strcmp(name, self.name) == 0 && !replica_id_equal(&configuration->voters[i], &peer->self))
             problem = "is an earlier store of this node, which is replaced after --replace-after";
-        snprintf(ret_text, TEXT_MAX, "%s: voter %s %s", poll->title, name, problem);
+        if (!poll->is_log && poll->replied >> i & 1 &&
+            gossip_member_find(peer->member, &configuration->voters[i], &voter) &&
+            voter.capacity_free < LOW_SPACE)
+            snprintf(
+                ret_text, TEXT_MAX,
+                "%s: voter %s lacks commits and may be full (%llu MiB free); run `remora doctor` on it, and "
+                "free space or raise its --capacity",
+                poll->title, name, (unsigned long long)(voter.capacity_free >> 20));
+        else
+            snprintf(ret_text, TEXT_MAX, "%s: voter %s %s", poll->title, name, problem);
         return;
     }
     snprintf(ret_text, TEXT_MAX, "%s: %s", poll->title,

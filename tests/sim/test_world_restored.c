@@ -295,6 +295,83 @@ static void a_volume_that_is_younger_than_the_snapshot_is_rescued(void **state)
     }
 }
 
+/* Other views must not keep the cache from following, nor get a lost volume erased. */
+static void a_full_view_table_does_not_prevent_a_rescue(void **state)
+{
+    struct gossip_peer_request open = {.kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_LOCAL};
+    struct replica_id later, view;
+    struct gossip_peer_request close = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    struct test_three three;
+    (void)state;
+    begin_diverged(&three, 550);
+    assert_int_equal(world_cluster_create(three.world, 0, "later", &later), 0);
+    assert_int_equal(world_view_open(three.world, CACHE, &later, &close.view), 0);
+    test_put_text(three.world, CACHE, &close.view, "file", "of a later volume");
+    assert_int_equal(world_view_commit(three.world, CACHE, &close.view), 0);
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, CACHE, &close)), 0);
+    open.volume = three.volume;
+    open.view_options = (struct replica_view_options){
+        .volume = three.volume, .sub = {"", 0}, .flags = REPLICA_VIEW_READ_ONLY};
+    while (replica_view_table_count(gossip_peer_views(world_peer(three.world, CACHE))) < REPLICA_VIEWS_MAX)
+        assert_int_equal(world_call_wait(three.world, world_call_request(three.world, CACHE, &open)), 0);
+    restore(three.world, VOTERS);
+    world_run_for(three.world, 30000);
+    world_node_crash(three.world, CACHE, true);
+    world_node_boot(three.world, CACHE);
+    assert_int_equal(replica_view_table_count(gossip_peer_views(world_peer(three.world, CACHE))),
+                     REPLICA_VIEWS_MAX + 2 /* rescues */);
+    world_run_for(three.world, 1000);
+    view = rescue_of(three.world, &later)->id;
+    test_expect_text(three.world, CACHE, &view, "file", "of a later volume");
+    expect_followed(&three);
+}
+
+/* The commit is checked in several steps, and the view has been reloaded since the rewind. */
+static void a_long_commit_adds_the_directories_that_the_rewind_removed(void **state)
+{
+    struct test_many many = {.n = 2000};
+    struct test_three three;
+    (void)state;
+    begin_diverged(&three, 560);
+    test_put_text(three.world, CACHE, &three.views[CACHE], "only/draft", "not committed yet");
+    assert_int_equal(world_edit(three.world, CACHE, &three.views[CACHE], test_put_many, &many), 0);
+    restore(three.world, VOTERS);
+    test_see(&three, CACHE, "changed", "in the snapshot");
+    assert_int_equal(world_view_commit(three.world, CACHE, &three.views[CACHE]), 0);
+    test_see(&three, 0, "only/draft", "not committed yet");
+    expect_followed(&three);
+}
+
+/* Records of other commits lie between those of the rescue. No call visits all, and none starts again. */
+static void a_release_takes_bounded_steps(void **state)
+{
+    const struct replica_id rescue = {{1}}, other = {{2}};
+    struct replica_rewind_release release = {.done = false};
+    struct replica_kv_batch batch;
+    struct replica_volume *volume;
+    struct replica_kv *log;
+    struct test_three three;
+    size_t calls = 1;
+    (void)state;
+    test_three_default(&three, 570, VOTERS);
+    test_publish(&three, 0, "file", "text");
+    log = world_peer(three.world, 0)->log;
+    volume = attached_volume_find(&world_peer(three.world, 0)->table, &three.volume)->volume;
+    replica_kv_batch_init(&batch);
+    for (uint64_t i = 1; i <= 1000; i++)
+        replica_volume_need(volume, i % 10 == 0 ? &rescue : &other, &(struct replica_content_id){.length = i},
+                            &batch);
+    assert_int_equal(replica_kv_write(log, &batch), 0);
+    replica_kv_batch_close(&batch);
+    replica_kv_batch_init(&batch);
+    while (replica_rewind_release(log, &rescue, &release, &batch) == REPLICA_E_AGAIN)
+        assert_true(++calls <= 4 /* of 300 records */);
+    assert_int_equal(calls, 4);
+    assert_int_equal(batch.count, 100);
+    replica_kv_batch_close(&batch);
+    test_three_end(&three);
+}
+
 static bool cache_votes(const struct test_three *three)
 {
     const struct replica_id store = world_store(three->world, CACHE);
@@ -415,6 +492,28 @@ static void a_liar_and_a_lagging_voter_change_nothing(void **state)
     test_three_end(&three);
 }
 
+/* After one audit has outvoted the liar, the same lie starts no other audit, for which reloads would wait. */
+static void a_repeated_lie_raises_no_new_doubt(void **state)
+{
+    const struct attached_volume *attached;
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 710, VOTERS + 1);
+    test_publish(&three, 0, "file", "first");
+    test_see(&three, CACHE, "file", "first");
+    world_run_for(three.world, 3000);
+    world_network_set_filter(three.world, isolate_liar, NULL);
+    attached = attached_volume_find(&world_peer(three.world, CACHE)->table, &three.volume);
+    tell_lie(&three);
+    assert_true(attached->audit.doubted);
+    world_run_for(three.world, 20000);
+    assert_false(attached->audit.doubted);
+    tell_lie(&three);
+    assert_false(attached->audit.doubted);
+    world_network_set_filter(three.world, NULL, NULL);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -427,8 +526,12 @@ int main(void)
         cmocka_unit_test(the_voters_were_changed_after_the_snapshot),
         cmocka_unit_test(an_absent_voter_is_waited_for),
         cmocka_unit_test(a_volume_that_is_younger_than_the_snapshot_is_rescued),
+        cmocka_unit_test(a_full_view_table_does_not_prevent_a_rescue),
+        cmocka_unit_test(a_long_commit_adds_the_directories_that_the_rewind_removed),
+        cmocka_unit_test(a_release_takes_bounded_steps),
         cmocka_unit_test(a_new_seat_does_not_spread_its_history),
         cmocka_unit_test(a_liar_and_a_lagging_voter_change_nothing),
+        cmocka_unit_test(a_repeated_lie_raises_no_new_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "gossip/peer.h"
 #include "quorum/quorum.h"
+#include "replica/rewind.h"
 #include "replication/attached_volume.h"
 #include "replication/replication.h"
 
@@ -14,8 +15,9 @@ struct peer_edit {
     struct replica_id view;
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context;
-    bool durable; /* the answer waits for the sync */
-    bool closing; /* no edit: the view is being closed */
+    bool durable;                          /* the answer waits for the sync */
+    bool closing;                          /* no edit: the view is being closed */
+    struct replica_rewind_release release; /* of a rescue that is being closed */
 };
 
 /* How far somebody has come who looks at all contents, a few in each step. */

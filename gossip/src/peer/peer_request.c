@@ -52,11 +52,12 @@ static struct peer_edit *next_edit(struct gossip_peer *peer)
             return &peer->edits[i];
 }
 
-static int close_some(const struct gossip_peer *peer, struct replica_view *view, struct gossip_update *update)
+static int close_some(const struct gossip_peer *peer, struct peer_edit *edit, struct replica_view *view,
+                      struct gossip_update *update)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
     const int rv = options->flags & REPLICA_VIEW_RESCUE
-                       ? replica_rewind_release(peer->log, &options->id, &update->log)
+                       ? replica_rewind_release(peer->log, &options->id, &edit->release, &update->log)
                        : 0;
     return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
 }
@@ -76,7 +77,7 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
     if (view == NULL)
         rv = edit->closing ? 0 : REPLICA_E_NOTFOUND;
     else if (edit->closing)
-        rv = close_some(peer, view, update);
+        rv = close_some(peer, edit, view, update);
     else if (edit->token == 0)
         rv = REPLICA_E_CANCELLED;
     else

@@ -127,11 +127,10 @@ static int rescue_lost(struct gossip_peer *peer, const struct replica_id *volume
 {
     const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
     struct replica_id view;
-    const int rv = attached == NULL
-                       ? 0
-                       : rescue_open(&peer->replication, attached,
-                                     control_audit_lost_name(peer->control, volume), update, &view);
-    return rv == REPLICA_E_NOSPACE ? 0 : rv;
+    if (attached == NULL)
+        return 0;
+    return rescue_open(&peer->replication, attached, control_audit_lost_name(peer->control, volume), update,
+                       &view);
 }
 
 static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *event,

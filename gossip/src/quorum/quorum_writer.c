@@ -51,6 +51,7 @@ void quorum_writer_free(struct commit *commit)
 {
     replica_buffer_close(&commit->position);
     replica_buffer_close(&commit->ops);
+    replica_rewind_completion_close(&commit->completion);
     replica_buffer_close(&commit->proposal);
     replica_buffer_close(&commit->done.lost);
     quorum_writer_store_forget(commit);
@@ -130,6 +131,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     quorum_writer_store_forget(commit);
     replica_buffer_close(&commit->position);
     replica_buffer_close(&commit->ops);
+    replica_rewind_completion_close(&commit->completion);
     replica_buffer_close(&commit->proposal);
     memset(commit->answers, 0, sizeof commit->answers);
     memset(&commit->id, 0, sizeof commit->id);

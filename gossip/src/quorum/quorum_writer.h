@@ -11,6 +11,7 @@
 #define GOSSIP_SRC_QUORUM_WRITER_H
 
 #include "quorum/quorum.h"
+#include "replica/rewind.h"
 
 #define CALLERS_MAX 256 /* callers waiting for one view's commit */
 
@@ -78,9 +79,10 @@ struct commit {
     uint64_t draft, settled;        /* SETTLING: the one being settled, 0: none; the last one before */
     struct replica_buffer position; /* BUILDING */
     struct replica_buffer ops;
-    bool listed;                 /* ops has all */
-    struct replica_hash *chunks; /* of a long list, while it becomes a content */
-    uint32_t hashed, stored;     /* of its chunks */
+    struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
+    bool listed;                                 /* ops has all */
+    struct replica_hash *chunks;                 /* of a long list, while it becomes a content */
+    uint32_t hashed, stored;                     /* of its chunks */
     uint64_t op_count, byte_count;
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */

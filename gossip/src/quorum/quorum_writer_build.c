@@ -198,6 +198,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     if (rv == 0)
         rv = replica_view_commit_journal(view, commit->proposal.data, commit->proposal.size, &update->log);
     replica_buffer_close(&commit->ops);
+    replica_rewind_completion_close(&commit->completion);
     replica_buffer_close(&commit->position);
     return rv;
 }
@@ -235,11 +236,14 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
                         struct gossip_update *update)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
-    int rv = replica_view_commit_ops(view, &commit->position, BUILD_OPS_MAX, &commit->ops, &commit->op_count,
+    int rv = 0;
+    if (commit->completion.offset == 0)
+        rv = replica_view_commit_ops(view, &commit->position, BUILD_OPS_MAX, &commit->ops, &commit->op_count,
                                      &commit->byte_count);
     update->reads += BUILD_OPS_MAX / 2;
     if (rv == 0 && attached != NULL && commit->op_count > 0)
-        rv = replica_rewind_complete_ops(attached->volume, &commit->ops, &commit->op_count);
+        rv = replica_rewind_complete_ops(attached->volume, &commit->completion, &commit->ops,
+                                         &commit->op_count);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
     if (commit->ops.size > REPLICA_OPS_SIZE_MAX)

@@ -82,6 +82,15 @@ static void raise_doubt(struct attached_audit *audit, struct gossip_update *upda
     update->again = true;
 }
 
+/* A seat that is known to contradict raises no further doubt, because each doubt delays reloads. */
+static void note_contradiction(struct attached_audit *audit, size_t seat, struct gossip_update *update)
+{
+    const gossip_seat_set bit = (gossip_seat_set)1 << seat;
+    if ((audit->dissent.contradicts & bit) == 0)
+        raise_doubt(audit, update);
+    audit->dissent.contradicts |= bit;
+}
+
 static void compare_ahead(struct attached_volume *attached, size_t seat, struct gossip_update *update)
 {
     struct attached_audit *audit = &attached->audit;
@@ -93,8 +102,7 @@ static void compare_ahead(struct attached_volume *attached, size_t seat, struct 
         audit->agreed = true;
         update->again = update->again || audit->phase == AUDIT_ASKING;
     } else {
-        audit->dissent.contradicts |= (gossip_seat_set)1 << seat;
-        raise_doubt(audit, update);
+        note_contradiction(audit, seat, update);
     }
     audit->ahead[seat].vector = 0;
 }
@@ -178,8 +186,7 @@ void audit_hear_mismatch(const struct gossip_replication *replication, struct at
     const int seat = audited_seat(replication, attached, from);
     if (seat < 0 || own_fingerprint(attached).vector == 0)
         return;
-    attached->audit.dissent.contradicts |= (gossip_seat_set)1 << seat;
-    raise_doubt(&attached->audit, update);
+    note_contradiction(&attached->audit, (size_t)seat, update);
 }
 
 /* Changes */

@@ -1,6 +1,10 @@
 #include "replication/rescue.h"
 
+#include "replica/error.h"
+
 #include <stdio.h>
+
+#define TABLE_MAX (2 * (size_t)REPLICA_VIEWS_MAX) /* views, of which at least half are rescues */
 
 #define NAME_KEPT                                                                                            \
     47 /* characters of the volume's name, so that the label is no longer than a volume's name may be */
@@ -31,13 +35,17 @@ int rescue_open(struct gossip_replication *replication, const struct attached_vo
                                            .vector = state->applied};
     struct replica_view *view;
     char id[33];
-    if (options.snapshot < attached->loaded_seq && replication_configuration(replication, attached) == NULL)
+    const bool is_lost = replication_configuration(replication, attached) == NULL;
+    if (options.snapshot < attached->loaded_seq && is_lost)
         options.snapshot =
             attached->loaded_seq; /* after a restart the map is still catching up with the log */
     if (newest != NULL && newest->snapshot == options.snapshot) { /* an earlier image was given up */
         *ret_view = newest->id;
         return 0;
     }
+    /* A rewind can wait, but a lost volume would be erased. An attached volume is lost only once. */
+    if (!is_lost && replica_view_table_count(replication->views) >= TABLE_MAX)
+        return REPLICA_E_NOSPACE;
     gossip_random_id(&replication->random, &options.id);
     replica_id_format(&options.id, id);
     snprintf(options.label, sizeof options.label, "%.*s.rescued-%.8s", NAME_KEPT, name, id);

@@ -6,8 +6,8 @@
 
 #include "replication/replication.h"
 
-/* Opens a rescue of what is applied now, unless there is one. name: the volume's. Errors: NOSPACE (too many
- * views), NOMEM. */
+/* Opens a rescue of what is applied now, unless there is one. name: the volume's. A rescue may exceed
+ * REPLICA_VIEWS_MAX. Errors: NOSPACE (too many rescues; never for a volume that has left the registry), NOMEM. */
 int rescue_open(struct gossip_replication *replication, const struct attached_volume *attached,
                 const char *name, struct gossip_update *update, struct replica_id *ret_view);
 

@@ -29,15 +29,32 @@ int replica_rewind_forget_ids(struct replica_volume *volume, struct replica_imag
 int replica_rewind_find_last_own(struct replica_volume *volume, const struct replica_id *rescue,
                                  uint64_t *seq, size_t *reads, struct replica_kv_batch *log);
 
-/* A view with an older snapshot may write into a directory, or link to a file, that the rewind has removed.
- * This adds the entries of such directories and files to the sorted op list of its commit, and raises
- * *op_count. Errors: CORRUPT, IO, NOMEM. */
-int replica_rewind_complete_ops(const struct replica_volume *volume, struct replica_buffer *ops,
+/* How far the completion of an op list has come. Zero at first. */
+struct replica_rewind_completion {
+    size_t offset;                 /* The ops before it have been checked. */
+    struct replica_buffer missing; /* ops to be added: unsorted, with repetitions */
+};
+
+/* A view that was written to before a rewind may have changes in a directory, or link to a file, that the
+ * rewind has removed. That remains so after a reload. This adds the entries of such directories and files to
+ * the sorted op list of its commit, and raises *op_count. Checks a bounded piece of the list per call: AGAIN
+ * until 0. Errors: CORRUPT, IO, NOMEM. */
+int replica_rewind_complete_ops(const struct replica_volume *volume,
+                                struct replica_rewind_completion *completion, struct replica_buffer *ops,
                                 uint64_t *op_count);
+/* Frees its memory, and makes it zero again. */
+void replica_rewind_completion_close(struct replica_rewind_completion *completion);
+
+/* How far a release has come. Zero at first. */
+struct replica_rewind_release {
+    uint8_t next[1 + REPLICA_CONTENT_ID_SIZE + 2 * REPLICA_ID_SIZE]; /* a `q` key */
+    size_t next_n;
+    bool done;
+};
 
 /* Releases the contents that were kept for a rescue. Does a bounded piece per call: AGAIN until 0. Errors:
  * IO. */
 int replica_rewind_release(struct replica_kv *kv, const struct replica_id *rescue,
-                           struct replica_kv_batch *log);
+                           struct replica_rewind_release *release, struct replica_kv_batch *log);
 
 #endif

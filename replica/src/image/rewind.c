@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECORDS_MAX 300 /* deleted in one step */
+#define RECORDS_MAX 300 /* visited in one step */
 
 const struct replica_stamp REWIND_STAMP = {.hlc = 1};
 
@@ -136,30 +136,42 @@ void rewind_adopt(struct replica_volume *volume, struct replica_kv_batch *log)
 }
 
 int replica_rewind_release(struct replica_kv *kv, const struct replica_id *rescue,
-                           struct replica_kv_batch *log)
+                           struct replica_rewind_release *release, struct replica_kv_batch *log)
 {
     struct replica_kv_cursor *cursor;
     const uint8_t *key;
-    size_t n, deleted = 0;
-    int rv = replica_kv_cursor_open(kv, &cursor);
+    size_t n, left = RECORDS_MAX;
+    int rv;
+    if (release->done)
+        return 0;
+    rv = replica_kv_cursor_open(kv, &cursor);
     if (rv != 0)
         return rv;
-    for (replica_kv_cursor_seek(cursor, "q", 1);
-         deleted < RECORDS_MAX && replica_kv_cursor_within(cursor, "q", 1, REPLICA_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        if (memcmp(key + n - REPLICA_ID_SIZE, rescue->bytes, REPLICA_ID_SIZE) == 0) {
-            replica_kv_batch_delete(log, key, n);
-            deleted++;
+    if (release->next_n == 0)
+        replica_kv_cursor_seek(cursor, "q", 1);
+    else
+        replica_kv_cursor_seek(cursor, release->next, release->next_n);
+    for (; replica_kv_cursor_within(cursor, "q", 1, REPLICA_ID_SIZE, &key, &n);
+         replica_kv_cursor_next(cursor)) {
+        if (left == 0 && n <= sizeof release->next) {
+            memcpy(release->next, key, n);
+            release->next_n = n;
+            return replica_kv_cursor_end(&cursor, REPLICA_E_AGAIN);
         }
-    return replica_kv_cursor_end(&cursor, deleted > 0 ? REPLICA_E_AGAIN : 0);
+        left -= left > 0;
+        if (memcmp(key + n - REPLICA_ID_SIZE, rescue->bytes, REPLICA_ID_SIZE) == 0)
+            replica_kv_batch_delete(log, key, n);
+    }
+    rv = replica_kv_cursor_end(&cursor, 0);
+    release->done = rv == 0;
+    return rv;
 }
 
 /* Commits of views with an older snapshot */
 
 struct missing {
     const struct replica_map *map;
-    struct replica_buffer ops; /* unsorted, with repetitions */
-    size_t n;
+    struct replica_buffer *ops; /* unsorted, with repetitions */
     struct replica_path parent; /* of the previous op */
 };
 
@@ -172,13 +184,11 @@ static int add_if_removed(struct missing *missing, const struct replica_target_n
     rv = replica_map_get(missing->map, name, MAP_NOW, &version);
     if (rv == 0 && (version.entry.kind == 0 || replica_stamp_compare(&version.stamp, &REWIND_STAMP) != 0))
         rv = REPLICA_E_NOTFOUND;
-    if (rv == 0) {
-        replica_op_pack(&missing->ops, &(struct replica_op){.target = name->target,
-                                                            .path = name->path,
-                                                            .object = name->object,
-                                                            .entry = version.entry});
-        missing->n++;
-    }
+    if (rv == 0)
+        replica_op_pack(missing->ops, &(struct replica_op){.target = name->target,
+                                                           .path = name->path,
+                                                           .object = name->object,
+                                                           .entry = version.entry});
     replica_version_close(&version);
     return rv;
 }
@@ -240,15 +250,22 @@ static int merge_op(void *context, const struct replica_op *op)
     return merging->out.failed ? REPLICA_E_NOMEM : 0;
 }
 
-static int add_missing(const struct missing *missing, struct replica_buffer *ops, uint64_t *op_count)
+static int add_missing(const struct replica_buffer *missing, struct replica_buffer *ops, uint64_t *op_count)
 {
-    struct merging merging = {.added = calloc(missing->n, sizeof *merging.added)};
-    int rv = merging.added == NULL || missing->ops.failed ? REPLICA_E_NOMEM : 0;
+    struct merging merging = {.added = NULL};
     struct replica_pack_reader reader;
+    size_t capacity = 0;
+    int rv = 0;
+    if (missing->size == 0)
+        return 0;
     replica_buffer_init(&merging.out);
-    replica_pack_reader_init(&reader, missing->ops.data, missing->ops.size);
-    while (rv == 0 && merging.added_n < missing->n)
-        rv = replica_op_read(&reader, &merging.added[merging.added_n++]) == 0 ? 0 : REPLICA_E_CORRUPT;
+    replica_pack_reader_init(&reader, missing->data, missing->size);
+    do {
+        if (replica_grow(&merging.added, merging.added_n, &capacity, sizeof *merging.added) != 0)
+            rv = REPLICA_E_NOMEM;
+        else if (replica_op_read(&reader, &merging.added[merging.added_n++]) != 0)
+            rv = REPLICA_E_CORRUPT;
+    } while (rv == 0 && reader.offset < reader.size);
     if (rv == 0) {
         qsort(merging.added, merging.added_n, sizeof *merging.added, compare_ops);
         rv = replica_ops_each(ops->data, ops->size, merge_op, &merging);
@@ -264,17 +281,28 @@ static int add_missing(const struct missing *missing, struct replica_buffer *ops
     return rv;
 }
 
-int replica_rewind_complete_ops(const struct replica_volume *volume, struct replica_buffer *ops,
+int replica_rewind_complete_ops(const struct replica_volume *volume,
+                                struct replica_rewind_completion *completion, struct replica_buffer *ops,
                                 uint64_t *op_count)
 {
-    struct missing missing = {.map = &volume->map, .parent = {"", 0}};
-    int rv;
+    struct missing missing = {.map = &volume->map, .ops = &completion->missing, .parent = {"", 0}};
+    struct replica_pack_reader reader;
+    struct replica_op op;
+    int rv = 0;
     if (!volume->state.rewound)
         return 0;
-    replica_buffer_init(&missing.ops);
-    rv = replica_ops_each(ops->data, ops->size, find_missing, &missing);
-    if (rv == 0 && missing.n > 0)
-        rv = add_missing(&missing, ops, op_count);
-    replica_buffer_close(&missing.ops);
-    return rv;
+    replica_pack_reader_init(&reader, ops->data + completion->offset, ops->size - completion->offset);
+    for (size_t i = 0; rv == 0 && i < RECORDS_MAX && reader.offset < reader.size; i++)
+        rv = replica_op_read(&reader, &op) == 0 ? find_missing(&missing, &op) : REPLICA_E_CORRUPT;
+    if (rv != 0 || completion->missing.failed)
+        return rv != 0 ? rv : REPLICA_E_NOMEM;
+    completion->offset += reader.offset;
+    return completion->offset < ops->size ? REPLICA_E_AGAIN
+                                          : add_missing(&completion->missing, ops, op_count);
+}
+
+void replica_rewind_completion_close(struct replica_rewind_completion *completion)
+{
+    replica_buffer_close(&completion->missing);
+    completion->offset = 0;
 }

@@ -176,8 +176,7 @@ static int load(struct replica_views *views)
     int rv = replica_kv_cursor_open(views->log, &cursor);
     if (rv != 0)
         return rv;
-    for (replica_kv_cursor_seek(cursor, "w", 1);
-         rv == 0 && replica_kv_cursor_valid(cursor) && views->n < REPLICA_VIEWS_MAX;
+    for (replica_kv_cursor_seek(cursor, "w", 1); rv == 0 && replica_kv_cursor_valid(cursor);
          replica_kv_cursor_next(cursor)) {
         const uint8_t *key, *value;
         struct replica_view *view;
@@ -264,7 +263,8 @@ int replica_view_open(struct replica_views *views, const struct replica_view_opt
         (options->label[0] != '\0' &&
          replica_view_find_label(views, &options->volume, options->label) != NULL))
         return REPLICA_E_EXISTS;
-    if (views->n == REPLICA_VIEWS_MAX)
+    /* A rescue holds the only copy of a state, so other views must not crowd it out. Its caller has a limit. */
+    if (views->n >= REPLICA_VIEWS_MAX && (options->flags & REPLICA_VIEW_RESCUE) == 0)
         return REPLICA_E_NOSPACE;
     view = new_view(views);
     if (view == NULL)

@@ -1,6 +1,9 @@
 """All voters are restored from an older copy of their data directories while a cache survives."""
 import json
 import os
+import pathlib
+import re
+import shlex
 import shutil
 import subprocess
 import unittest
@@ -161,6 +164,54 @@ class Restored(unittest.TestCase):
         self.assertEqual(self.files(self.voters[0]), {"kept": b"in the snapshot", "only/moved": b"after the snapshot"})
         self.assertEqual(self.files(self.cache, self.rescued())["own"], b"committed, then lost by the voters")
         self.cache.cli("umount", at)
+
+    @unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1", "needs FUSE: REMORA_FUSE=1")
+    def test_uncommitted_files_of_a_lost_volume_can_be_copied_and_dropped(self):
+        self.begin(voters=1)
+        at, out = os.path.join(self.cluster.directory, "mount"), pathlib.Path(self.cluster.directory, "saved")
+        self.cache.cli("volume", "create", "later")
+        self.cache.cli("mount", "later", at)
+        self.addCleanup(subprocess.run, ["fusermount3", "-uz", at], capture_output=True, check=False)
+        pathlib.Path(at, "one").write_bytes(b"committed")
+        self.cache.cli("commit", at)
+        self.restore()
+        copy = self.rescued("later")
+        self.assertIn(b"still mounted", self.cache.cli("discard", copy, "--yes", check=None).stderr)
+        pathlib.Path(at, "two").write_bytes(b"not committed")
+        pathlib.Path(at, "large").write_bytes(LARGE * 20)
+        said = self.cache.cli("umount", at, check=1).stderr.decode()
+        get_command, discard_command = (shlex.split(command) for command in re.findall("`remora ([^`]*--label[^`]*)`", said))
+        self.cache.kill()
+        self.cache.start()
+
+        self.assertEqual([draft["volume"] for draft in json.loads(self.cache.cli("discard", "--json").stdout)["drafts"]], [copy])
+        self.assertIn(f"remora get {copy} / DIR --label".encode(), self.cache.cli("doctor", check=1).stdout)
+        self.assertIn(b"--label", self.cache.cli("discard", copy, "--yes", check=None).stderr)
+        self.cache.cli(*(str(out) if word == "DIR" else word for word in get_command))
+        self.assertEqual({path.name: path.read_bytes() for path in out.iterdir()},
+                         {"one": b"committed", "two": b"not committed", "large": LARGE * 20})
+        self.cache.cli(*discard_command, "--yes")  # get has left the view as it was
+        self.assertEqual(self.files(self.cache, copy), {"one": b"committed"})
+        self.cache.cli("discard", copy, "--yes")
+        self.assertEqual(self.findings(), [])
+
+    def test_get_copies_what_a_rescued_copy_has(self):
+        self.begin(voters=1)
+        self.diverge()
+        self.put("only/absent", LARGE[1:])
+        self.cache.cli("ls", "v", "/only")
+        self.restore()
+        self.cache.cli("ls", "v")
+        copy, out = self.rescued(), pathlib.Path(self.cluster.directory, "saved")
+        got = self.cache.cli("get", copy, "/only", str(out), "--json", check=1)
+        self.assertRegex(got.stderr, b"only/absent: left out, .*--exclude")
+        self.assertEqual(json.loads(got.stdout)["left_out"], 1)
+        self.assertEqual({path.name: path.read_bytes() for path in out.iterdir()}, {"large": LARGE})
+        for command in (("volume", "verify", copy), ("log", copy), ("mount", copy, str(out / "mount"))):
+            with self.subTest(command=command):
+                said = self.cache.cli(*command, check=1).stderr
+                self.assertIn(b"is a rescued copy", said)
+                self.assertNotIn(b"volume create", said)
 
     @unittest.skipUnless(EARLIER, "needs the program of an earlier release: REMORA_EARLIER")
     def test_voters_of_an_earlier_release(self):

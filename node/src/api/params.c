@@ -1,6 +1,8 @@
 /* Reading what a call was given. Each complaint names the method and the key. */
 #include "api/call.h"
 
+#include "api/rescue.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -240,7 +242,12 @@ struct node_guess api_params_guess_volume(const struct api_call *call, const cha
 static void fail_no_volume(struct api_call *call, const char *name)
 {
     const struct node_guess guess = api_params_guess_volume(call, name);
-    if (was_deleted(call, name))
+    if (api_rescue_named(call, name, strlen(name)) != NULL)
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "%s is a rescued copy, not a volume; `remora ls`, `cat` and `get` read it, and `remora "
+                      "discard` drops it",
+                      name);
+    else if (was_deleted(call, name))
         api_call_fail(call, REPLICA_E_NOTFOUND,
                       "the volume \"%s\" was deleted; `remora volume undelete %s` brings it back", name,
                       name);

@@ -3,6 +3,7 @@
 #include "api/methods.h"
 #include "mount/mount.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,19 +20,67 @@ static const struct replica_view_options *next_rescue(struct api_call *call, siz
     return NULL;
 }
 
-const struct replica_view_options *api_rescue_find(struct api_call *call)
+const struct replica_view_options *api_rescue_named(struct api_call *call, const char *name, size_t n)
 {
     const struct replica_view_options *rescue;
-    struct replica_pack_reader given;
-    const char *name;
-    size_t n, cursor = 0;
-    if (!api_is_own(call) || !api_params_find(call, "volume", &given) ||
-        replica_pack_read_str(&given, GOSSIP_VOLUME_NAME_MAX, &name, &n) != 0 || memchr(name, '.', n) == NULL)
+    size_t cursor = 0;
+    if (!api_is_own(call) || memchr(name, '.', n) == NULL)
         return NULL;
     while ((rescue = next_rescue(call, &cursor)) != NULL)
         if (replica_bytes_compare(rescue->label, strlen(rescue->label), name, n) == 0)
             return rescue;
     return NULL;
+}
+
+const struct replica_view_options *api_rescue_find(struct api_call *call)
+{
+    struct replica_pack_reader given;
+    const char *name;
+    size_t n;
+    if (!api_params_find(call, "volume", &given) ||
+        replica_pack_read_str(&given, GOSSIP_VOLUME_NAME_MAX, &name, &n) != 0)
+        return NULL;
+    return api_rescue_named(call, name, n);
+}
+
+/* Stranded views */
+
+const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
+                                                          const struct replica_view_options *view)
+{
+    const struct replica_view_options *rescue, *newest = NULL;
+    if (view->flags & REPLICA_VIEW_READ_ONLY || view->label[0] == '\0' ||
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &view->volume) != NULL)
+        return NULL;
+    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+        if (replica_id_equal(&rescue->volume, &view->volume) &&
+            (newest == NULL || rescue->snapshot > newest->snapshot))
+            newest = rescue;
+    return newest;
+}
+
+int api_rescue_check_close(struct api_call *call, const struct replica_view_options *view)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; view->flags & REPLICA_VIEW_RESCUE && i < replica_view_table_count(views); i++) {
+        const struct replica_view_options *other =
+            &replica_view_info(replica_view_table_at(views, i))->options;
+        const char *path;
+        if (api_rescue_of_stranded(call, other) != view)
+            continue;
+        path = node_mounts_path(node_get_mounts(api_node(call->api)), &other->id);
+        if (path != NULL)
+            api_call_fail(call, REPLICA_E_BUSY,
+                          "the lost volume of %s is still mounted at %s; unmount that first", view->label,
+                          path);
+        else
+            api_call_fail(call, REPLICA_E_BUSY,
+                          "a view may have files that %s lacks; copy them with `remora get %s / DIR --label "
+                          "\"%s\"`, and drop the view first with `remora discard` and the same --label",
+                          view->label, view->label, other->label);
+        return REPLICA_E_BUSY;
+    }
+    return 0;
 }
 
 /* view.open */
@@ -113,14 +162,23 @@ static void diagnose_drafts(struct api_call *call, const struct replica_id *volu
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
-        if (replica_id_equal(&info->options.volume, volume) &&
-            (info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE))
-            doctor_say(report, "history", DOCTOR_WRONG,
-                       "copy the files out of the mount or view; they are not in the rescued copy",
-                       "%s has changes that cannot be committed, because the cluster has lost its volume",
-                       path != NULL                     ? path
-                       : info->options.label[0] != '\0' ? info->options.label
-                                                        : "a private view");
+        const struct replica_view_options *named;
+        char advice[2 * REPLICA_VIEW_LABEL_MAX + 256] =
+            "copy the files out of the view; they are not in the rescued copy";
+        if (!replica_id_equal(&info->options.volume, volume) ||
+            (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE))
+            continue;
+        named = api_rescue_of_stranded(call, &info->options);
+        if (named != NULL)
+            snprintf(advice, sizeof advice,
+                     "copy the files with `remora get %s / DIR --label \"%s\"`, then drop them with `remora "
+                     "discard` and the same name and --label",
+                     named->label, info->options.label);
+        doctor_say(report, "history", DOCTOR_WRONG, advice,
+                   "%s has changes that cannot be committed, because the cluster has lost its volume",
+                   path != NULL    ? path
+                   : named != NULL ? info->options.label
+                                   : "a private view");
     }
 }
 

@@ -10,6 +10,17 @@
  * answered. */
 const struct replica_view_options *api_rescue_find(struct api_call *call);
 
+/* The rescued copy with that name, borrowed; NULL: there is none, or the caller may not see it. */
+const struct replica_view_options *api_rescue_named(struct api_call *call, const char *name, size_t n);
+
+/* A view of a volume that the cluster has lost is *stranded*: it cannot commit, and is addressed by the name of
+ * a rescued copy and its own label. Returns that copy, borrowed; NULL: the view is not stranded. */
+const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
+                                                          const struct replica_view_options *view);
+
+/* Refuses to close a rescued copy that gives a stranded view its name. 0, or the call is answered. */
+int api_rescue_check_close(struct api_call *call, const struct replica_view_options *view);
+
 /* view.open of a rescued copy: answers the call. */
 void api_rescue_open(struct api_call *call, const struct replica_view_options *rescue);
 

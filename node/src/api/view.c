@@ -41,6 +41,8 @@ void api_view_close(struct api_call *call)
         api_call_fail(call, REPLICA_E_BUSY, "the view is mounted at %s; unmount that first", path);
         return;
     }
+    if (api_rescue_check_close(call, &replica_view_info(view)->options) != 0)
+        return;
     if (replica_view_info(view)->options.flags & REPLICA_VIEW_OWNS) { /* as if its connection had ended */
         api_view_owner_drop(call, &request.view);
         background_sweep(call->api);
@@ -100,13 +102,16 @@ static void pack_drafts(struct api_call *call, struct replica_buffer *out, struc
     api_pack_uint(out, "written_ms", drafts.written_ms);
 }
 
+/* rescue: the rescued copy under whose name the view is listed, or NULL. */
 static void pack_view(struct replica_buffer *out, const struct gossip_control *control,
-                      const struct replica_view_info *info, size_t more_keys)
+                      const struct replica_view_info *info, const struct replica_view_options *rescue,
+                      size_t more_keys)
 {
     const struct gossip_volume *volume = gossip_control_volume(control, &info->options.volume);
-    replica_pack_map(out, 10 + more_keys);
+    replica_pack_map(out, 11 + more_keys);
     api_pack_id(out, "view", &info->options.id);
-    api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
+    api_pack_cstr(out, "volume", rescue != NULL ? rescue->label : volume != NULL ? volume->name : "");
+    api_pack_bool(out, "rescued", rescue != NULL);
     api_pack_cstr(out, "label", info->options.label);
     api_pack_key(out, "sub");
     replica_pack_str(out, info->options.sub.text, info->options.sub.size);
@@ -141,12 +146,15 @@ void api_view_list(struct api_call *call)
     for (at = 0; at < replica_view_table_count(views) && items.size < API_REPLY_MAX; at++) {
         struct replica_view *view = replica_view_table_at(views, at);
         const struct replica_view_info *info = replica_view_info(view);
+        const bool is_rescue = (info->options.flags & REPLICA_VIEW_RESCUE) != 0;
+        const struct replica_view_options *under;
         if ((volume != NULL && !replica_id_equal(&volume->id, &info->options.volume)) ||
             !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
-        if (rescue != NULL ? rescue != &info->options : (info->options.flags & REPLICA_VIEW_RESCUE) != 0)
+        under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);
+        if (rescue != NULL ? rescue != under : is_rescue)
             continue; /* a rescued copy is listed only under its own name */
-        pack_view(&items, control, info, sizes ? 3 : 0);
+        pack_view(&items, control, info, under, sizes ? 3 : 0);
         if (sizes)
             pack_drafts(call, &items, view);
         n++;

@@ -142,6 +142,8 @@ static const struct cli_option GET[] = {
     EXCLUDE_FROM,
     AT,
     LOCAL,
+    {0, "label", CLI_TEXT, "LABEL",
+     "read this view, with its uncommitted changes; `remora discard` lists views"},
     END,
 };
 static const struct cli_option CHECKOUT[] = {

@@ -109,6 +109,7 @@ static void compare(void *context, const struct replica_pack_reader *view)
     cli_result_label(view, "volume", search->state.volume, sizeof search->state.volume);
     cli_result_label(view, "label", search->state.label, sizeof search->state.label);
     search->state.changes = cli_result_number(view, "dirty") + cli_result_bool(view, "pending");
+    search->state.is_rescued = cli_result_bool(view, "rescued");
     search->is_found = true;
 }
 

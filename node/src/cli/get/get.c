@@ -8,6 +8,7 @@
 #include "cli/get/remove.h"
 #include "cli/get/replace.h"
 #include "cli/get/tree.h"
+#include "cli/mount/choice.h"
 #include "cli/output/format.h"
 #include "cli/output/json.h"
 #include "cli/paths/entry.h"
@@ -155,7 +156,7 @@ static int check_target(struct get *get)
 
 /* Fetching */
 
-int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
+int cli_get_try_fetch(struct cli *cli, const char *path, bool recursive)
 {
     struct replica_buffer params;
     struct replica_id view;
@@ -185,7 +186,13 @@ int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
         return 0; /* not all fits into the node's cache at once: each file, or piece, is fetched when it is its turn */
     if (code == REPLICA_E_TOOBIG && cli_flag(cli, "follow-links"))
         return 0; /* The same happens if the links have more targets than the node keeps track of. */
-    return code == 0 ? 0 : cli_call_fail(cli, code, cli_path_shown(path));
+    return code;
+}
+
+int cli_get_fetch(struct cli *cli, const char *path, bool recursive)
+{
+    const int error = cli_get_try_fetch(cli, path, recursive);
+    return error == 0 ? 0 : cli_call_fail(cli, error, cli_path_shown(path));
 }
 
 static bool shows_progress(const struct cli *cli)
@@ -198,6 +205,12 @@ static bool may_exclude(const struct get *get)
     return get->ignore.options.n > 0 || get->ignore.files.n > 0 || get->excluded > 0;
 }
 
+/* A rescued copy lacks the data that this node never fetched, and no other node may have it. */
+static bool is_rescued(const struct get *get)
+{
+    return strstr(get->cli->args.words[0], ".rescued-") != NULL;
+}
+
 static int fetch(struct get *get, uint64_t bytes)
 {
     bool directory = get->entry.kind == REMORA_DIRECTORY;
@@ -205,7 +218,7 @@ static int fetch(struct get *get, uint64_t bytes)
     cli_progress_begin(&get->cli->progress, "fetch", bytes, shows_progress(get->cli));
     cli_progress_file(&get->cli->progress, NULL, 0);
     /* With --exclude, files are fetched one by one, so that those left out are never fetched. */
-    if (!directory || !may_exclude(get))
+    if (!directory || (!may_exclude(get) && !is_rescued(get)))
         code = cli_get_fetch(get->cli, get->entry.path, directory);
     cli_progress_begin(&get->cli->progress, "get", bytes, shows_progress(get->cli));
     return code;
@@ -247,6 +260,7 @@ static void tree_init(struct get *get, struct cli_tree *tree)
     cli_restore_init(&tree->restore, get->cli);
     tree->restore.verify = true;
     tree->ignore = &get->ignore;
+    tree->skips_unavailable = is_rescued(get);
     tree->follows_links = cli_flag(get->cli, "follow-links");
 }
 
@@ -384,7 +398,10 @@ int cli_verb_get(struct cli *cli)
         code = cli_refuse_json(cli);
     if (code == 0)
         code = cli_ignore_init(cli, &get.ignore);
-    if (code == 0)
+    if (code == 0 &&
+        cli_text(cli, "label") != NULL) /* The view is borrowed: closing it would drop its changes. */
+        code = cli_choice_view(cli, cli->args.words[0], NULL);
+    else if (code == 0)
         code = cli_connect_view(cli, cli->args.words[0], REMORA_READ_ONLY);
     if (code == 0)
         code = get_remote(&get, stream);

@@ -1,5 +1,6 @@
 #include "cli/get/tree.h"
 
+#include "cli/get/get.h"
 #include "cli/get/metadata.h"
 #include "cli/get/remove.h"
 #include "cli/get/replace.h"
@@ -246,6 +247,19 @@ static int make(struct cli_tree *tree, const char *path, const struct remora_ent
     return code;
 }
 
+/* Other errors of the fetch are reported when the file is read. */
+static bool leave_out_unavailable(struct cli_tree *tree, const char *path, const struct remora_entry *entry)
+{
+    if (!tree->skips_unavailable || entry->kind != REMORA_FILE ||
+        cli_get_try_fetch(tree->cli, path, false) != REPLICA_E_ABSENT)
+        return false;
+    cli_progress_hide(&tree->cli->progress);
+    cli_warn("%s: left out, because no reachable node has its data; --exclude skips it",
+             cli_path_shown(path));
+    tree->restore.left_out++;
+    return true;
+}
+
 static int write_entry(void *context, enum cli_walk_when when, const char *path,
                        const struct remora_entry *entry)
 {
@@ -262,7 +276,7 @@ static int write_entry(void *context, enum cli_walk_when when, const char *path,
     if (entry->kind == REMORA_SYMLINK && entry->target != NULL)
         warn_of_link(tree, path, entry->target);
     cli_progress_file(&tree->cli->progress, path, entry->size);
-    code = make(tree, path, entry);
+    code = leave_out_unavailable(tree, path, entry) ? 0 : make(tree, path, entry);
     cli_progress_add(&tree->cli->progress, entry->size);
     return code;
 }
@@ -271,7 +285,8 @@ static int write_entry(void *context, enum cli_walk_when when, const char *path,
 static void ask_ahead(void *context, const char *path, const struct remora_entry *entry)
 {
     const struct cli_tree *tree = context;
-    if (!tree->updates && (!entry->has_object || entry->links < 2) && !is_excluded(tree, path, entry))
+    if (!tree->updates && !tree->skips_unavailable && (!entry->has_object || entry->links < 2) &&
+        !is_excluded(tree, path, entry))
         cli_restore_ahead(&tree->restore, path, entry);
 }
 

@@ -26,6 +26,7 @@ struct cli_tree {
     bool follows_links;     /* The targets of symbolic links are written instead of the links. */
     bool updates;           /* most files can be reused */
     struct cli_count count; /* of what was made */
+    bool skips_unavailable; /* Files whose data no node provides are reported and left out. */
     uint64_t excluded;      /* entries that were left out by ignore, each directory as one */
 
     /* private */

@@ -120,6 +120,9 @@ static void consider(void *context, const struct replica_pack_reader *item)
     if (label[0] == '\0' || (choice->label != NULL && strcmp(label, choice->label) != 0) ||
         !read_view(item, &id))
         return;
+    /* Without --label, the name of a rescued copy means the copy itself, which is the only read-only view there. */
+    if (choice->label == NULL && cli_result_bool(item, "rescued") && !cli_result_bool(item, "read_only"))
+        return;
     is_shown = find_mount(choice, &id, path);
     group = is_shown || changes > 0 ? &choice->used : &choice->unused;
     /* What `remora run` mounts is seen by its program only. */

@@ -443,26 +443,31 @@ static int unmount(struct cli *cli, char path[PATH_MAX])
     return code == 0 && mount_point_is_dead(path) ? refuse_unmounting(path) : code;
 }
 
-/* After `--commit manual` the only copy of it is on this node. */
-static void tell_uncommitted(struct cli *cli, const char *path)
+/* After `--commit manual`, or if the cluster has lost the volume, the only copy of the changes is on this node. */
+static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
 {
     struct cli_view_state state;
     if (cli->remora == NULL || cli_view_find(cli->remora, &cli->view, &state) != 0 || state.changes == 0)
         return;
-    cli_warn(
-        "%llu %s written there, and not committed. That is kept on this node, and is there again with the "
-        "next mount of %s at %s; `remora commit %s --label %s` publishes it",
-        (unsigned long long)state.changes, replica_plural(state.changes, "path was", "paths were"),
-        state.volume, path, state.volume, state.label);
+    if (state.is_rescued)
+        cli_warn("the cluster has lost the volume, so the changes cannot be committed. `remora get %s / DIR "
+                 "--label \"%s\"` copies the files, and `remora discard %s --label \"%s\"` drops them",
+                 state.volume, state.label, state.volume, state.label);
+    else if (!failed)
+        cli_warn("%llu %s written there, and not committed. That is kept on this node, and is there again "
+                 "with the "
+                 "next mount of %s at %s; `remora commit %s --label %s` publishes it",
+                 (unsigned long long)state.changes, replica_plural(state.changes, "path was", "paths were"),
+                 state.volume, path, state.volume, state.label);
 }
 
 int cli_verb_umount(struct cli *cli)
 {
     char path[PATH_MAX];
     int code = unmount(cli, path);
-    if (code == 0) {
-        tell_uncommitted(cli, path);
+    if (code == 0 || code == CLI_FAILED)
+        tell_uncommitted(cli, path, code != 0);
+    if (code == 0)
         print_json(cli, NULL, NULL, path);
-    }
     return code;
 }

@@ -24,6 +24,7 @@ VALUES = {
     "keygen --expires": "1d --role cache --from {key}", "wait --volume": "v", "volume create --version": "1",
     "volume create --voters": "1", "volume voters --set": "{name}", "dashboard --hours": "1", "top --interval": "1", "top --sort": "size",
     "ls --local": "", "cat --offset": "1", "cat --length": "1", "put --exclude": "x", "put --exclude-from": "{at}/tree/f", "get --exclude": "x",
+    "get --label": "{label}",
     "get --exclude-from": "{at}/tree/f", "mount --uid": "1", "mount --gid": "1", "mount --commit": "manual", "run --volume": "v:{at}/other", "run --label": "l{n}",
     "log --limit": "1", "commit --label": "{label}", "reload --label": "{label}", "hold --label": "{label}", "discard --label": "{label} v -y",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",

@@ -455,8 +455,7 @@ static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
                  state.volume, state.label, state.volume, state.label);
     else if (!failed)
         cli_warn("%llu %s written there, and not committed. That is kept on this node, and is there again "
-                 "with the "
-                 "next mount of %s at %s; `remora commit %s --label %s` publishes it",
+                 "with the next mount of %s at %s; `remora commit %s --label %s` publishes it",
                  (unsigned long long)state.changes, replica_plural(state.changes, "path was", "paths were"),
                  state.volume, path, state.volume, state.label);
 }

@@ -49,14 +49,19 @@ class Edits:
             raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
         return self._views.setdefault(volume, View(self.socket, volume=volume))
 
-    def commit(self) -> None:
+    def commit(self, only: str | None = None) -> None:
+        """`only` selects one volume."""
         for volume, view in self._views.items():
-            for path in view.commit()["lost"] if view.has_drafts else ():
+            for path in view.commit()["lost"] if view.has_drafts and only in (None, volume) else ():
                 _log.warning(
                     "remora://%s/%s was changed by another writer at the same time, and only the newer version is "
                     "visible; `remora log %s --lost` lists the other version",
                     *(volume, path, volume),
                 )
+
+    def drop(self, volume: str) -> None:
+        """Discards the changes to one volume."""
+        self._views.pop(volume).close()
 
     def close(self) -> None:
         while self._views:
@@ -109,21 +114,30 @@ class Edits:
         if source.volume == target.volume:  # No data is transferred.
             self._change(target, "fs.copy", **{"from": source.path, "to": target.path})
         else:
-            self._transfer(source, entry, target)
+            self._transfer(self, source, entry, target)
         return str(entry["kind"])
 
-    def _transfer(self, source: Place, entry: dict[str, Any], target: Place) -> None:
+    def adopt(self, other: Edits, place: Place) -> None:
+        """Copies a file that `other` has written and not committed."""
+        self.make_directory(Place(place.volume, posixpath.dirname(place.path)))
+        self._transfer(other, *other._find(place), place)
+
+    def _transfer(self, origin: Edits, source: Place, entry: dict[str, Any], target: Place) -> None:
         copy = {key: entry[key] for key in ("kind", "mode", "mtime_ns", "target", "major", "minor") if key in entry}
         copy["path"] = target.path
         if entry["kind"] != "file":
             self._change(target, "fs.put", entries=[copy])
             return
-        with open_reader(self.view(source.volume), source.path, whole=entry["complete"]) as reader:
+        with open_reader(origin.view(source.volume), source.path, whole=entry["complete"]) as reader:
             descriptor = copy_to_disk(b"", reader)
         try:
             self.view(target.volume).call("fs.put", [descriptor], writes=True, entries=[{**copy, "fd": 0}])
         finally:
             os.close(descriptor)
+
+    def rename(self, source: Place, target: Place) -> None:
+        self.make_directory(Place(target.volume, posixpath.dirname(target.path)))
+        self._change(source, "fs.rename", **{"from": source.path, "to": target.path})
 
     def move(self, pairs: Iterable[tuple[Place, Place]], whole: bool) -> None:
         """Moves each source to its target; a directory must precede its entries. With `whole` a directory can be
@@ -141,8 +155,7 @@ class Edits:
         _check_moves(moves)
         for move in moves:
             if move.renames:
-                self.make_directory(Place(move.target.volume, posixpath.dirname(move.target.path)))
-                self._change(move.source, "fs.rename", **{"from": move.source.path, "to": move.target.path})
+                self.rename(move.source, move.target)
             else:
                 self.copy(move.source, move.target, follow=False)
         if any(move.source.volume != move.target.volume for move in moves):

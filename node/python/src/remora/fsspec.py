@@ -18,16 +18,17 @@ from typing import Any
 
 from fsspec.compression import compr  # type: ignore
 from fsspec.core import get_compression  # type: ignore
-from fsspec.spec import AbstractFileSystem  # type: ignore
+from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
 from fsspec.utils import stringify_path  # type: ignore
 
 from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
-from .streams import open_reader
+from .streams import Reader, open_reader
 from .view import View, call, list_volumes
-from .writers import CompressingWriter, Mode, TextWriter, abandoning, callers
+from .wrappers import callers
+from .writers import CompressingWriter, Mode, TextWriter, abandoning
 
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
@@ -40,6 +41,26 @@ def _is_outage(problem: OSError) -> bool:
 def _is_for_pyarrow() -> bool:
     """pyarrow selects the files of a dataset by their type, and silently ignores the type "link"."""
     return any(frame.f_globals.get("__name__") == "pyarrow.fs" for frame in callers())
+
+
+def _is_for_block_cache() -> bool:
+    """`blockcache::` replaces the cache of a file, which must therefore be one of fsspec's own class."""
+    names = ((frame.f_globals.get("__name__"), frame.f_code.co_name) for frame in callers())
+    return ("fsspec.implementations.cached", "_open") in names
+
+
+class _BlockReader(AbstractBufferedFile):  # type: ignore[misc]  # fsspec has no types
+    def __init__(self, fs: RemoraFileSystem, path: str, reader: Reader, block_size: int | None) -> None:
+        self._reader = reader
+        super().__init__(fs, path, block_size=block_size or "default", cache_type="none", size=reader.size)
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        self._reader.seek(start)
+        return self._reader.read(max(0, end - start))
+
+    def close(self) -> None:
+        self._reader.close()
+        super().close()
 
 
 class _WalkFailed(Exception):
@@ -261,7 +282,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         block_size: int | None = None,
         autocommit: bool = True,
         cache_options: dict[str, Any] | None = None,
-        **_options: Any,
+        **options: Any,
     ) -> Any:
         parsed = Mode.parse(mode)
         if parsed.writes:
@@ -272,7 +293,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         if entry["kind"] == "directory":
             raise error_at(errno.EISDIR, self._place(path))
         # A program that reads a few columns of a large table does not need the rest of it on this node.
-        return open_reader(view, found, whole=entry["complete"])
+        reader = open_reader(view, found, whole=entry["complete"])
+        if options.get("cache_type") == "none" and _is_for_block_cache():
+            return _BlockReader(self, path, reader, block_size)
+        return reader
 
     def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
         with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
@@ -365,6 +389,8 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_options: Any) -> None:
         """fsspec copies and then removes the source, including files that it has not copied. This method renames."""
         path1, path2 = _as_text(path1), _as_text(path2)
+        if self._intrans and self._move_in_transaction(path1, path2, maxdepth):
+            return
         if isinstance(path1, list) and isinstance(path2, list):
             if len(path1) != len(path2):
                 raise Invalid(f"cannot move {len(path1)} sources to {len(path2)} targets; pass lists of equal length")
@@ -376,8 +402,21 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:
             pairs, recursive = self._pair_move(path1, path2, maxdepth, listed=False), True
+        for source, _ in pairs if self._intrans else ():
+            if self.transaction.publication.files_at(source):
+                raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
         with Edits(self._socket) as edits:
             edits.move(pairs, whole=isinstance(path1, str) and recursive and maxdepth is None)
+
+    def _move_in_transaction(self, path1: Any, path2: Any, maxdepth: int | None) -> bool:
+        """Moves a path that the transaction has written. The latest commit has an older version of it, or none."""
+        if isinstance(path1, list) or isinstance(path2, list) or maxdepth is not None:
+            return False
+        source, target, publication = self._place(path1), self._place(path2), self.transaction.publication
+        if not source.path or source.volume != target.volume or not publication.files_at(source):
+            return False
+        publication.move(source, target, into=path2.endswith("/") and publication.files_at(source)[0].place == source)
+        return True
 
     def _pair_move(self, path1: str, path2: str, maxdepth: int | None, listed: bool) -> list[tuple[Place, Place]]:
         """Pairs one source. If the paths come from two lists, `path2` is the new path, never the new parent."""

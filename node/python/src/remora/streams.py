@@ -6,16 +6,20 @@ copy. A file that is modified in place, or only partly cached, is accessed throu
 
 from __future__ import annotations
 
+import contextlib
+import errno
 import io
 import os
 import shutil
 import tempfile
+from collections.abc import Iterator
 from typing import IO, Any
 
-from .errors import Invalid
+from .errors import Error, Invalid
 from .view import View
 
 CHUNK = 1 << 20  # The maximum size of one read or write request.
+_TAIL = 4096  # The number of bytes by which a log is recognized after another writer has appended to it.
 
 
 def open_unnamed() -> int:
@@ -110,6 +114,89 @@ class InPlace(io.RawIOBase):
         size = self._at if size is None else size
         self._view.call("fs.set", writes=True, path=self.name, size=size)
         return size
+
+
+class Modified(InPlace):
+    """A file that is open for writing in place.
+
+    Requests address a path, and a reload can put another writer's file there. This object is then stale, and every
+    access fails. A file with uncommitted writes never becomes stale by a reload: the view keeps the draft, and the
+    commit reports the conflict."""
+
+    def __init__(self, view: View, path: str, append: bool) -> None:
+        self.is_stale = False
+        self.must_verify = False
+        self._version: tuple[Any, ...] = ()
+        self._tail: bytes | None = None
+        with view.excluding_reloads():
+            self._view_id = view.attach()[1]
+            super().__init__(view, path, True, append)
+            self._version = self._current_version()
+            view.files.add(self)
+
+    def __del__(self) -> None:
+        """The layer above closes this file."""
+
+    def close(self) -> None:
+        with self._view.excluding_reloads():
+            self._view.files.discard(self)
+        super().close()
+
+    def _current_version(self) -> tuple[Any, ...]:
+        """The stamp is not part of the version, because a commit of this file's own writes changes it."""
+        try:
+            entry = self._view.call("fs.stat", path=self.name)[0]
+        except (FileNotFoundError, NotADirectoryError):
+            return ()
+        return (entry["size"], entry["mtime_ns"]) if entry["kind"] == "file" else ()
+
+    def _read_tail(self) -> bytes:
+        start = max(0, self._version[0] - _TAIL)
+        result, _ = self._view.call("fs.read", path=self.name, offset=start, length=self._version[0] - start)
+        return bytes(result["data"])
+
+    def remember_version(self) -> None:
+        self._verify()
+        if not self.is_stale:
+            version = self._current_version()
+            if version != self._version:
+                self._version, self._tail = version, None
+            if self._append and version and self._tail is None:
+                with contextlib.suppress(OSError):  # The reload does not depend on this file's data.
+                    self._tail = self._read_tail()
+
+    def _verify(self) -> None:
+        view_id = self._view.attach()[1]  # A restart of the node or a fork opens a new view of the latest commit.
+        if not self.is_stale and (self.must_verify or view_id != self._view_id):
+            version = self._current_version()
+            if version != self._version:
+                self.is_stale = not version or self._tail is None or self._tail != self._read_tail()
+        self.must_verify, self._view_id = False, view_id
+
+    @contextlib.contextmanager
+    def _accessing(self) -> Iterator[None]:
+        with self._view.excluding_reloads():
+            self._verify()
+            if self.is_stale:
+                raise Error(errno.ESTALE, f"{self.name} was changed or replaced while it was open; open it again")
+            yield
+
+    @property
+    def size(self) -> int:
+        with self._accessing():
+            return super().size
+
+    def readinto(self, buffer: Any) -> int:
+        with self._accessing():
+            return super().readinto(buffer)
+
+    def write(self, data: Any) -> int:
+        with self._accessing():
+            return super().write(data)
+
+    def truncate(self, size: int | None = None) -> int:
+        with self._accessing():
+            return super().truncate(size)
 
 
 def size_of(raw: Any) -> int:

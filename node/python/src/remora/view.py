@@ -72,6 +72,8 @@ class View:
         self.held = False
         self.options = options
         self._lock = threading.RLock()
+        self.files: weakref.WeakSet[Any] = weakref.WeakSet()  # The open files that are modified in place.
+        self._files_lock = threading.RLock()
         self._pid = os.getpid()
         self._connection: Connection | None = None  # None: the node has no view for us
         self._id = b""
@@ -85,7 +87,7 @@ class View:
 
     def _leave_to_parent(self) -> None:
         if self._pid != os.getpid():
-            self._pid, self._lock = os.getpid(), threading.RLock()
+            self._pid, self._lock, self._files_lock = os.getpid(), threading.RLock(), threading.RLock()
             self._connection, self.held, self._writes_committed = None, False, self._writes
 
     def _forget(self) -> None:
@@ -223,4 +225,19 @@ class View:
         if not self._is_open():
             self.attach()  # which begins with the latest commit
         elif not self.held:
-            self.call("view.reload")
+            self.reload()
+
+    def excluding_reloads(self) -> contextlib.AbstractContextManager[Any]:
+        self._leave_to_parent()
+        return self._files_lock
+
+    def reload(self) -> None:
+        """Moves to the latest commit. An open file becomes stale if its path then leads to other data."""
+        with self.excluding_reloads():
+            for file in list(self.files):
+                file.remember_version()
+            try:
+                self.call("view.reload")
+            finally:
+                for file in list(self.files):
+                    file.must_verify = True

@@ -151,7 +151,7 @@ class Volume:
         """
         for view in self._mounted():
             call(self._socket, "view.reload", view=view)
-        self._view.call("view.reload")
+        self._view.reload()
 
     @contextlib.contextmanager
     def hold(self) -> Iterator[Volume]:
@@ -269,7 +269,10 @@ class Volume:
 
         A written file becomes a draft of this handle when it is closed. Other programs see it after `commit()`;
         without a commit it is discarded when the program ends. In modes `w` and `x`, a `with` block that raises
-        creates no file. Modes `a` and `r+` modify the draft directly, so their writes remain.
+        creates no file. Modes `a` and `r+` modify the draft directly, so their writes remain. If the handle moves to a
+        commit in which another writer has changed such a file, a file with uncommitted changes keeps its data, and
+        `commit()` reports the conflict in `lost`. A file without them fails with ESTALE from then on, except in mode
+        `a` if the other writer has only appended.
 
             with volume.open("model.safetensors", "rb") as file:
                 weights = safetensors.torch.load_file(file.name)
@@ -283,6 +286,8 @@ class Volume:
             return cast("IO[Any]", reader if parsed.binary else io.TextIOWrapper(reader, **text))
         writer = writers.open_writer(writers.Destination(self._view, str(path), parsed))
         with writers.abandoning(writer):
+            if parsed.letter == "a":  # The draft keeps this version of the file in the view through reloads.
+                self._view.call("fs.write", writes=True, path=writer.destination.path, offset=0, data=b"")
             return cast("IO[Any]", writer if parsed.binary else writers.TextWriter(writer, **text))
 
     def _open_reader(self, path: str) -> streams.Reader:

@@ -18,15 +18,19 @@ import contextlib
 import errno
 import gc
 import io
+import logging
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Iterator
-from types import FrameType
 from typing import Any, NamedTuple
 
-from .streams import CHUNK, InPlace, open_unnamed, reader_of, size_of
+from .streams import CHUNK, Modified, open_unnamed, reader_of, size_of
 from .view import View
+from .wrappers import callers, wrappers_of
+
+_log = logging.getLogger("remora")
 
 _MODULES_WITH_LOCKS = (f"{__package__}.connection", f"{__package__}.view")
 _CLOSER = "remora-close"  # The name of a thread that closes a file for the garbage collector.
@@ -70,14 +74,28 @@ class Destination:
             # A new file replaces a symbolic link, as it replaces any other file.
             self.path, self.entry = probe.locate(path, follow=mode.in_place)
 
+    def __str__(self) -> str:
+        return f"remora://{self.view.options['volume']}/{self.path}"
+
+    @property
+    def keeps_writes(self) -> bool:
+        """Whether the data remains if the file is abandoned."""
+        return self.mode.in_place
+
     def put(self, descriptor: int | None = None) -> None:
         """Creates the file with the data of a descriptor, or empty, and creates its parent directories."""
         descriptors = [] if descriptor is None else [descriptor]
         entry = {"path": self.path, "kind": "file", "mode": 0o644, "fd" if descriptors else "size": 0}
         replace = self.mode.letter == "w"
         if self.mode.letter == "x":
-            self.view.refresh()  # Another writer may have created the file since it was opened.
+            self.refresh()  # Another writer may have created the file since it was opened.
         self.view.call("fs.put", descriptors, writes=True, entries=[entry], parents=True, replace=replace)
+        with self.view.excluding_reloads():
+            for file in list(self.view.files):
+                file.is_stale |= replace and file.name == self.path
+
+    def refresh(self) -> None:
+        self.view.refresh()
 
     def is_wanted(self) -> bool:
         """The writer asks this when it is closed, and abandons the file if the result is False."""
@@ -93,6 +111,12 @@ class Destination:
         raise io.UnsupportedOperation("only a file that fsspec has opened has its own commit; call Volume.commit()")
 
 
+def warn_if_silent(kind: type[BaseException], what: object) -> None:
+    """Warns if a block has ended with one of the exceptions for which Python prints no traceback."""
+    if issubclass(kind, (SystemExit, GeneratorExit)):
+        _log.warning("%s is discarded: %s ended its `with` block; leave the block first", what, kind.__name__)
+
+
 def wait_for_dropped_files() -> None:
     """Waits until the files that the garbage collector is closing are in their views."""
     for thread in threading.enumerate():
@@ -100,11 +124,43 @@ def wait_for_dropped_files() -> None:
             thread.join()
 
 
-def callers() -> Iterator[FrameType]:
-    frame: FrameType | None = sys._getframe(1)
-    while frame is not None:
-        yield frame
-        frame = frame.f_back
+def force_close(file: weakref.ref[Any]) -> None:
+    """Closes a file that the program has left open, after the program's wrappers. If a wrapper fails, the file is
+    abandoned. UnknownWrapper leaves the file open."""
+    wrappers = wrappers_of(file)
+    layer = file()
+    if layer is None:
+        return
+    with layer:
+        layer.binary.ignores_close = True  # Some wrappers close the file even if they could not write their data.
+        try:
+            for reference in wrappers:
+                if (wrapper := reference()) is not None:
+                    wrapper.close()
+        finally:
+            layer.binary.ignores_close = False
+
+
+class _Collection:
+    """The garbage collector finalizes the objects of a cycle in any order. A file in a cycle is therefore closed at
+    the end of the collection, when the finalizers of the program's wrappers have written their data."""
+
+    def __init__(self) -> None:
+        self.thread: int | None = None
+        self.dropped: list[_Layer] = []
+        self._current_thread = threading.get_ident  # The last collections run after the modules have been cleared.
+
+    def __call__(self, phase: str, _details: Any) -> None:
+        self.thread = self._current_thread() if phase == "start" else None
+        while self.dropped:
+            file = self.dropped.pop()
+            try:
+                file.close_dropped()
+            except Exception:
+                _log.exception("%s is not published", file.binary.destination)
+
+
+_collection: Any = _Collection()
 
 
 class _Layer:
@@ -134,17 +190,12 @@ class _Layer:
         """Closes the file without flushing it or sending a request, for a forked child or an exiting interpreter."""
         self.binary.raw.close()
 
-    def force_close(self) -> None:
-        """Closes a file that the program has left open, including text that waits in a wrapper of the program."""
-        for wrapper in gc.get_referrers(self):
-            if isinstance(wrapper, io.TextIOWrapper):
-                wrapper.flush()
-        self.close()
-
     def __exit__(self, kind: Any, *_problem: Any) -> None:
         if kind is None:
             self.close()
         else:
+            if not self.closed and not self.binary.destination.keeps_writes and self.binary.pid == os.getpid():
+                warn_if_silent(kind, self.binary.destination)
             self.abandon()
 
     def __del__(self) -> None:
@@ -154,7 +205,13 @@ class _Layer:
             return
         if self.binary.pid != os.getpid() or sys.is_finalizing():
             self.disown()
-        elif any(frame.f_globals.get("__name__") in _MODULES_WITH_LOCKS for frame in callers()):
+        elif _collection.thread == threading.get_ident():
+            _collection.dropped.append(self)
+        else:
+            self.close_dropped()
+
+    def close_dropped(self) -> None:
+        if any(frame.f_globals.get("__name__") in _MODULES_WITH_LOCKS for frame in callers()):
             # The collector has interrupted a request of this thread, and another request would deadlock.
             threading.Thread(target=self.close, name=_CLOSER, daemon=False).start()
         else:
@@ -166,23 +223,21 @@ class _Temporary(io.FileIO):
         """The layer above closes this file."""
 
 
-class _InPlace(InPlace):
-    def __del__(self) -> None:
-        """The layer above closes this file."""
-
-
 class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed` is a property there
     def __init__(self, destination: Destination) -> None:
         mode = destination.mode
         if mode.in_place:
-            raw = _InPlace(destination.view, destination.path, True, mode.letter == "a")
+            raw = Modified(destination.view, destination.path, mode.letter == "a")
             io.BufferedRandom.__init__(self, raw, CHUNK)
         else:
             io.BufferedRandom.__init__(self, _Temporary(open_unnamed(), "w+b"))
         self.destination = destination
         self.pid = os.getpid()
         self.is_abandoned = False
+        self.ignores_close = False
         _in_use.add(destination)
+        if _collection not in gc.callbacks:
+            gc.callbacks.append(_collection)
 
     @property
     def binary(self) -> BinaryWriter:  # type: ignore[override]  # An attribute would be a reference cycle.
@@ -200,7 +255,7 @@ class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed`
         return size_of(self.raw)
 
     def close(self) -> None:
-        if self.closed:
+        if self.closed or self.ignores_close:
             return
         _in_use.discard(self.destination)
         is_wanted = not self.is_abandoned and self.destination.is_wanted()

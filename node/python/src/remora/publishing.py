@@ -175,8 +175,8 @@ class SharedPublication(Publication):
                 if is_mixed or volume in self._moved or any(file.mode.in_place for file in kept.values()):
                     raise Error(
                         errno.ECANCELED,
-                        f"{gone} was committed or discarded alone, but cannot be separated from the transaction's other "
-                        "changes, so they are not published; write that file outside the transaction",
+                        f"{gone} was committed or discarded alone, but cannot be separated from the other changes, "
+                        "so they are not published; write that file outside the transaction",
                     )
                 for place in kept:
                     copies.adopt(self.edits, place)

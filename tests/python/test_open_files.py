@@ -59,12 +59,12 @@ def test_wrappers_finish_before_a_forced_close(fs, v, wrapper, start):
 
 
 def test_wrappers_finish_before_the_collector_closes_a_file(fs, v):
-    cycle = [gzip.GzipFile(fileobj=fs.open(f"{v}/f", "wb"), mode="wb")]
-    cycle[0].write(b"data")
+    cycle = [zipfile.ZipFile(fs.open(f"{v}/f", "wb"), "w")]
+    cycle[0].writestr("a", b"data")
     cycle.append(cycle)
     del cycle
     gc.collect()
-    assert gzip.decompress(fs.cat(f"{v}/f")) == b"data"
+    assert zipfile.ZipFile(io.BytesIO(fs.cat(f"{v}/f"))).read("a") == b"data"
 
 
 OWN_WRAPPER = """

@@ -181,6 +181,8 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
 void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq);
 /* Lock held. The inode has a time that its entry lacks, so it outlives the kernel's memory of it. */
 void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode);
+/* Lock held. A reload may have changed the names of the inode. If it has hard links, no version shows that. */
+void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_inode *inode);
 /* A local change has modified the inode just now; NULL: inodes that are not known yet. The lock may be held. */
 void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode);
 

@@ -176,8 +176,8 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         inode = make(inodes, found, number);
     rv = inode == NULL ? REPLICA_E_NOMEM : inodes_add_name(inodes, parent, text, n, inode);
     parent->users--;
-    if (rv == 0 && found->object != 0)
-        inodes_ctime_add_name(inodes, inode);
+    if (rv == 0)
+        mount_inodes_ctime_relink(inodes, inode);
     if (rv == 0 && old != NULL)
         inodes_lineage_replace(inodes, old, inode);
     if (old != NULL && --old->users == 0 && old != inode)

@@ -63,9 +63,10 @@ static void advance(struct mount_inode *inode, int64_t ctime_ns)
         atomic_store(&inode->ctime_ns, ctime_ns);
 }
 
-void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode)
+void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_inode *inode)
 {
-    advance(inode, last_reload_ns(inodes));
+    if (inode->found.object != 0)
+        advance(inode, last_reload_ns(inodes));
 }
 
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)

@@ -58,8 +58,6 @@ void inodes_lineage_close(struct mount_inodes *inodes, const struct mount_inode 
 /* inodes_ctime.c */
 /* The change time of an inode that is about to be created for this version. */
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found);
-/* A file with hard links has been found under another name, which any reload may have given it. */
-void inodes_ctime_add_name(const struct mount_inodes *inodes, struct mount_inode *inode);
 /* Advances the inode's change time if `found`, which is about to replace inode->found, shows a change. */
 void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode *inode,
                           const struct mount_found *found);

@@ -52,6 +52,8 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     pthread_mutex_lock(&mount->inodes.lock);
     is_looked_up = inode->lookups > 0;
     has_writers = inode->writers > 0;
+    if (!invalidation->is_ahead)
+        mount_inodes_ctime_relink(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_buffer_clear(&invalidation->names);
     mount_inodes_cached_names(&mount->inodes, inode, &invalidation->names);

@@ -49,12 +49,12 @@ static int add_op(void *context, const struct replica_op *op)
     const struct replica_path sub = mount->options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
     struct replica_path below = {"", 0}; /* A change outside the sub-path may be one of its root. */
-    if (op->target == REPLICA_TARGET_OBJECT) {
-        mount_inodes_cached_object(&mount->inodes,
-                                   mount_attributes_hash_object(&mount->origin.volume, &op->object),
-                                   &reload->numbers);
+    const struct replica_id *object = op->target == REPLICA_TARGET_OBJECT ? &op->object : &op->entry.object;
+    if (op->target == REPLICA_TARGET_OBJECT || op->entry.kind == REPLICA_KIND_LINK)
+        mount_inodes_cached_object(
+            &mount->inodes, mount_attributes_hash_object(&mount->origin.volume, object), &reload->numbers);
+    if (op->target == REPLICA_TARGET_OBJECT)
         return 0;
-    }
     if (replica_path_is_below(op->path, sub))
         below = (struct replica_path){op->path.text + skipped, op->path.size - skipped};
     mount_inodes_cached_path(&mount->inodes, below, &reload->numbers);

@@ -16,6 +16,7 @@ from remora import REMORA, Alone, ApiError, Cluster, Node, Threads, free_ports, 
 
 FUSE = os.environ.get("REMORA_FUSE", "1") == "1" and not REFUSED and os.access("/dev/fuse", os.R_OK | os.W_OK)
 
+KERNEL = tuple(int(part) for part in os.uname().release.split(".")[:2])
 DEVICES = "mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3 && mknod -m 666 /dev/urandom c 1 9"  # and no /dev/fuse
 
 
@@ -319,7 +320,7 @@ class Reading(unittest.TestCase):
 
     def is_read_by_the_kernel(self, name, node):
         """A node that is stopped answers nobody."""
-        if tuple(int(part) for part in os.uname().release.split(".")[:2]) < (6, 9):
+        if KERNEL < (6, 9):
             self.skipTest("needs Linux 6.9")
         if subprocess.run(["stat", "-f", "-c", "%T", node.directory], capture_output=True, check=True).stdout == b"overlayfs\n":
             self.skipTest("the kernel does not do that on overlayfs")

@@ -442,7 +442,9 @@ def deviation(call, before, ours, local, memory):
             return "a file is used as a directory"
         if isinstance(ours.error, (IsADirectoryError, NotADirectoryError, FileExistsError)) and memory.tree is None:
             return "a path cannot be both a file and a directory"
-        if name in ("copy", "cp_file") and isinstance(ours.error, remora.Invalid) and isinstance(local.error, shutil.SameFileError):
+        # The local file system copies a list in order, so an earlier pair may fail before it reaches the pair that Remora rejects.
+        is_self_copy = isinstance(local.error, shutil.SameFileError) or local.error and "copied to itself" in str(ours.error)
+        if name in ("copy", "cp_file") and isinstance(ours.error, remora.Invalid) and is_self_copy:
             return "a file is copied to itself"
     return None
 

@@ -135,6 +135,8 @@ class Reload:
     def apply(self) -> None:
         old = self.model.paths
         unshared = [path for path in self.after if self._replaces_hard_link(path)]
+        unspecified = self.unspecified()
+        followed = [path for path, entry in self.after.items() if self._origin(entry) in unspecified]
         for file in self.lost():
             file.is_stale = True
         self._change_names()
@@ -149,6 +151,8 @@ class Reload:
                 parent.has_exact_times = False
         for path in unshared:
             old[path].locks = self.model.paths[path].locks = None
+        for path in followed:
+            self.model.paths[path].locks = None
 
     def _change_names(self) -> None:
         root = self.model.root

@@ -96,8 +96,8 @@ static void clear_range(struct mount_locks *locks, struct mount_lock *wanted, st
             continue;
         }
         held->last = range.first - 1;
-        if (tail.last >
-            range.last) { /* It had the whole range inside, so the owner has no other lock there. */
+        /* A lock that had the whole range inside was the owner's only one there. */
+        if (tail.last > range.last) {
             insert_lock(locks, *spare, &tail);
             *spare = NULL;
             return;

@@ -32,7 +32,6 @@ void mount_stale_report(const struct node_mount *mount, struct mount_inode *inod
     if (!atomic_exchange(&inode->is_reported, true))
         node_log(NODE_LOG_WARNING, "write_stale",
                  "path=\"%s\" inode=%llu text=\"a write failed with ESTALE because a reload has replaced or "
-                 "removed "
-                 "the open file; the program must open the file again\"",
+                 "removed the open file; the program must open the file again\"",
                  mount->path, (unsigned long long)inode->number);
 }

@@ -97,10 +97,12 @@ sys.stdin.read()
         seen = []
 
         def is_blocked():
-            self.assertIsNone(process.poll())
+            if process.poll() is not None:
+                return True
             seen.append((status(process, "State"), status(process, "voluntary_ctxt_switches")))
             return seen[-1][0] in "SD" and seen[-4:] == [seen[-1]] * 4
         wait_for("the program waits", is_blocked)
+        self.assertIsNone(process.returncode)
 
     def assert_did_not_time_out(self, clock):
         """A read that began first and then succeeded shows that the other requests did not end by their timeout."""
@@ -151,10 +153,12 @@ sys.stdin.read()
         files = {name: os.urandom(100000) for name in (*reads, "written", "killed", "interrupted")}
         self.mount(files)
         write = "check(libc.write(fd, b'x', 1))"
+        programs = {name: (self.start(name, statement, number, is_held=True), number) for name, (statement, number) in reads.items()}
+        for name, number in (("written", signal.SIGALRM), ("killed", signal.SIGALRM), ("interrupted", signal.SIGINT)):
+            programs[name] = (self.start(name, write, number, is_held=True), number)
         with paused(self.voter):
-            programs = {name: (self.start(name, statement, number), number) for name, (statement, number) in reads.items()}
-            programs.update({name: (self.start(name, write, signal.SIGALRM), signal.SIGALRM) for name in ("written", "killed")})
-            programs["interrupted"] = (self.start("interrupted", write, signal.SIGINT), signal.SIGINT)
+            for process, _ in programs.values():
+                process.stdin.close()
             for process, number in programs.values():
                 self.wait_blocked(process)
                 process.send_signal(number)
@@ -175,10 +179,12 @@ sys.stdin.read()
         self.cache.start(prefix=["unshare", "--pid", "--fork"]).wait_cluster()
         files = {name: os.urandom(100000) for name in ("written", "mapped", "clock")}
         self.mount(files)
+        clock = self.start("clock", "direct()", is_held=True)
+        reader = self.start("mapped", "os.write(1, fault())", signal.SIGALRM, is_held=True)
+        writer = self.start("written", "os.write(fd, b'x')", is_held=True)
         with paused(self.voter):
-            clock = self.start("clock", "direct()")
-            reader = self.start("mapped", "os.write(1, fault())", signal.SIGALRM)
-            writer = self.start("written", "os.write(fd, b'x')")
+            for process in (clock, reader, writer):
+                process.stdin.close()
             for process, number in ((reader, signal.SIGALRM), (writer, signal.SIGKILL)):
                 self.wait_blocked(process)
                 process.send_signal(number)

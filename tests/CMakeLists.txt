@@ -211,8 +211,10 @@ foreach(test ${ALL_TESTS})
     set_tests_properties(${test} PROPERTIES COST 100)
   endif()
   set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT "REMORA_TEST_SLOW=${SLOW}" ${SUPPRESSIONS})
-  if(test MATCHES "^(unit|sim)\\.") # with REMORA_COVERAGE each program's counts are added to a file of its own
-    set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT "LLVM_PROFILE_FILE=${PROJECT_BINARY_DIR}/profiles/%m.profraw")
+  # With REMORA_COVERAGE each test has a profile of its own. %m alone is not enough: programs that link the same objects in a different order
+  # have the same signature, and the counts of all but the first are lost.
+  if(test MATCHES "^(unit|sim)\\.")
+    set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT "LLVM_PROFILE_FILE=${PROJECT_BINARY_DIR}/profiles/${test}-%m.profraw")
   else()
     set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT "LLVM_PROFILE_FILE=/dev/null")
   endif()

@@ -112,6 +112,20 @@ class OpenFiles(TwoNodes):
         self.assertEqual(self.published("second"), b"new")
         self.assertEqual(os.stat(self.path("second")).st_mode & 0o777, 0o600)
 
+    def test_a_rename_to_a_name_that_a_reload_has_freed_leaves_its_former_file_linked(self):
+        write(self.path("log"), b"1")
+        os.link(self.path("log"), self.path("freed"))
+        fd = self.open("log", os.O_WRONLY | os.O_APPEND)
+        self.commit()
+        self.other.cli("rm", self.volume, "/freed")
+        self.reload()
+        write(self.path("new"), b"new")
+        os.rename(self.path("new"), self.path("freed"))
+        os.write(fd, b"2")
+        os.fsync(fd)
+        self.commit()
+        self.assertEqual((self.published("log"), self.published("freed")), (b"12", b"new"))
+
     def test_changes_to_a_replaced_file_fail_and_leave_the_new_one_alone(self):
         self.put("f", b"old")
         self.reload()

@@ -28,7 +28,7 @@ struct mount_edit {
     unsigned flags; /* of rename, setattr, setxattr */
     struct stat status;
     bool sets_mtime, takes_acl;
-    bool has_other_names;                  /* The file that loses its name has further hard links. */
+    bool takes_last_name;                  /* The inode that the table has under the name has no other one. */
     void (*then)(void *context, int code); /* of mount_change_drop_privileges */
     void *context;
     char text[REPLICA_PATH_MAX + 1], new_text[REPLICA_PATH_MAX + 1];

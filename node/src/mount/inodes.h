@@ -202,10 +202,13 @@ void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_ino
 /* link(2): the inode gets one more name there. Without memory the kernel looks it up anew. */
 void mount_inodes_names_link(struct mount_inodes *inodes, struct mount_inode *inode,
                              struct mount_inode *parent, const char *name);
+/* Whether the table has that name, and its inode is the file that was found. */
+bool mount_inodes_names_denotes(struct mount_inodes *inodes, const struct mount_inode *parent,
+                                const char *name, const struct mount_found *found);
 /* What a rename does with the file that had the new name. */
 enum mount_target {
     MOUNT_TARGET_UNLINKED, /* That was its last name. */
-    MOUNT_TARGET_LINKED,   /* It has other names in the volume. */
+    MOUNT_TARGET_LINKED,   /* It may have other names in the volume. */
     MOUNT_TARGET_EXCHANGED,
 };
 /* rename(2): the inode goes on under another name. Errors: NOMEM: then the old name is gone, and the kernel looks it

@@ -23,6 +23,18 @@ bool mount_inodes_names_next(struct mount_inodes *inodes, struct mount_inode *in
     return tried < n;
 }
 
+bool mount_inodes_names_denotes(struct mount_inodes *inodes, const struct mount_inode *parent,
+                                const char *text, const struct mount_found *found)
+{
+    const struct mount_name *name;
+    bool denotes;
+    pthread_mutex_lock(&inodes->lock);
+    name = inodes_tables_find_name(inodes, parent, text, strlen(text));
+    denotes = name != NULL && inodes_bind_is_same(name->inode, found);
+    pthread_mutex_unlock(&inodes->lock);
+    return denotes;
+}
+
 /* Lock held. A stale inode stays stale: the name that goes was no longer its own. */
 static void lose_name(struct mount_inodes *inodes, struct mount_inode *inode, bool was_last)
 {

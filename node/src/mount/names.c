@@ -244,6 +244,15 @@ void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, 
 
 /* Removing */
 
+/* The table may still have the name for a file that a reload has taken it from, and that lives on under other names. */
+static bool is_last_name(const struct mount_edit *edit, const struct mount_inode *parent, const char *name,
+                         struct replica_path path, const struct replica_version *there)
+{
+    struct mount_found found;
+    mount_attributes_of_version(edit->mount, path, there, &found);
+    return there->links <= 1 && mount_inodes_names_denotes(&edit->mount->inodes, parent, name, &found);
+}
+
 static int take_away(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct replica_version there;
@@ -255,7 +264,7 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
     replica_version_init(&there);
     rv = replica_view_lookup(view, path, &there);
     is_directory = rv == 0 && there.entry.kind == REPLICA_KIND_DIRECTORY;
-    edit->has_other_names = rv == 0 && there.links > 1;
+    edit->takes_last_name = rv == 0 && is_last_name(edit, edit->parent, edit->name, path, &there);
     replica_version_close(&there);
     if (rv != 0)
         return rv;
@@ -266,7 +275,7 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
 
 static void apply_removal(struct mount_edit *edit)
 {
-    mount_inodes_names_remove(&edit->mount->inodes, edit->parent, edit->name, !edit->has_other_names);
+    mount_inodes_names_remove(&edit->mount->inodes, edit->parent, edit->name, edit->takes_last_name);
     touch(edit->mount, edit->parent);
 }
 
@@ -314,7 +323,7 @@ static int rename_in(struct mount_edit *edit, struct replica_view *view, struct 
     }
     replica_version_init(&there);
     rv = replica_view_lookup(view, to, &there);
-    edit->has_other_names = rv == 0 && there.links > 1;
+    edit->takes_last_name = rv == 0 && is_last_name(edit, edit->target, edit->new_name, to, &there);
     replica_version_close(&there);
     if (edit->flags & RENAME_NOREPLACE && rv != REPLICA_E_NOTFOUND)
         return rv == 0 ? REPLICA_E_EXISTS : rv;
@@ -326,8 +335,8 @@ static void apply_rename(struct mount_edit *edit)
 {
     struct node_mount *mount = edit->mount;
     const enum mount_target target = edit->flags & RENAME_EXCHANGE ? MOUNT_TARGET_EXCHANGED
-                                     : edit->has_other_names       ? MOUNT_TARGET_LINKED
-                                                                   : MOUNT_TARGET_UNLINKED;
+                                     : edit->takes_last_name       ? MOUNT_TARGET_UNLINKED
+                                                                   : MOUNT_TARGET_LINKED;
     (void)mount_inodes_names_move(&mount->inodes, edit->parent, edit->name, edit->target, edit->new_name,
                                   target);
     touch(mount, edit->parent);

@@ -6,7 +6,9 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from remora import Cluster, Node, Threads, free_ports, scratch, wait_for
 from test_mount import DEVICES, FUSE, mounted
@@ -32,8 +34,8 @@ def paused(node):
         node.resume()
 
 
-def status(process, key):
-    with open(f"/proc/{process.pid}/status") as file:
+def status(task, key):
+    with open(f"/proc/{task}/status") as file:
         return next(line.split()[1] for line in file if line.startswith(f"{key}:"))
 
 
@@ -92,17 +94,20 @@ sys.stdin.read()
         self.assertEqual(process.stdout.readline(), b"\n")
         return process
 
-    def wait_blocked(self, process):
-        """The same system call or fault has kept the process asleep over several scans."""
+    def signal_when_blocked(self, programs):
+        """Sends each program its signal once the same system call or fault has kept all of them asleep over several scans."""
         seen = []
 
-        def is_blocked():
-            if process.poll() is not None:
-                return True
-            seen.append((status(process, "State"), status(process, "voluntary_ctxt_switches")))
-            return seen[-1][0] in "SD" and seen[-4:] == [seen[-1]] * 4
-        wait_for("the program waits", is_blocked)
-        self.assertIsNone(process.returncode)
+        def have_ended():
+            return [process.returncode for process, _ in programs if process.poll() is not None]
+
+        def are_blocked():
+            seen.append([(status(process.pid, "State"), status(process.pid, "voluntary_ctxt_switches")) for process, _ in programs])
+            return all(state in "SD" for state, _ in seen[-1]) and seen[-4:] == [seen[-1]] * 4
+        wait_for("the programs wait", lambda: have_ended() or are_blocked())
+        self.assertEqual(have_ended(), [])
+        for process, number in programs:
+            process.send_signal(number)
 
     def assert_did_not_time_out(self, clock):
         """A read that began first and then succeeded shows that the other requests did not end by their timeout."""
@@ -112,13 +117,15 @@ sys.stdin.read()
         files = {f"cold-{i}": os.urandom(100000) for i in range(32)}
         self.mount({**files, "cached": (cached := os.urandom(MIB))})
         self.cache.cli("cat", "v", "/cached")  # It is now in the node's cache, but not in the kernel's.
-        with paused(self.voter):
-            readers = [self.stack.enter_context(subprocess.Popen(["cmp", os.path.join(self.path, name), name],
-                                                                 cwd=os.path.join(self.voter.directory, "source"))) for name in files]
-            wait_for("all readers wait", lambda: all(status(reader, "State") == "D" for reader in readers))
+        # The readers are threads, because a slow machine does not start so many processes before the first read times out.
+        tasks = []
+        with ThreadPoolExecutor(len(files), initializer=lambda: tasks.append(threading.get_native_id())) as pool, paused(self.voter):
+            readers = [pool.submit(read, os.path.join(self.path, name)) for name in files]
+            wait_for("all readers wait", lambda: any(reader.done() for reader in readers)
+                     or [status(task, "State") for task in tasks] == ["D"] * len(files))
             self.assertEqual(read(os.path.join(self.path, "cached")), cached)
-            self.assertEqual([reader.poll() for reader in readers], [None] * len(readers))
-        self.assertEqual([reader.wait() for reader in readers], [0] * len(readers))
+            self.assertFalse(any(reader.done() for reader in readers))
+        self.assertEqual([reader.result() for reader in readers], list(files.values()))
 
     def test_a_fatal_signal_ends_every_wait_and_changes_nothing(self):
         statements = {"append": "os.lseek(fd, 0, os.SEEK_END); os.write(fd, b'x')", "write": "os.pwrite(fd, b'x', 5)",
@@ -135,9 +142,7 @@ sys.stdin.read()
         with open(os.path.join(self.path, "new"), "wb"), paused(self.voter):
             for process in (clock, *(process for process, _ in programs)):
                 process.stdin.close()
-            for process, number in programs:
-                self.wait_blocked(process)
-                process.send_signal(number)
+            self.signal_when_blocked(programs)
             for process, number in programs:
                 self.assertEqual(process.wait(), -number)
         self.assert_did_not_time_out(clock)
@@ -159,9 +164,7 @@ sys.stdin.read()
         with paused(self.voter):
             for process, _ in programs.values():
                 process.stdin.close()
-            for process, number in programs.values():
-                self.wait_blocked(process)
-                process.send_signal(number)
+            self.signal_when_blocked(programs.values())
             # The node polls all requests together, so it has now seen the earlier signals too.
             self.assertEqual(programs["interrupted"][0].wait(), errno.EINTR)
             programs["killed"][0].kill()  # The kernel sends no second interrupt for this signal.
@@ -185,9 +188,7 @@ sys.stdin.read()
         with paused(self.voter):
             for process in (clock, reader, writer):
                 process.stdin.close()
-            for process, number in ((reader, signal.SIGALRM), (writer, signal.SIGKILL)):
-                self.wait_blocked(process)
-                process.send_signal(number)
+            self.signal_when_blocked(((reader, signal.SIGALRM), (writer, signal.SIGKILL)))
             self.assertEqual(writer.wait(), -signal.SIGKILL)
         self.assert_did_not_time_out(clock)
         self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))

@@ -280,6 +280,21 @@ class Reloads(TwoNodes):
                     self.assertEqual({os.stat(self.path(name)).st_size for name in replaced}, {generation})
                     self.assertEqual({os.stat(self.path(name)).st_mtime_ns for name in dated}, {generation})
 
+    def test_a_directory_gets_the_mtime_that_was_set_also_if_it_is_read_during_the_reload(self):
+        other = self.enterContext(mounted(self.other, self.volume, "--commit", "manual", name=f"other-{self.volume}"))
+        os.mkdir(os.path.join(other, "d"))
+
+        def look(stop):
+            while not stop.is_set():
+                os.path.exists(self.path("d"))
+        with Threads(look):
+            for seconds in range(1, scale(40, 1000)):
+                os.utime(os.path.join(other, "d"), (seconds, seconds))
+                os.utime(other, (seconds, seconds))
+                self.other.cli("commit", other)
+                self.reload()
+                self.assertEqual([os.stat(path).st_mtime for path in (self.top, self.path("d"))], [seconds] * 2)
+
     def test_a_reload_of_more_commits_than_are_read_checks_every_name(self):
         self.put("d/changed", b"old")
         self.put("d/inner/f", b"")

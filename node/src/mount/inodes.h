@@ -91,7 +91,8 @@ struct mount_inode {
     /* … and when one last came or went by a reload, and the time that the directory's own entry had then. Once that has
      * another time, it says itself how new the directory is */
     int64_t reloaded_ns, reloaded_from_ns;
-    uint64_t lock_key; /* Locks with the same key conflict (inodes_lineage.c). */
+    uint64_t mtime_move; /* mount_inodes.move when found.mtime_ns last changed */
+    uint64_t lock_key;   /* Locks with the same key conflict (inodes_lineage.c). */
     struct mount_lineage *elder_of, *newest_of;
     struct node_file *file; /* while anybody has it open */
     /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
@@ -129,6 +130,7 @@ struct mount_inodes {
     struct mount_reloaded
         reloads[MOUNT_RELOADS_MAX]; /* oldest first; the first is the mount's initial snapshot */
     size_t reloads_n;
+    uint64_t move;         /* While a reload moves the view: the last picture before that. Otherwise 0. */
     bool records_outdated; /* inodes_cached.c */
     struct replica_buffer outdated;
     /* Inodes with times that exist only here. Each has one user more, until a newer one takes its place. */
@@ -172,6 +174,9 @@ int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inod
 /* Others have changed what is at path, as a reload tells: the directory that it is in is as new as that, unless its own entry
  * says when it was changed. path NULL: it may have been anything. */
 void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path);
+/* Brackets a reload, from before its view moves until its paths have been reported with the function above. A directory whose
+ * mtime the reload itself has set keeps that time, even if a thread finds it before the report. */
+void mount_inodes_names_reloading(struct mount_inodes *inodes, bool is_moving);
 /* A picture is there for all to read, before anybody is told of the change that it shows. */
 void mount_inodes_published(struct mount_inodes *inodes, uint64_t picture);
 /* From the newest picture on, the inode's bytes are those of a new draft, whose hash is `bytes`. */

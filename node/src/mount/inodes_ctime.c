@@ -94,5 +94,7 @@ void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode 
         found->links != before->links || found->xattrs != before->xattrs ||
         (found->mtime_ns != before->mtime_ns && !inode->is_mtime_moving))
         advance(inode, inodes_ctime_first(inodes, found));
+    if (found->mtime_ns != before->mtime_ns)
+        inode->mtime_move = inodes->move;
     inode->is_mtime_moving = found->draft;
 }

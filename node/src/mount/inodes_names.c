@@ -176,13 +176,20 @@ struct mount_inode *mount_inodes_find(struct mount_inodes *inodes, struct replic
     return inode;
 }
 
-static void reload(struct mount_inode *directory, int64_t now_ns)
+void mount_inodes_names_reloading(struct mount_inodes *inodes, bool is_moving)
+{
+    pthread_mutex_lock(&inodes->lock);
+    inodes->move = is_moving ? inodes->newest : 0;
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+static void reload(const struct mount_inodes *inodes, struct mount_inode *directory, int64_t now_ns)
 {
     if (directory->found.kind != REPLICA_KIND_DIRECTORY)
         return;
     directory->ctime_ns = now_ns;
     directory->reloaded_from_ns = directory->found.mtime_ns;
-    directory->reloaded_ns = now_ns;
+    directory->reloaded_ns = inodes->move != 0 && directory->mtime_move == inodes->move ? 0 : now_ns;
 }
 
 void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path)
@@ -197,9 +204,9 @@ void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct repli
     }
     for (size_t i = 0; path == NULL && i < inodes->buckets; i++)
         for (struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
-            reload(inode, now_ns);
+            reload(inodes, inode, now_ns);
     if (directory != NULL) {
-        reload(directory, now_ns);
+        reload(inodes, directory, now_ns);
         mount_inodes_ctime_retain(inodes, directory);
     }
     pthread_mutex_unlock(&inodes->lock);

@@ -178,6 +178,7 @@ static void end_reload(struct mount_reload *reload, int code, const uint8_t *res
     mount_cache_begin_change(mount);
     mount_cache_end_change(mount, reload->is_everything ? NULL : &reload->numbers);
     answer_caller(reload, code, result, n, true);
+    mount_inodes_names_reloading(&mount->inodes, false);
     mount_cache_end_change(mount, &NO_INODES);
     mount->reloads = reload->next;
     prepare_next(mount);
@@ -201,6 +202,7 @@ static void move_view(void *context)
                                                 .up_to = &reload->target};
     assert(reload->state == RELOAD_PREPARING);
     reload->state = RELOAD_MOVING;
+    mount_inodes_names_reloading(&mount->inodes, true);
     if (is_wanted(reload))
         node_request(mount->node, &request, on_moved, reload);
     else

@@ -10,7 +10,7 @@ import time
 import unittest
 
 from disks import REFUSED, Disk
-from remora import LONG, Cluster, Node, Threads, free_ports, scratch, wait_for
+from remora import LONG, REMORA, Cluster, Node, Threads, free_ports, scratch, wait_for
 from test_mount import FUSE, mounted
 from test_mount_writing import alone, read, write
 
@@ -35,10 +35,13 @@ class Trouble(unittest.TestCase):
     def test_a_mount_goes_though_its_node_is_stopped(self):
         with alone() as (node, top):
             write(os.path.join(top, "f"), b"kept")
-            with Threads(*self.write_all_the_time(top)):
+            # The command's process starts first. Later it would inherit the writers' files, and closing those waits for the node.
+            command = ["sh", "-c", 'cat; exec "$@"', "sh", REMORA, "umount", top, "--timeout", "1", "--socket", node.socket]
+            with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as umount, Threads(*self.write_all_the_time(top)):
                 node.pause()
                 try:
-                    self.assertIn(b"does not answer", node.cli("umount", top, "--timeout", "1").stderr)
+                    self.assertIn(b"does not answer", umount.communicate()[1])
+                    self.assertEqual(umount.returncode, 0)
                 finally:
                     node.resume()
             wait_for("its files are closed", lambda: node.cli("mount", "v", top, check=None).returncode == 0)

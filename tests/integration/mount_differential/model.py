@@ -76,6 +76,7 @@ class Reload:
         self.model, self.copy = model, copy
         self.origins = {file: model.paths[path] for path, file in copy.paths.items()}  # The local file that each copy was made from.
         self.copied_ctimes_ns = {file: file.status().st_ctime_ns for file in copy.paths.values()}
+        self.copied_paths = set(copy.paths)
         self.before: Tree = {}
         self.after: Tree = {}
         self.kept: dict[Inode, File] = {}  # The local files that survive, by their inodes in `after`.
@@ -148,6 +149,10 @@ class Reload:
         for path, theirs in self.copy.paths.items():  # A directory shows the time at which a change to one of its entries was reloaded.
             parent = self.model.paths.get(os.path.dirname(path))
             if parent is not None and self.copied_ctimes_ns.get(theirs) != theirs.status().st_ctime_ns:
+                parent.has_exact_times = False
+        for path in self.copied_paths - self.copy.paths.keys():  # That includes the removal of an entry that an uncommitted change keeps.
+            parent = self.model.paths.get(os.path.dirname(path))
+            if parent is not None and path in self.model.paths:
                 parent.has_exact_times = False
         for path in unshared:
             old[path].locks = self.model.paths[path].locks = None

@@ -151,7 +151,7 @@ enum gossip_peer_event_kind {
     /* view, draft, size: became content (or inline bytes), or code. may_exceed: if there is no space, the store
      * can take it beyond its limit */
     GOSSIP_PEER_EVENT_SETTLED,
-    GOSSIP_PEER_EVENT_PIECE,      /* source, content, piece, bytes, code */
+    GOSSIP_PEER_EVENT_PIECE,      /* source, content, piece, following, bytes, code */
     GOSSIP_PEER_EVENT_UPLOADED,   /* source: the receiver, content, piece, bytes, code */
     GOSSIP_PEER_EVENT_RESOLVED,   /* endpoints of the --join names, resolved anew */
     GOSSIP_PEER_EVENT_MAP_SYNCED, /* the map kv is durable as of when the update's map_mark was taken */
@@ -185,6 +185,7 @@ struct gossip_peer_event {
     struct replica_id source;
     struct replica_content_id content;
     struct replica_piece piece;
+    uint32_t following; /* Further chunks of the run that were written with `piece`; 0 unless code is 0. */
     uint64_t bytes;
     int code;
     const char *const *endpoints;

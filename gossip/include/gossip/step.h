@@ -79,11 +79,18 @@ struct gossip_answer {
     bool final; /* false: progress, more will follow */
 };
 
-/* Sends one verified piece of a content to a peer over the data channel. */
+/* Chunks in one run: the most that one request, one upload and one PIECE event cover. */
+#define GOSSIP_RUN_MAX 64
+/* Uploads of one node at a time. A run occupies one connection, and so one core at each end. */
+#define GOSSIP_UPLOADS_MAX 64
+
+/* Sends a verified piece of a content, or a run of chunks, to a peer. One UPLOADED event ends the whole upload. */
 struct gossip_upload {
     struct replica_id to;
     struct replica_content_id content;
     struct replica_piece piece;
+    /* Chunks that follow `piece` in the same run, below GOSSIP_RUN_MAX. Only a peer that knows runs asks for any. */
+    uint32_t following;
 };
 
 /* Makes a view's frozen draft a content; comes back as a SETTLED event. */

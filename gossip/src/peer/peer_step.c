@@ -98,6 +98,7 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
                                    .source = event->source,
                                    .content = event->content,
                                    .piece = event->piece,
+                                   .following = event->following,
                                    .code = event->code,
                                    .bytes = event->bytes};
     if (note != NULL) {

@@ -1,11 +1,8 @@
 /* fanout: one node has a content, and many want it at once. Runs the shipped swarm (gossip/swarm.h) on every
  * node, over links that are shaped in both directions, and reports how near it comes to the lower bound.
  *
- * What is real: the engine, its messages, and what a TCP link does to them. A connection takes bytes from its
- * node before they have left, and takes none back (the socket's buffer); receivers whose link is full hold up
- * their senders; control messages have connections of their own, so they overtake what is queued for a data
- * connection, but not what already waits at the link. What is not: contents have no bytes and nothing is
- * hashed, so a run costs no more than its messages. Processors and disks count as fast enough.
+ * The swarm and its messages are real. Links, TCP connections, threads, cores and disks are modelled
+ * (docs/simulation.md). Contents have no bytes: the work on a byte is charged to a core and never done.
  *
  * A run is a function of its options: the same ones give the same result, to the last message. */
 #ifndef SIM_FANOUT_FANOUT_H
@@ -13,8 +10,27 @@
 
 #include "gossip/swarm.h"
 
-#define FANOUT_NODES_MAX 20000
-#define FANOUT_STEPS     20 /* of the curve that tells a node's progress */
+#define FANOUT_NODES_MAX     20000
+#define FANOUT_FILES_MAX     1000
+#define FANOUT_TENSOR_CHUNKS 16
+#define FANOUT_STEPS         20 /* of the curve that tells a node's progress */
+
+/* CPU time that a node spends. costs.c has the measured values. */
+struct fanout_costs {
+    /* Milliseconds per GiB, on the thread of a bulk connection. */
+    uint32_t send;    /* Read, encrypt and send. */
+    uint32_t receive; /* Receive and decrypt. */
+    uint32_t store;   /* Hash and write. */
+    uint32_t locked;  /* The part of `store` that holds the file's inode lock. */
+    /* Microseconds, on the single threads. */
+    uint32_t step;      /* The loop, for each event of the swarm. */
+    uint32_t post;      /* The loop, for each message or upload that it hands to another thread. */
+    uint32_t transport; /* ZeroMQ and the transport's threads, for each message, at each end. */
+};
+extern const struct fanout_costs FANOUT_COSTS_MEASURED;
+
+/* Applies a list such as "send=900,step=20". Returns false if a name or a number is invalid. */
+bool fanout_costs_parse(const char *text, struct fanout_costs *costs);
 
 struct fanout_options {
     uint64_t seed;
@@ -32,9 +48,25 @@ struct fanout_options {
     uint32_t older;      /* percent of the nodes that know no turns, as the first versions */
     bool sequential;     /* nodes read in order, as fast as their link, what has arrived */
     uint32_t leave;      /* percent of the nodes that read only the first chunk */
+    bool mounted;        /* Readers read through a mount, which prefetches, and not as `remora cat`. */
+    bool
+        mapped; /* Nodes read tensors of FANOUT_TENSOR_CHUNKS, each node in its own random order, through a mount. */
+    uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
+    uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
+    uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */
+    uint64_t window;          /* The largest TCP window of a connection, in bytes. */
+    uint32_t connections;     /* The most connections to one peer; 0: derived from `cores`, as in a node. */
+    uint32_t cores;           /* Of each machine; 0: CPU time is free. */
+    bool one_machine;         /* All nodes share one machine's cores and disk. */
+    uint64_t disk_write;      /* Bytes per second; 0: unlimited. */
+    uint64_t disk_read;       /* Likewise, for the seed. The other nodes send from the page cache. */
+    struct fanout_costs costs;
     struct gossip_swarm_options swarm;
 };
 void fanout_options_default(struct fanout_options *options);
+
+/* Bytes per second of each zone's link to the others. */
+double fanout_options_zone_rate(const struct fanout_options *options);
 
 /* One node's share. Times are in seconds since the run began. */
 struct fanout_node {
@@ -44,6 +76,9 @@ struct fanout_node {
     double joined_s, done_s; /* done: it has everything; a reader: it has read everything */
     double stalled_s;        /* without any bytes coming; a reader: stood still after its first chunk */
     uint64_t received, duplicate, sent; /* bytes of chunks */
+    uint64_t
+        in_flight_max; /* The most bytes that peers were uploading to it and that it had not yet written. */
+    double loop_s, transport_s, bulk_s; /* CPU time, by thread. */
     float progress_s[FANOUT_STEPS + 1]; /* when it had i / FANOUT_STEPS of the chunks; 0: never */
 };
 
@@ -70,6 +105,10 @@ struct fanout_summary {
     double seed, duplicate;      /* bytes that the seed sent, and that came twice (mean), over the size */
     double stalled, stalled_max; /* mean and most, over size / rate */
     double zone;                 /* most bytes into a zone over the size; 0: one zone */
+    double messages_per_mib;     /* Control messages of all nodes per MiB delivered. */
+    double single_s_per_gib;     /* CPU time of the busiest node's single threads per GiB of the size. */
+    double cpu_s_per_gib;        /* CPU time of all nodes per GiB delivered. */
+    uint64_t in_flight_max;      /* Of any one node. */
 };
 void fanout_result_summarize(const struct fanout_options *options, const struct fanout_result *result,
                              struct fanout_summary *ret_summary);

@@ -1,70 +1,138 @@
-/* Somebody who reads a file from its beginning to its end while it arrives, as `remora cat` does: a chunk at
- * a time is asked for if it is missing, and told of if it is here (node/src/files). */
+/* An application that reads the files while they arrive, at the rate of its link. It reads them one after the other, or
+ * their tensors in a random order. The swarm gets the events that node/src/files issues for such reads: WANT_RANGE for a
+ * missing chunk, and WAS_READ for a chunk that was present.
+ * A mount also prefetches for a sequential reader, with a second WANT_RANGE. */
 #include "fanout/inside.h"
 
-enum { TOKEN_MISSING = 1, TOKEN_PRESENT };
+/* As in node/src/files/file_ahead.c. */
+#define AHEAD_CHUNKS    16
+#define IN_ORDER_CHUNKS 4
 
-static void tell(struct fan *fan, uint32_t node, uint64_t token)
+/* TOKEN_AHEAD is followed by one token per further file. */
+enum { TOKEN_MISSING = 1, TOKEN_PRESENT, TOKEN_AHEAD };
+
+struct reader_file {
+    uint32_t read_to; /* The chunk after the last one that was read. */
+    bool prefetching;
+};
+
+static void shuffle_extents(struct fan *fan, struct reader *reader)
 {
-    struct gossip_swarm_event event = {.kind = token == TOKEN_MISSING ? GOSSIP_SWARM_EVENT_WANT_RANGE
-                                                                      : GOSSIP_SWARM_EVENT_WAS_READ,
-                                       .volume = fan->volume,
-                                       .content = fan->content,
-                                       .first = fan->nodes[node].cursor,
-                                       .count = 1,
-                                       .token = token};
-    fanout_run_step(fan, node, &event);
+    for (uint32_t n = reader->extents_n; n > 1; n--) {
+        struct extent *other = &reader->extents[gossip_random_below(&fan->random, n)],
+                      last = reader->extents[n - 1];
+        reader->extents[n - 1] = *other;
+        *other = last;
+    }
 }
 
-static void wait(struct fan *fan, uint32_t node)
+void reader_init(struct fan *fan, uint32_t node)
+{
+    const struct store *store = &fan->nodes[node].store;
+    struct reader *reader = &fan->nodes[node].reader;
+    uint32_t length = fan->options->mapped ? FANOUT_TENSOR_CHUNKS : store->chunks;
+    reader->files = fanout_run_calloc(store->files_n, sizeof *reader->files);
+    reader->extents = fanout_run_calloc(store->chunks / length + store->files_n, sizeof *reader->extents);
+    for (uint32_t file = 0; file < store->files_n; file++)
+        for (uint32_t first = 0; first < store->files[file].chunks; first += length)
+            reader->extents[reader->extents_n++] =
+                (struct extent){.file = (uint16_t)file,
+                                .first = first,
+                                .end = (uint32_t)smaller(first + length, store->files[file].chunks)};
+    if (fan->options->mapped)
+        shuffle_extents(fan, reader);
+    if (fan->result->nodes[node].left) {
+        reader->extents_n = 1;
+        reader->extents[0].end = reader->extents[0].first + 1;
+    }
+    reader->cursor = reader->extents[0].first;
+}
+
+void reader_close(struct reader *reader)
+{
+    free(reader->extents);
+    free(reader->files);
+}
+
+static void tell_swarm(struct fan *fan, uint32_t node, uint16_t file, uint32_t first, uint32_t count,
+                       uint64_t token)
+{
+    happenings_push(&fan->queue, &(struct happening){.kind = token == TOKEN_PRESENT ? HAPPENING_WAS_READ
+                                                                                    : HAPPENING_WANT_RANGE,
+                                                     .at_ns = fan->now_ns,
+                                                     .node = node,
+                                                     .file = file,
+                                                     .piece.index = first,
+                                                     .following = count - 1,
+                                                     .token = token});
+}
+
+static void prefetch(struct fan *fan, uint32_t node, uint16_t number)
+{
+    const struct store_file *file = &fan->nodes[node].store.files[number];
+    struct reader *reader = &fan->nodes[node].reader;
+    struct reader_file *state = &reader->files[number];
+    uint32_t first = reader->cursor + 1, end = (uint32_t)smaller(first + AHEAD_CHUNKS, file->chunks),
+             missing = first;
+    if (state->prefetching || reader->cursor + IN_ORDER_CHUNKS < state->read_to ||
+        reader->cursor > state->read_to + IN_ORDER_CHUNKS)
+        return;
+    while (missing < end && store_has_chunk(file, missing))
+        missing++;
+    if (missing == end)
+        return;
+    state->prefetching = true;
+    tell_swarm(fan, node, number, first, end - first, (uint64_t)TOKEN_AHEAD + number);
+}
+
+static void read_chunk(struct fan *fan, uint32_t node)
 {
     struct fan_node *self = &fan->nodes[node];
-    self->waiting = true;
-    self->waiting_ns = fan->now_ns;
-    tell(fan, node, TOKEN_MISSING);
-}
-
-static void read_next(struct fan *fan, uint32_t node)
-{
-    struct fan_node *self = &fan->nodes[node];
-    uint32_t size;
-    if (self->cursor == self->store.chunks || (self->cursor > 0 && fan->result->nodes[node].left)) {
-        fanout_run_finished(fan, node);
+    struct reader *reader = &self->reader;
+    uint16_t number = reader->extents[reader->extent].file;
+    const struct store_file *file = &self->store.files[number];
+    double ns = replica_merkle_chunk_size(file->id.length, reader->cursor) * self->down.ns_per_unit;
+    if (!store_has_chunk(file, reader->cursor)) {
+        reader->waiting = true;
+        reader->waiting_ns = fan->now_ns;
+        tell_swarm(fan, node, number, reader->cursor, 1, TOKEN_MISSING);
+        if (fan->options->mounted || fan->options->mapped)
+            prefetch(fan, node, number);
         return;
     }
-    if (!store_has_chunk(&self->store, self->cursor)) {
-        wait(fan, node);
-        return;
-    }
-    tell(fan, node, TOKEN_PRESENT);
-    size = replica_merkle_chunk_size(fan->content.length, self->cursor);
-    self->reading = true;
-    happenings_push(&fan->queue, &(struct happening){
-                                     .kind = HAPPENING_READ,
-                                     .at_ns = fan->now_ns + (uint64_t)((double)size * self->down.ns_per_byte),
-                                     .node = node});
+    if (file->present < file->chunks)
+        tell_swarm(fan, node, number, reader->cursor, 1, TOKEN_PRESENT);
+    reader->reading = reader->started = true;
+    reader->files[number].read_to = reader->cursor + 1;
+    happenings_push(
+        &fan->queue,
+        &(struct happening){.kind = HAPPENING_READ, .at_ns = fan->now_ns + (uint64_t)ns, .node = node});
 }
 
-void reader_begin(struct fan *fan, uint32_t node)
-{
-    read_next(fan, node);
-}
-
-/* Within a step: what follows from it is a happening of its own. */
+/* This runs within a step, so the reader continues in a happening of its own. */
 void reader_answered(struct fan *fan, uint32_t node, const struct gossip_answer *answer)
 {
-    if (answer->final && answer->token == TOKEN_MISSING)
+    if (!answer->final)
+        return;
+    if (answer->token >= TOKEN_AHEAD)
+        fan->nodes[node].reader.files[answer->token - TOKEN_AHEAD].prefetching = false;
+    else if (answer->token == TOKEN_MISSING)
         happenings_push(&fan->queue,
                         &(struct happening){.kind = HAPPENING_READ, .at_ns = fan->now_ns, .node = node});
 }
 
 void reader_go_on(struct fan *fan, uint32_t node)
 {
-    struct fan_node *self = &fan->nodes[node];
-    if (self->waiting && self->cursor > 0)
-        fan->result->nodes[node].stalled_s += (double)(fan->now_ns - self->waiting_ns) / NS_PER_S;
-    if (self->reading)
-        self->cursor++;
-    self->reading = self->waiting = false;
-    read_next(fan, node);
+    struct reader *reader = &fan->nodes[node].reader;
+    if (reader->waiting && reader->started)
+        fan->result->nodes[node].stalled_s += (double)(fan->now_ns - reader->waiting_ns) / NS_PER_S;
+    if (reader->reading && ++reader->cursor == reader->extents[reader->extent].end) {
+        if (++reader->extent == reader->extents_n) {
+            fanout_run_finished(fan, node);
+            return;
+        }
+        reader->cursor = reader->extents[reader->extent].first;
+    }
+    reader->reading = reader->waiting = false;
+    read_chunk(fan, node);
 }

@@ -1,6 +1,8 @@
 /* What a run came to, beside what no schedule can do better. */
 #include "fanout/inside.h"
 
+#include <math.h>
+
 /* How often the holders of a piece can double before n more have it. */
 static uint32_t doublings(size_t n)
 {
@@ -18,8 +20,9 @@ double fanout_result_bound_s(const struct fanout_options *options, const struct 
     uint32_t chunks = replica_merkle_chunks(options->size),
              inside = doublings(options->nodes / options->zones);
     double chunk_s = (double)options->size / (double)options->rate / chunks;
-    if (node->zone != 0 && options->between < 100)
-        return chunk_s * (100.0 / options->between * (chunks + doublings(options->zones - 1)) + inside);
+    double slowdown = (double)options->rate / fanout_options_zone_rate(options);
+    if (node->zone != 0 && slowdown > 1)
+        return chunk_s * (slowdown * (chunks + doublings(options->zones - 1)) + inside);
     return chunk_s * (node->slow ? 10 : 1) * (chunks + inside);
 }
 
@@ -32,6 +35,24 @@ static int compare(const void *a, const void *b)
 static bool counts(const struct fanout_node *node)
 {
     return !node->crashed && !node->slow && !node->left;
+}
+
+static void summarize_costs(const struct fanout_options *options, const struct fanout_result *result,
+                            struct fanout_summary *summary)
+{
+    double delivered = 0, cpu_s = 0;
+    for (size_t i = 0; i < result->nodes_n; i++) {
+        const struct fanout_node *node = &result->nodes[i];
+        double single_s = node->loop_s + node->transport_s;
+        delivered += (double)(node->received - node->duplicate);
+        cpu_s += single_s + node->bulk_s;
+        summary->single_s_per_gib = fmax(summary->single_s_per_gib, single_s * GIB / (double)options->size);
+        summary->in_flight_max = larger(summary->in_flight_max, node->in_flight_max);
+    }
+    if (delivered > 0) {
+        summary->messages_per_mib = (double)result->messages * MIB / delivered;
+        summary->cpu_s_per_gib = cpu_s * GIB / delivered;
+    }
 }
 
 void fanout_result_summarize(const struct fanout_options *options, const struct fanout_result *result,
@@ -67,5 +88,6 @@ void fanout_result_summarize(const struct fanout_options *options, const struct 
     qsort(ratios, ret_summary->complete, sizeof *ratios, compare);
     if (ret_summary->complete > 0)
         ret_summary->median = ratios[ret_summary->complete / 2];
+    summarize_costs(options, result, ret_summary);
     free(ratios);
 }

@@ -1,10 +1,8 @@
-/* The nodes: each has the shipped engine, and a shell around it as gossip/step.h asks for it. */
+/* A simulation from start to end: it creates the nodes, lets them join and crash, and processes the happenings. */
 #include "fanout/inside.h"
 
-#include "replica/error.h"
-
-#define IDLE_MS     600000 /* nothing arrives anywhere: nothing will */
-#define DETECTED_MS 10000  /* until membership knows that a node has ended */
+#define IDLE_MS     600000 /* If nothing arrives anywhere for this long, nothing will. */
+#define DETECTED_MS 10000  /* Until membership has detected a crash. */
 
 void *fanout_run_calloc(size_t n, size_t size)
 {
@@ -20,97 +18,23 @@ void fanout_options_default(struct fanout_options *options)
         .seed = 1,
         .nodes = 31,
         .size = (uint64_t)1 << 30,
+        .files = 1,
         .rate = 12500000,
-        .socket = (uint64_t)128 << 10, /* what the bulk channel leaves in a socket */
+        .socket = (uint64_t)128 << 10, /* The bulk channel's TCP_NOTSENT_LOWAT. */
+        .window = (uint64_t)3 << 20, /* Half of tcp_rmem's 6 MiB in Linux 5 and 6.1; tcp_wmem allows 4 MiB. */
         .latency_us = 200,
         .zones = 1,
         .between = 10,
+        .cores = 64,
+        .costs = FANOUT_COSTS_MEASURED,
     };
     gossip_swarm_options_default(&options->swarm);
 }
 
-/* What the engine asks about volumes: there is one, the seed votes for it, and everybody may read it. */
-
-static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
+double fanout_options_zone_rate(const struct fanout_options *options)
 {
-    const struct fan *fan = context;
-    (void)volume;
-    (void)max;
-    ret[0] = fan->nodes[0].id;
-    return 1;
-}
-
-static bool may_read(void *context, const struct replica_id *volume, const struct gossip_principal *principal)
-{
-    (void)context;
-    (void)volume;
-    (void)principal;
-    return true;
-}
-
-static bool belongs(void *context, const struct replica_id *volume, const struct replica_content_id *content)
-{
-    const struct fan *fan = context;
-    (void)volume;
-    return replica_content_id_equal(content, &fan->content);
-}
-
-/* Ids begin with the node's number: found without a table. */
-static uint32_t number_of(const struct replica_id *id)
-{
-    return (uint32_t)id->bytes[0] << 24 | (uint32_t)id->bytes[1] << 16 | (uint32_t)id->bytes[2] << 8 |
-           id->bytes[3];
-}
-
-static uint64_t zone(void *context, const struct replica_id *store)
-{
-    const struct fan *fan = context;
-    return fan->result->nodes[number_of(store)].zone;
-}
-
-/* Stepping */
-
-static uint32_t piece_size(const struct fan *fan, struct replica_piece piece)
-{
-    if (piece.kind == REPLICA_PIECE_CHUNK)
-        return replica_merkle_chunk_size(fan->content.length, piece.index);
-    if (piece.kind == REPLICA_PIECE_PAGE)
-        return replica_merkle_page_chunks(fan->content.length, piece.index) * REPLICA_HASH_SIZE;
-    return replica_merkle_pages(fan->content.length) * REPLICA_HASH_SIZE;
-}
-
-static void carry_out(struct fan *fan, uint32_t node)
-{
-    const struct gossip_update *update = &fan->update;
-    struct fan_node *self = &fan->nodes[node];
-    uint64_t wake_ns = update->wake_ms == UINT64_MAX ? UINT64_MAX : update->wake_ms * NS_PER_MS;
-    for (size_t i = 0; i < update->sends_n; i++)
-        wire_message(fan, node, number_of(&update->sends[i].to), update->sends[i].type,
-                     update->bytes.data + update->sends[i].offset, update->sends[i].size);
-    for (size_t i = 0; i < update->uploads_n; i++)
-        wire_upload(fan, node, number_of(&update->uploads[i].to), update->uploads[i].piece,
-                    piece_size(fan, update->uploads[i].piece));
-    for (size_t i = 0; i < update->answers_n; i++)
-        reader_answered(fan, node, &update->answers[i]);
-    if (wake_ns < fan->now_ns + NS_PER_MS)
-        wake_ns = fan->now_ns + NS_PER_MS;
-    if (wake_ns >= self->wake_ns)
-        return;
-    self->wake_ns = wake_ns;
-    happenings_push(&fan->queue,
-                    &(struct happening){.kind = HAPPENING_TIMER, .at_ns = wake_ns, .node = node});
-}
-
-void fanout_run_step(struct fan *fan, uint32_t node, struct gossip_swarm_event *event)
-{
-    event->time.now_ms = event->time.wall_ms = fan->now_ns / NS_PER_MS;
-    do {
-        gossip_update_clear(&fan->update);
-        if (gossip_swarm_step(fan->nodes[node].swarm, event, &fan->update) == REPLICA_E_NOMEM)
-            abort();
-        carry_out(fan, node);
-        event->kind = GOSSIP_SWARM_EVENT_TIMER;
-    } while (fan->update.again);
+    return options->zone_rate > 0 ? (double)options->zone_rate
+                                  : (double)options->rate * options->between / 100;
 }
 
 void fanout_run_finished(struct fan *fan, uint32_t node)
@@ -123,27 +47,25 @@ void fanout_run_finished(struct fan *fan, uint32_t node)
     fan->unfinished--;
 }
 
-/* What happens */
+/* Happenings */
 
 static void join(struct fan *fan, uint32_t node)
 {
-    struct gossip_swarm_event event = {
-        .kind = GOSSIP_SWARM_EVENT_WANT, .volume = fan->volume, .content = fan->content};
     fan->nodes[node].joined = true;
     fan->nodes[node].arrived_ns = fan->now_ns;
-    if (fan->options->sequential || fan->result->nodes[node].left)
-        reader_begin(fan, node);
-    else
-        fanout_run_step(fan, node, &event);
+    if (fan->options->sequential || fan->options->mapped || fan->result->nodes[node].left) {
+        reader_init(fan, node);
+        reader_go_on(fan, node);
+    } else {
+        loop_want_all(fan, node);
+    }
 }
 
 static void crash(struct fan *fan, uint32_t node)
 {
-    if (fan->nodes[node].dead)
-        return;
     fan->nodes[node].dead = true;
     fan->result->nodes[node].crashed = true;
-    wire_break(fan, node);
+    pairs_break(fan, node);
     if (!fan->result->nodes[node].complete)
         fan->unfinished--;
     happenings_push(&fan->queue, &(struct happening){.kind = HAPPENING_DEAD,
@@ -151,168 +73,81 @@ static void crash(struct fan *fan, uint32_t node)
                                                      .node = node});
 }
 
-static void tell_dead(struct fan *fan, uint32_t node)
-{
-    for (uint32_t i = 0; i < fan->nodes_n; i++) {
-        struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_MEMBER_DEAD,
-                                           .source = fan->nodes[node].id};
-        if (!fan->nodes[i].dead && fan->nodes[i].joined)
-            fanout_run_step(fan, i, &event);
-    }
-}
-
-/* Time without any piece counts once it is longer than taking turns among all sources explains. */
-static void count_pause(struct fan *fan, uint32_t node)
-{
-    struct fan_node *self = &fan->nodes[node];
-    uint64_t pause_ns = fan->now_ns - self->arrived_ns;
-    double patience_ns = self->down.ns_per_byte * GOSSIP_SWARM_SOURCES_MAX * (double)REPLICA_CHUNK_SIZE;
-    if (!fan->options->sequential && (double)pause_ns > patience_ns)
-        fan->result->nodes[node].stalled_s += ((double)pause_ns - patience_ns) / NS_PER_S;
-    self->arrived_ns = fan->now_ns;
-}
-
-static void count_chunk(struct fan *fan, const struct happening *happening, bool known)
-{
-    const struct store *store = &fan->nodes[happening->node].store;
-    struct fanout_node *figures = &fan->result->nodes[happening->node];
-    size_t step = (size_t)store->present * FANOUT_STEPS / store->chunks;
-    figures->received += happening->size;
-    fan->result->nodes[happening->from].sent += happening->size;
-    if (known)
-        figures->duplicate += happening->size;
-    if (fan->result->pairs != NULL)
-        fan->result->pairs[happening->from * fan->nodes_n + happening->node] += happening->size;
-    for (; step > 0 && figures->progress_s[step] == 0; step--)
-        figures->progress_s[step] = (float)((double)fan->now_ns / NS_PER_S);
-}
-
-static void take_piece(struct fan *fan, const struct happening *happening)
-{
-    struct fan_node *self = &fan->nodes[happening->node];
-    struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_PIECE,
-                                       .source = fan->nodes[happening->from].id,
-                                       .content = fan->content,
-                                       .piece = happening->piece,
-                                       .bytes = happening->size};
-    bool known;
-    event.code = store_take(&self->store, happening->piece, &known);
-    if (happening->piece.kind == REPLICA_PIECE_CHUNK)
-        count_chunk(fan, happening, known);
-    if (!known) {
-        count_pause(fan, happening->node);
-        fan->progress_ns = fan->now_ns;
-    }
-    fanout_run_step(fan, happening->node, &event);
-    if (!fan->options->sequential && self->store.present == self->store.chunks)
-        fanout_run_finished(fan, happening->node);
-}
-
-static void take_message(struct fan *fan, const struct happening *happening)
-{
-    struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_MESSAGE,
-                                       .message = {.from = &fan->nodes[happening->from].principal,
-                                                   .type = happening->type,
-                                                   .payload = happening->data,
-                                                   .size = happening->size}};
-    fanout_run_step(fan, happening->node, &event);
-}
-
-static void take_uploaded(struct fan *fan, const struct happening *happening)
-{
-    struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_UPLOADED,
-                                       .source = fan->nodes[happening->from].id,
-                                       .content = fan->content,
-                                       .piece = happening->piece,
-                                       .bytes = happening->size,
-                                       .code = happening->code};
-    fanout_run_step(fan, happening->node, &event);
-}
-
-static void wake(struct fan *fan, const struct happening *happening)
-{
-    struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_TIMER};
-    if (fan->nodes[happening->node].wake_ns != happening->at_ns)
-        return; /* an earlier one took its place */
-    fan->nodes[happening->node].wake_ns = UINT64_MAX;
-    fanout_run_step(fan, happening->node, &event);
-}
-
 static void happen(struct fan *fan, const struct happening *happening)
 {
-    bool dead = fan->nodes[happening->node].dead;
     switch ((enum happening_kind)happening->kind) {
-    case HAPPENING_SENT:
-        wire_sent(fan, happening);
-        return;
-    case HAPPENING_LEFT:
-        wire_left(fan, happening);
-        return;
-    case HAPPENING_ENTERED:
-        wire_entered(fan, happening);
-        return;
-    case HAPPENING_PASSED:
-        wire_passed(fan, happening);
-        return;
+    case HAPPENING_JOIN:
+        join(fan, happening->node);
+        break;
+    case HAPPENING_CRASH:
+        crash(fan, happening->node);
+        break;
     case HAPPENING_DEAD:
-        tell_dead(fan, happening->node);
-        return;
+        loop_tell_dead(fan, happening->node);
+        break;
+    case HAPPENING_READ:
+        if (!fan->nodes[happening->node].dead)
+            reader_go_on(fan, happening->node);
+        break;
+    case HAPPENING_OPENED:
+        sender_opened(fan, happening->data);
+        break;
+    case HAPPENING_WRITTEN:
+        receiver_written(fan, happening->data);
+        break;
+    case HAPPENING_DEPARTED:
+    case HAPPENING_RESUME:
+    case HAPPENING_UPLINK:
+    case HAPPENING_DOWNLINK:
+    case HAPPENING_LEFT:
+    case HAPPENING_ENTERED:
+        wire_handle(fan, happening);
+        break;
+    case HAPPENING_TIMER:
     case HAPPENING_MESSAGE:
-        if (!dead)
-            take_message(fan, happening);
-        free(happening->data);
-        return;
-    default:
+    case HAPPENING_UPLOADED:
+    case HAPPENING_PIECE:
+    case HAPPENING_WANT_RANGE:
+    case HAPPENING_WAS_READ:
+        loop_handle(fan, happening);
         break;
     }
-    if (dead)
-        return;
-    if (happening->kind == HAPPENING_JOIN)
-        join(fan, happening->node);
-    else if (happening->kind == HAPPENING_CRASH)
-        crash(fan, happening->node);
-    else if (happening->kind == HAPPENING_PIECE)
-        take_piece(fan, happening);
-    else if (happening->kind == HAPPENING_UPLOADED)
-        take_uploaded(fan, happening);
-    else if (happening->kind == HAPPENING_READ)
-        reader_go_on(fan, happening->node);
-    else
-        wake(fan, happening);
 }
 
-/* Beginning and end */
+/* Setting up and cleaning up */
+
+/* Splits the size at chunk boundaries. */
+static void make_contents(struct fan *fan)
+{
+    const struct fanout_options *options = fan->options;
+    uint64_t chunks = replica_merkle_chunks(options->size), offset = 0;
+    fan->contents = fanout_run_calloc(options->files, sizeof *fan->contents);
+    for (uint32_t i = 0; i < options->files; i++) {
+        uint64_t end = smaller(options->size, chunks * (i + 1) / options->files * REPLICA_CHUNK_SIZE);
+        store_make_id(&fan->random, (uint16_t)i, end - offset, &fan->contents[i]);
+        offset = end;
+    }
+}
 
 static void make_node(struct fan *fan, uint32_t node)
 {
     const struct fanout_options *options = fan->options;
     struct fan_node *self = &fan->nodes[node];
     struct fanout_node *figures = &fan->result->nodes[node];
-    struct gossip_swarm_directory directory = {
-        .context = fan, .holders = holders, .may_read = may_read, .belongs = belongs, .zone = zone};
-    struct gossip_swarm_options swarm = options->swarm;
-    double ns_per_byte = (double)NS_PER_S / (double)options->rate;
+    bool turns = options->swarm.turns;
     gossip_random_id(&fan->random, &self->id);
-    for (int i = 0; i < 4; i++)
-        self->id.bytes[i] = (uint8_t)(node >> (24 - 8 * i));
-    self->principal =
-        (struct gossip_principal){.store = self->id, .role = GOSSIP_ROLE_CACHE, .every_volume = true};
-    self->wake_ns = UINT64_MAX;
-    figures->zone = node % options->zones;
+    self->zone = figures->zone = node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
-    self->up.ns_per_byte = self->down.ns_per_byte = figures->slow ? 10 * ns_per_byte : ns_per_byte;
-    store_init(&self->store, &fan->content, node == 0);
-    /* The seed, too. Without any nothing is drawn, so that other runs stay the same. */
+    store_init(&self->store, fan->contents, options->files, node == 0);
+    /* An option that is off draws no random number, so that it does not change other simulations. */
     if (options->older > 0)
-        swarm.turns = gossip_random_below(&fan->random, 100) >= options->older;
+        turns = gossip_random_below(&fan->random, 100) >= options->older;
     if (options->leave > 0)
         figures->left = node > 0 && gossip_random_below(&fan->random, 100) < options->leave;
-    if (gossip_swarm_new(&swarm, &self->store.contents, NULL, &directory, &self->id,
-                         gossip_random_next(&fan->random), &self->swarm) != 0)
-        abort();
+    loop_init(fan, node, turns);
 }
 
-/* When it comes, and whether it goes. */
+/* Decides when the node joins, and whether it crashes. */
 static void plan_node(struct fan *fan, uint32_t node)
 {
     const struct fanout_options *options = fan->options;
@@ -328,18 +163,13 @@ static void plan_node(struct fan *fan, uint32_t node)
 
 static void begin(struct fan *fan)
 {
-    const struct fanout_options *options = fan->options;
-    gossip_random_init(&fan->random, options->seed, 0);
+    gossip_random_init(&fan->random, fan->options->seed, 0);
     gossip_random_id(&fan->random, &fan->volume);
-    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++)
-        fan->content.root[i] = (uint8_t)gossip_random_next(&fan->random);
-    fan->content.length = options->size;
-    fan->zones = fanout_run_calloc(options->zones, sizeof *fan->zones);
-    for (uint32_t i = 0; i < options->zones; i++)
-        fan->zones[i].in.ns_per_byte = fan->zones[i].out.ns_per_byte =
-            100.0 / options->between * (double)NS_PER_S / (double)options->rate;
+    make_contents(fan);
     for (uint32_t i = 0; i < fan->nodes_n; i++)
         make_node(fan, i);
+    wire_init(fan);
+    cpu_init(fan);
     fan->nodes[0].joined = true;
     fan->result->nodes[0].complete = true;
     fan->unfinished = fan->nodes_n - 1;
@@ -350,15 +180,17 @@ static void begin(struct fan *fan)
 static void end(struct fan *fan)
 {
     for (uint32_t i = 1; i < fan->options->zones; i++)
-        if (fan->zones[i].bytes_in > fan->result->zone_bytes_max)
-            fan->result->zone_bytes_max = fan->zones[i].bytes_in;
+        fan->result->zone_bytes_max = larger(fan->result->zone_bytes_max, fan->zones[i].bytes_in);
     for (uint32_t i = 0; i < fan->nodes_n; i++) {
         gossip_swarm_destroy(&fan->nodes[i].swarm);
         store_close(&fan->nodes[i].store);
+        reader_close(&fan->nodes[i].reader);
     }
-    wire_close(fan);
+    pairs_close(fan);
     happenings_close(&fan->queue);
     gossip_update_close(&fan->update);
+    free(fan->contents);
+    free(fan->machines);
     free(fan->nodes);
     free(fan->zones);
 }

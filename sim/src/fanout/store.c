@@ -1,7 +1,9 @@
-/* A store that holds one content, and of that only which pieces are there. */
+/* A store that records which pieces of its files are present, and holds no bytes. */
 #include "fanout/inside.h"
 
 #include "replica/error.h"
+
+#include <assert.h>
 
 static bool bit(const uint64_t *bits, uint32_t index)
 {
@@ -13,35 +15,63 @@ static void set_bit(uint64_t *bits, uint32_t index)
     bits[index / 64] |= (uint64_t)1 << (index % 64);
 }
 
+void store_make_id(struct gossip_random *random, uint16_t file, uint64_t length,
+                   struct replica_content_id *ret_id)
+{
+    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++)
+        ret_id->root[i] = (uint8_t)gossip_random_next(random);
+    ret_id->root[REPLICA_HASH_SIZE - 2] = (uint8_t)(file >> 8);
+    ret_id->root[REPLICA_HASH_SIZE - 1] = (uint8_t)file;
+    ret_id->length = length;
+}
+
+uint16_t store_file_number(const struct replica_content_id *id)
+{
+    return (uint16_t)(id->root[REPLICA_HASH_SIZE - 2] << 8 | id->root[REPLICA_HASH_SIZE - 1]);
+}
+
+uint32_t store_piece_size(const struct replica_content_id *id, struct replica_piece piece)
+{
+    if (piece.kind == REPLICA_PIECE_CHUNK)
+        return replica_merkle_chunk_size(id->length, piece.index);
+    if (piece.kind == REPLICA_PIECE_PAGE)
+        return replica_merkle_page_chunks(id->length, piece.index) * REPLICA_HASH_SIZE;
+    return replica_merkle_pages(id->length) * REPLICA_HASH_SIZE;
+}
+
+static struct store_file *file_of(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    const struct store *store = (struct store *)(void *)contents;
+    assert(store_file_number(id) < store->files_n);
+    return &store->files[store_file_number(id)];
+}
+
 static enum replica_contents_state state(struct replica_contents *contents,
                                          const struct replica_content_id *id)
 {
-    const struct store *store = (struct store *)(void *)contents;
-    if (!store->begun || !replica_content_id_equal(&store->id, id))
+    const struct store_file *file = file_of(contents, id);
+    if (!file->begun)
         return REPLICA_CONTENTS_ABSENT;
-    return store->present == store->chunks ? REPLICA_CONTENTS_FILLED : REPLICA_CONTENTS_PARTIAL;
+    return file->present == file->chunks ? REPLICA_CONTENTS_FILLED : REPLICA_CONTENTS_PARTIAL;
 }
 
 static int begin(struct replica_contents *contents, const struct replica_content_id *id)
 {
-    struct store *store = (struct store *)(void *)contents;
-    if (!replica_content_id_equal(&store->id, id))
-        return REPLICA_E_NOSPACE;
-    store->begun = true;
+    file_of(contents, id)->begun = true;
     return 0;
 }
 
 static bool has(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_piece piece)
 {
-    const struct store *store = (struct store *)(void *)contents;
-    if (!store->begun || !replica_content_id_equal(&store->id, id))
+    const struct store_file *file = file_of(contents, id);
+    if (!file->begun)
         return false;
     if (piece.kind == REPLICA_PIECE_ROOT)
-        return store->root;
+        return file->root;
     if (piece.kind == REPLICA_PIECE_PAGE)
-        return piece.index < store->pages && bit(store->page_bits, piece.index);
-    return piece.index < store->chunks && bit(store->chunk_bits, piece.index);
+        return piece.index < file->pages && bit(file->page_bits, piece.index);
+    return piece.index < file->chunks && bit(file->chunk_bits, piece.index);
 }
 
 /* It is never narrow, so that there is nothing to widen. */
@@ -54,52 +84,68 @@ static int widen(struct replica_contents *contents, const struct replica_content
 
 static const struct replica_contents_ops OPS = {.state = state, .begin = begin, .widen = widen, .has = has};
 
-bool store_has_chunk(const struct store *store, uint32_t chunk)
+bool store_has_chunk(const struct store_file *file, uint32_t chunk)
 {
-    return bit(store->chunk_bits, chunk);
+    return bit(file->chunk_bits, chunk);
 }
 
-int store_take(struct store *store, struct replica_piece piece, bool *ret_known)
+int store_take(struct store *store, uint16_t number, struct replica_piece piece, bool *ret_known)
 {
-    *ret_known = has(&store->contents, &store->id, piece);
-    if (!store->begun ||
-        (piece.kind == REPLICA_PIECE_CHUNK && !bit(store->page_bits, piece.index / REPLICA_PAGE_CHUNKS)) ||
-        (piece.kind == REPLICA_PIECE_PAGE && !store->root))
+    struct store_file *file = &store->files[number];
+    *ret_known = has(&store->contents, &file->id, piece);
+    if (!file->begun ||
+        (piece.kind == REPLICA_PIECE_CHUNK && !bit(file->page_bits, piece.index / REPLICA_PAGE_CHUNKS)) ||
+        (piece.kind == REPLICA_PIECE_PAGE && !file->root))
         return REPLICA_E_ABSENT;
     if (*ret_known)
         return 0;
     if (piece.kind == REPLICA_PIECE_ROOT) {
-        store->root = true;
+        file->root = true;
     } else if (piece.kind == REPLICA_PIECE_PAGE) {
-        set_bit(store->page_bits, piece.index);
+        set_bit(file->page_bits, piece.index);
     } else {
-        set_bit(store->chunk_bits, piece.index);
+        set_bit(file->chunk_bits, piece.index);
+        file->present++;
         store->present++;
     }
     return 0;
 }
 
-void store_init(struct store *store, const struct replica_content_id *id, bool whole)
+static void init_file(struct store_file *file, const struct replica_content_id *id, bool whole)
 {
-    *store = (struct store){.contents = {&OPS},
-                            .id = *id,
-                            .chunks = replica_merkle_chunks(id->length),
-                            .pages = replica_merkle_pages(id->length)};
-    store->chunk_bits = fanout_run_calloc(store->chunks / 64 + 1, sizeof(uint64_t));
-    store->page_bits = fanout_run_calloc(store->pages / 64 + 1, sizeof(uint64_t));
-    store->root = whole || store->pages == 1;
+    *file = (struct store_file){.id = *id,
+                                .chunks = replica_merkle_chunks(id->length),
+                                .pages = replica_merkle_pages(id->length),
+                                .inode_lock.ns_per_unit = 1};
+    file->chunk_bits = fanout_run_calloc(file->chunks / 64 + 1, sizeof(uint64_t));
+    file->page_bits = fanout_run_calloc(file->pages / 64 + 1, sizeof(uint64_t));
+    file->root = whole || file->pages == 1;
     if (!whole)
         return;
-    store->begun = true;
-    store->present = store->chunks;
-    for (uint32_t i = 0; i < store->chunks; i++)
-        set_bit(store->chunk_bits, i);
-    for (uint32_t i = 0; i < store->pages; i++)
-        set_bit(store->page_bits, i);
+    file->begun = true;
+    file->present = file->chunks;
+    for (uint32_t i = 0; i < file->chunks; i++)
+        set_bit(file->chunk_bits, i);
+    for (uint32_t i = 0; i < file->pages; i++)
+        set_bit(file->page_bits, i);
+}
+
+void store_init(struct store *store, const struct replica_content_id *ids, uint32_t n, bool whole)
+{
+    *store =
+        (struct store){.contents = {&OPS}, .files = fanout_run_calloc(n, sizeof *store->files), .files_n = n};
+    for (uint32_t i = 0; i < n; i++) {
+        init_file(&store->files[i], &ids[i], whole);
+        store->chunks += store->files[i].chunks;
+        store->present += store->files[i].present;
+    }
 }
 
 void store_close(struct store *store)
 {
-    free(store->chunk_bits);
-    free(store->page_bits);
+    for (uint32_t i = 0; i < store->files_n; i++) {
+        free(store->files[i].chunk_bits);
+        free(store->files[i].page_bits);
+    }
+    free(store->files);
 }

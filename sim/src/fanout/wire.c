@@ -1,335 +1,260 @@
-/* Links and connections. A node's uplink serves its data connections in turn, a segment each; a segment then
- * passes its receiver's downlink, and between zones the links of both before that. Where more than ROOM bytes
- * wait at a downlink, further connections to it are held up, and their senders' uplinks serve others: what
- * TCP comes to, without its mistakes. Likewise a connection has ROOM bytes at most between two zones. Control
- * messages pass between two segments of the sender's, and wait for all that stands at the links on their way. */
+/* The network. A node's uplink serves its connections in turn, one segment each. A segment also passes its receiver's
+ * downlink, and between zones the links of both zones before that. The propagation delay comes after all queues, so
+ * that no queue limit depends on the bandwidth-delay product.
+ *
+ * A connection may send while its window has room and the queue at the downlink is short. Otherwise its sender's uplink
+ * serves other connections: this is what TCP converges to, without packet loss. Control messages pass between two
+ * segments of their sender, and wait behind everything that is queued at the other links. */
 #include "fanout/inside.h"
 
-#include "replica/error.h"
-
-/* A few packets' worth: what is larger makes messages wait too long, what is smaller only costs time. */
-#define SEGMENT ((uint64_t)32 << 10)
-#define ROOM    (4 * SEGMENT)
-/* Of a message between nodes: frames, CURVE, TCP and IP. */
+/* A segment takes at least this long on its slowest link. Longer segments delay messages too much, and shorter ones
+ * make the simulation slow. */
+#define SEGMENT_NS  250000
+#define SEGMENT_MIN (32u << 10)
+/* The queue at a downlink, and that of one connection at the links between zones. */
+#define QUEUE_SEGMENTS 4
+/* Bytes that frames, CURVE, TCP and IP add to a message. */
 #define MESSAGE_OVERHEAD 150
 
-/* When bytes that come at at_ns are through. Whatever comes to a lane has to do so in the order of time. */
-static uint64_t pass(struct lane *lane, uint64_t at_ns, uint64_t bytes)
+uint32_t wire_segment_size(double ns_per_byte)
 {
-    if (lane->free_ns < at_ns)
-        lane->free_ns = at_ns;
-    lane->free_ns += (uint64_t)((double)bytes * lane->ns_per_byte);
-    return lane->free_ns;
+    uint32_t size = SEGMENT_MIN;
+    while (size < REPLICA_CHUNK_SIZE && size * ns_per_byte < SEGMENT_NS)
+        size *= 2;
+    return size;
 }
 
-/* The same for a message, which is small, and is on its way until at_ns: it takes its share of the lane now,
- * so that the lane does not stand idle until it comes. */
-static uint64_t pass_message(const struct fan *fan, struct lane *lane, uint64_t at_ns, uint64_t bytes)
+uint64_t wire_latency_ns(const struct fan *fan, uint32_t from, uint32_t to)
 {
-    uint64_t free_ns = pass(lane, fan->now_ns, bytes);
-    return at_ns > free_ns ? at_ns : free_ns;
+    const struct fanout_options *options = fan->options;
+    bool far = fan->nodes[from].zone != fan->nodes[to].zone && options->zone_latency_us > 0;
+    return (uint64_t)(far ? options->zone_latency_us : options->latency_us) * NS_PER_US;
 }
 
-static struct zone *zone_of(const struct fan *fan, uint32_t node)
+void wire_init(struct fan *fan)
 {
-    return &fan->zones[fan->result->nodes[node].zone];
+    const struct fanout_options *options = fan->options;
+    fan->zones = fanout_run_calloc(options->zones, sizeof *fan->zones);
+    for (uint32_t i = 0; i < options->zones; i++)
+        fan->zones[i].in.ns_per_unit = fan->zones[i].out.ns_per_unit =
+            NS_PER_S / fanout_options_zone_rate(options);
+    for (size_t i = 0; i < fan->nodes_n; i++) {
+        struct fan_node *node = &fan->nodes[i];
+        double ns_per_byte = (fan->result->nodes[i].slow ? 10.0 : 1.0) * NS_PER_S / (double)options->rate;
+        node->up.ns_per_unit = node->down.ns_per_unit = ns_per_byte;
+        node->queue_ns = (uint64_t)((QUEUE_SEGMENTS - 1) * ns_per_byte * wire_segment_size(ns_per_byte));
+    }
+}
+
+/* Messages */
+
+static void carry_message(struct fan *fan, const struct happening *departure)
+{
+    struct fan_node *sender = &fan->nodes[departure->from], *receiver = &fan->nodes[departure->node];
+    struct happening arrival = *departure;
+    uint64_t size = departure->size + MESSAGE_OVERHEAD, at_ns = lane_pass(&sender->up, fan->now_ns, size);
+    if (receiver->dead || !receiver->joined) {
+        free(departure->data);
+        return;
+    }
+    if (sender->zone != receiver->zone) {
+        at_ns = larger(at_ns, lane_pass(&fan->zones[sender->zone].out, fan->now_ns, size));
+        at_ns = larger(at_ns, lane_pass(&fan->zones[receiver->zone].in, fan->now_ns, size));
+        fan->zones[receiver->zone].bytes_in += size;
+    }
+    at_ns = larger(at_ns, lane_pass(&receiver->down, fan->now_ns, size));
+    arrival.kind = HAPPENING_MESSAGE;
+    arrival.at_ns = at_ns + wire_latency_ns(fan, departure->from, departure->node);
+    happenings_push(&fan->queue, &arrival);
 }
 
 /* Lists of connections */
 
-static void append(struct connections *list, struct connection *connection)
+static void enlist(struct connections *list, struct connection *connection)
 {
     connection->next = NULL;
-    connection->listed = true;
+    connection->scheduled = true;
     if (list->first == NULL)
         list->last = &list->first;
     *list->last = connection;
     list->last = &connection->next;
 }
 
-static struct connection *take(struct connections *list)
+static struct connection *delist(struct connections *list)
 {
     struct connection *connection = list->first;
-    if (connection != NULL) {
-        list->first = connection->next;
-        connection->listed = false;
-    }
+    list->first = connection->next;
+    connection->scheduled = false;
     return connection;
 }
 
-/* The table */
+/* Segments */
 
-static struct connection **find_place(struct fan *fan, uint32_t from, uint32_t to)
+static void push_happening(struct fan *fan, enum happening_kind kind, uint64_t at_ns, uint32_t node,
+                           struct connection *connection, struct segment *segment)
 {
-    size_t at = (size_t)gossip_mix((uint64_t)from << 32 | to) & (fan->table_capacity - 1);
-    while (fan->table[at] != NULL && (fan->table[at]->from != from || fan->table[at]->to != to))
-        at = (at + 1) & (fan->table_capacity - 1);
-    return &fan->table[at];
+    happenings_push(
+        &fan->queue,
+        &(struct happening){
+            .kind = (uint8_t)kind, .at_ns = at_ns, .node = node, .data = connection, .segment = segment});
 }
 
-static void grow(struct fan *fan)
+/* Each acknowledged byte widens the congestion window by one byte (slow start), up to the limit. */
+static void release_window(struct fan *fan, struct connection *connection)
 {
-    struct connection **old = fan->table;
-    size_t n = fan->table_capacity;
-    fan->table_capacity = n == 0 ? 1024 : n * 2;
-    fan->table = fanout_run_calloc(fan->table_capacity, sizeof *fan->table);
-    for (size_t i = 0; i < n; i++)
-        if (old[i] != NULL)
-            *find_place(fan, old[i]->from, old[i]->to) = old[i];
-    free(old);
-}
-
-static struct connection *connect_to(struct fan *fan, uint32_t from, uint32_t to)
-{
-    struct connection **place;
-    if (fan->table_n * 2 >= fan->table_capacity)
-        grow(fan);
-    place = find_place(fan, from, to);
-    if (*place == NULL) {
-        *place = fanout_run_calloc(1, sizeof **place);
-        **place = (struct connection){.from = from, .to = to, .next_of_node = fan->nodes[from].outgoing};
-        (*place)->last = &(*place)->first;
-        fan->nodes[from].outgoing = *place;
-        fan->table_n++;
-    }
-    return *place;
-}
-
-/* Messages */
-
-void wire_message(struct fan *fan, uint32_t from, uint32_t to, uint8_t type, const uint8_t *bytes, size_t n)
-{
-    struct fan_node *sender = &fan->nodes[from], *receiver = &fan->nodes[to];
-    size_t size = n + MESSAGE_OVERHEAD;
-    struct happening arrival = {
-        .kind = HAPPENING_MESSAGE, .node = to, .from = from, .type = type, .size = (uint32_t)n};
-    uint64_t at_ns = pass(&sender->up, fan->now_ns, size) + (uint64_t)fan->options->latency_us * 1000;
-    fan->result->messages++;
-    if (receiver->dead || !receiver->joined)
-        return;
-    if (zone_of(fan, from) != zone_of(fan, to)) {
-        at_ns = pass_message(fan, &zone_of(fan, from)->out, at_ns, size);
-        at_ns = pass_message(fan, &zone_of(fan, to)->in, at_ns, size);
-        zone_of(fan, to)->bytes_in += size;
-    }
-    arrival.at_ns = pass_message(fan, &receiver->down, at_ns, size);
-    arrival.data = malloc(n + 1);
-    if (arrival.data == NULL)
-        abort();
-    memcpy(arrival.data, bytes, n);
-    happenings_push(&fan->queue, &arrival);
-}
-
-/* Pieces */
-
-static void tell_uploaded(struct fan *fan, const struct connection *connection, const struct parcel *parcel,
-                          int code)
-{
-    happenings_push(&fan->queue, &(struct happening){.kind = HAPPENING_UPLOADED,
-                                                     .at_ns = fan->now_ns,
-                                                     .node = connection->from,
-                                                     .from = connection->to,
-                                                     .piece = parcel->piece,
-                                                     .size = parcel->size,
-                                                     .code = code});
-}
-
-/* The connection takes what its buffer has room for. */
-static void fill_buffer(struct fan *fan, struct connection *connection)
-{
-    while (connection->untold != NULL && connection->untold->end <= connection->sent + fan->options->socket) {
-        tell_uploaded(fan, connection, connection->untold, 0);
-        connection->untold = connection->untold->next;
+    struct segment *segment;
+    while ((segment = connection->first) != NULL && segment->release_ns != 0 &&
+           segment->release_ns <= fan->now_ns) {
+        connection->window_bytes -= segment->size;
+        connection->congestion_window =
+            smaller(connection->congestion_window + segment->size, fan->options->window);
+        connection->first = segment->next;
+        segment->next = fan->spare_segments;
+        fan->spare_segments = segment;
     }
 }
 
-/* Bytes of the next segment: none is of two pieces. */
-static uint64_t segment_size(const struct connection *connection)
-{
-    const struct parcel *parcel = connection->first;
-    while (parcel->end <= connection->sent)
-        parcel = parcel->next;
-    return parcel->end - connection->sent < SEGMENT ? parcel->end - connection->sent : SEGMENT;
-}
-
-/* Then a segment is on its way through, so that somebody will look again. */
-static bool is_full(const struct fan_node *receiver)
-{
-    return receiver->queued >= ROOM;
-}
-
-static void send_next(struct fan *fan, uint32_t from)
-{
-    struct fan_node *sender = &fan->nodes[from];
-    while (!sender->sending && sender->turns.first != NULL) {
-        struct connection *connection = take(&sender->turns);
-        struct fan_node *receiver = &fan->nodes[connection->to];
-        uint64_t size;
-        if (connection->broken || connection->crossing >= ROOM)
-            continue;
-        if (is_full(receiver)) {
-            append(&receiver->held_up, connection);
-            continue;
-        }
-        size = segment_size(connection);
-        connection->sent += size;
-        sender->sending = true;
-        happenings_push(&fan->queue, &(struct happening){.kind = HAPPENING_SENT,
-                                                         .at_ns = pass(&sender->up, fan->now_ns, size),
-                                                         .node = from,
-                                                         .size = (uint32_t)size,
-                                                         .data = connection});
-    }
-}
-
-void wire_upload(struct fan *fan, uint32_t from, uint32_t to, struct replica_piece piece, uint32_t size)
-{
-    struct connection *connection = connect_to(fan, from, to);
-    struct parcel *parcel = fanout_run_calloc(1, sizeof *parcel);
-    connection->put += size;
-    *parcel = (struct parcel){.piece = piece, .size = size, .end = connection->put};
-    if (fan->nodes[to].dead || connection->broken) {
-        tell_uploaded(fan, connection, parcel, REPLICA_E_UNAVAILABLE);
-        free(parcel);
-        return;
-    }
-    *connection->last = parcel;
-    connection->last = &parcel->next;
-    if (connection->untold == NULL)
-        connection->untold = parcel;
-    fill_buffer(fan, connection);
-    if (!connection->listed && connection->sent + size == connection->put)
-        append(&fan->nodes[from].turns, connection);
-    send_next(fan, from);
-}
-
-/* A segment comes to its receiver's link. */
-static void reach(struct fan *fan, const struct happening *happening, uint64_t at_ns)
-{
-    const struct connection *connection = happening->data;
-    struct fan_node *receiver = &fan->nodes[connection->to];
-    struct happening passed = *happening;
-    receiver->queued += happening->size;
-    passed.kind = HAPPENING_PASSED;
-    passed.at_ns = pass(&receiver->down, at_ns, happening->size);
-    happenings_push(&fan->queue, &passed);
-}
-
-static void go_on(struct fan *fan, struct connection *connection)
+/* Gives a connection its next turn, or sets a time for it. If that time is not known yet, the receiving thread or the
+ * link between the zones resumes the connection. */
+static void schedule_turn(struct fan *fan, struct connection *connection)
 {
     struct fan_node *sender = &fan->nodes[connection->from];
-    if (!connection->broken && connection->sent < connection->put && !connection->listed)
-        append(&sender->turns, connection);
-    if (!sender->dead)
-        send_next(fan, connection->from);
+    uint64_t at_ns;
+    if (connection->scheduled || connection->broken || connection->unsent == NULL ||
+        connection->crossing_bytes >= (uint64_t)QUEUE_SEGMENTS * connection->pair->segment_size)
+        return;
+    release_window(fan, connection);
+    at_ns = connection->unsent->ready_ns;
+    if (connection->window_bytes + connection->unsent->size > connection->congestion_window) {
+        if (connection->first->release_ns == 0)
+            return;
+        at_ns = larger(at_ns, connection->first->release_ns);
+    } else if (at_ns <= larger(fan->now_ns, sender->up.free_ns)) {
+        enlist(&sender->turns, connection);
+        return;
+    }
+    connection->scheduled = true;
+    push_happening(fan, HAPPENING_RESUME, at_ns, connection->from, connection, NULL);
 }
 
-void wire_sent(struct fan *fan, const struct happening *happening)
+/* The segment is not through the downlink before sent_ns. */
+static void deliver(struct fan *fan, struct connection *connection, struct segment *segment, uint64_t sent_ns)
 {
-    struct connection *connection = happening->data;
-    uint64_t at_ns = fan->now_ns + (uint64_t)fan->options->latency_us * 1000;
-    fan->nodes[connection->from].sending = false;
-    if (!connection->broken) {
-        if (zone_of(fan, connection->from) == zone_of(fan, connection->to)) {
-            reach(fan, happening, at_ns);
+    uint64_t passed_ns = lane_pass(&fan->nodes[connection->to].down, fan->now_ns, segment->size);
+    segment->arrival_ns = larger(sent_ns, passed_ns) + connection->pair->latency_ns;
+    receiver_read(fan, connection);
+}
+
+static void transmit(struct fan *fan, struct connection *connection)
+{
+    struct fan_node *sender = &fan->nodes[connection->from];
+    struct segment *segment = connection->unsent;
+    uint64_t sent_ns = lane_pass(&sender->up, fan->now_ns, segment->size);
+    connection->unsent = segment->next;
+    connection->unsent_bytes -= segment->size;
+    connection->window_bytes += segment->size;
+    if (connection->pair->crosses_zones) {
+        uint64_t left_ns = lane_pass(&fan->zones[sender->zone].out, fan->now_ns, segment->size);
+        connection->crossing_bytes += segment->size;
+        push_happening(fan, HAPPENING_LEFT, larger(sent_ns, left_ns), connection->from, connection, segment);
+    } else {
+        deliver(fan, connection, segment, sent_ns);
+    }
+    sender_fill(fan, connection, sent_ns);
+    schedule_turn(fan, connection);
+}
+
+static bool is_full(const struct fan *fan, const struct fan_node *receiver)
+{
+    return receiver->down.free_ns > fan->now_ns + receiver->queue_ns;
+}
+
+static void watch_downlink(struct fan *fan, uint32_t node)
+{
+    struct fan_node *receiver = &fan->nodes[node];
+    if (receiver->downlink_due || receiver->held_up.first == NULL)
+        return;
+    receiver->downlink_due = true;
+    push_happening(fan, HAPPENING_DOWNLINK, receiver->down.free_ns - receiver->queue_ns, node, NULL, NULL);
+}
+
+static void serve_uplink(struct fan *fan, uint32_t node)
+{
+    struct fan_node *sender = &fan->nodes[node];
+    while (sender->turns.first != NULL && sender->up.free_ns <= fan->now_ns) {
+        struct connection *connection = delist(&sender->turns);
+        if (connection->broken)
+            continue;
+        if (is_full(fan, &fan->nodes[connection->to])) {
+            enlist(&fan->nodes[connection->to].held_up, connection);
+            watch_downlink(fan, connection->to);
         } else {
-            struct happening left = *happening;
-            connection->crossing += happening->size;
-            left.kind = HAPPENING_LEFT;
-            left.at_ns = pass(&zone_of(fan, connection->from)->out, at_ns, happening->size);
-            happenings_push(&fan->queue, &left);
+            transmit(fan, connection);
         }
-        fill_buffer(fan, connection);
     }
-    go_on(fan, connection);
+    if (sender->turns.first != NULL && !sender->uplink_due) {
+        sender->uplink_due = true;
+        push_happening(fan, HAPPENING_UPLINK, sender->up.free_ns, node, NULL, NULL);
+    }
 }
 
-void wire_left(struct fan *fan, const struct happening *happening)
+static void serve_downlink(struct fan *fan, uint32_t node)
 {
-    const struct connection *connection = happening->data;
-    struct zone *zone = zone_of(fan, connection->to);
-    struct happening entered = *happening;
-    zone->bytes_in += happening->size;
-    entered.kind = HAPPENING_ENTERED;
-    entered.at_ns = pass(&zone->in, fan->now_ns, happening->size);
-    happenings_push(&fan->queue, &entered);
+    struct fan_node *receiver = &fan->nodes[node];
+    while (receiver->held_up.first != NULL && !is_full(fan, receiver))
+        wire_resume(fan, delist(&receiver->held_up));
+    watch_downlink(fan, node);
 }
 
-void wire_entered(struct fan *fan, const struct happening *happening)
+void wire_resume(struct fan *fan, struct connection *connection)
+{
+    schedule_turn(fan, connection);
+    serve_uplink(fan, connection->from);
+}
+
+static void leave_zone(struct fan *fan, struct connection *connection, struct segment *segment)
+{
+    struct zone *zone = &fan->zones[fan->nodes[connection->to].zone];
+    zone->bytes_in += segment->size;
+    push_happening(fan, HAPPENING_ENTERED, lane_pass(&zone->in, fan->now_ns, segment->size), connection->to,
+                   connection, segment);
+}
+
+static void enter_zone(struct fan *fan, struct connection *connection, struct segment *segment)
+{
+    connection->crossing_bytes -= segment->size;
+    if (connection->broken)
+        return;
+    deliver(fan, connection, segment, fan->now_ns);
+    wire_resume(fan, connection);
+}
+
+void wire_handle(struct fan *fan, const struct happening *happening)
 {
     struct connection *connection = happening->data;
-    connection->crossing -= happening->size;
-    reach(fan, happening, fan->now_ns);
-    go_on(fan, connection);
-}
-
-/* There is room at the receiver's link: those held up have their next turns. */
-static void let_in(struct fan *fan, struct fan_node *receiver)
-{
-    struct connection *connection;
-    while (!is_full(receiver) && (connection = take(&receiver->held_up)) != NULL)
-        if (!connection->broken) {
-            append(&fan->nodes[connection->from].turns, connection);
-            send_next(fan, connection->from);
-        }
-}
-
-void wire_passed(struct fan *fan, const struct happening *happening)
-{
-    struct connection *connection = happening->data;
-    fan->nodes[connection->to].queued -= happening->size;
-    connection->passed += happening->size;
-    while (connection->first != NULL && connection->first->end <= connection->passed) {
-        struct parcel *parcel = connection->first;
-        happenings_push(&fan->queue,
-                        &(struct happening){.kind = HAPPENING_PIECE,
-                                            .at_ns = fan->now_ns + parcel->size, /* hashed at 1 GB/s */
-                                            .node = connection->to,
-                                            .from = connection->from,
-                                            .piece = parcel->piece,
-                                            .size = parcel->size});
-        connection->first = parcel->next;
-        if (connection->first == NULL)
-            connection->last = &connection->first;
-        free(parcel);
+    switch (happening->kind) {
+    case HAPPENING_DEPARTED:
+        carry_message(fan, happening);
+        break;
+    case HAPPENING_RESUME:
+        connection->scheduled = false;
+        wire_resume(fan, connection);
+        break;
+    case HAPPENING_UPLINK:
+        fan->nodes[happening->node].uplink_due = false;
+        serve_uplink(fan, happening->node);
+        break;
+    case HAPPENING_DOWNLINK:
+        fan->nodes[happening->node].downlink_due = false;
+        serve_downlink(fan, happening->node);
+        break;
+    case HAPPENING_LEFT:
+        leave_zone(fan, connection, happening->segment);
+        break;
+    case HAPPENING_ENTERED:
+        enter_zone(fan, connection, happening->segment);
+        break;
+    default:
+        abort();
     }
-    let_in(fan, &fan->nodes[connection->to]);
-}
-
-/* Ends */
-
-static void free_parcels(struct connection *connection)
-{
-    while (connection->first != NULL) {
-        struct parcel *parcel = connection->first;
-        connection->first = parcel->next;
-        free(parcel);
-    }
-    connection->last = &connection->first;
-    connection->untold = NULL;
-}
-
-static void break_one(struct fan *fan, struct connection *connection)
-{
-    connection->broken = true;
-    for (const struct parcel *parcel = connection->untold; parcel != NULL; parcel = parcel->next)
-        tell_uploaded(fan, connection, parcel, REPLICA_E_UNAVAILABLE);
-    free_parcels(connection);
-}
-
-void wire_break(struct fan *fan, uint32_t node)
-{
-    for (size_t i = 0; i < fan->table_capacity; i++)
-        if (fan->table[i] != NULL && (fan->table[i]->from == node || fan->table[i]->to == node))
-            break_one(fan, fan->table[i]);
-}
-
-void wire_close(struct fan *fan)
-{
-    for (size_t i = 0; i < fan->table_capacity; i++)
-        if (fan->table[i] != NULL) {
-            free_parcels(fan->table[i]);
-            free(fan->table[i]);
-        }
-    free(fan->table);
 }

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static int print_result(const struct fanout_options *options, const struct fanout_result *result,
                         double seconds)
@@ -23,6 +24,11 @@ static int print_result(const struct fanout_options *options, const struct fanou
            summary.stalled_max);
     if (options->zones > 1)
         printf("into a zone    %.2f of the size\n", summary.zone);
+    printf("elapsed        %.3f s\n", summary.last_s);
+    printf("messages       %.3f per MiB delivered\n", summary.messages_per_mib);
+    printf("single threads %.3f s of CPU time per GiB, on the busiest node\n", summary.single_s_per_gib);
+    printf("all threads    %.2f s of CPU time per GiB delivered\n", summary.cpu_s_per_gib);
+    printf("in flight      %.0f MiB at most, to one node\n", (double)summary.in_flight_max / (1 << 20));
     printf("complete       %zu of %zu\n", summary.complete, summary.expected);
     if (summary.expected < options->nodes)
         printf("not counted    %zu that crashed, left or have slow links\n",
@@ -36,16 +42,29 @@ static int print_result(const struct fanout_options *options, const struct fanou
     return summary.complete == summary.expected ? 0 : EXIT_VIOLATED;
 }
 
+/* Converts a round trip in milliseconds to the one-way latency. */
+static uint32_t read_latency_us(const char *name, const char *text)
+{
+    char *end;
+    double ms = strtod(text, &end);
+    if (end == text || *end != '\0' || !(ms >= 0.002 && ms <= 10000))
+        arguments_refuse("%s takes a round trip from 0.002 to 10000 milliseconds, not \"%s\"", name, text);
+    return (uint32_t)(ms * 500 + 0.5);
+}
+
 int verb_fanout(int argc, char **argv)
 {
     uint64_t nodes = 31, size = 1024, rate = 100, zones = 1, between = 10, slow = 0, crash = 0, kill_seed = 0,
              join_over = 0, older = 0, leave = 0, socket_kib = 128, seed = 1;
-    const char *page = NULL;
+    uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, cores, window_kib;
+    const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
     struct fanout_options options;
     struct fanout_result result;
     double began = clock_processor_s();
     int code;
     fanout_options_default(&options);
+    cores = options.cores;
+    window_kib = options.window >> 10;
     const struct argument arguments[] = {
         {.name = "--nodes",
          .value = "N",
@@ -109,6 +128,61 @@ int verb_fanout(int argc, char **argv)
          .number = &leave,
          .max = 90},
         {.name = "--sequential", .help = "they read in order while it arrives", .flag = &options.sequential},
+        {.name = "--mounted",
+         .help = "with --sequential: through a mount, which prefetches",
+         .flag = &options.mounted},
+        {.name = "--mapped",
+         .help = "they read tensors of 16 MiB, each node in its own random order",
+         .flag = &options.mapped},
+        {.name = "--files",
+         .value = "N",
+         .help = "that the size is split into",
+         .number = &files,
+         .min = 1,
+         .max = FANOUT_FILES_MAX},
+        {.name = "--latency", .value = "MS", .help = "round trip between two nodes (0.4)", .text = &latency},
+        {.name = "--zone-latency",
+         .value = "MS",
+         .help = "round trip between zones (as --latency)",
+         .text = &zone_latency},
+        {.name = "--zone-rate",
+         .value = "MBIT",
+         .help = "per second, of each zone's link to the others; 0: use --between",
+         .number = &zone_rate,
+         .max = 10000000},
+        {.name = "--cores",
+         .value = "N",
+         .help = "of each machine; 0: CPU time is free",
+         .number = &cores,
+         .max = 4096},
+        {.name = "--one-machine",
+         .help = "all nodes share one machine's cores and disk",
+         .flag = &options.one_machine},
+        {.name = "--costs",
+         .value = "LIST",
+         .help = "CPU costs that replace the measured ones, such as send=900,step=20",
+         .text = &costs},
+        {.name = "--disk",
+         .value = "MB",
+         .help = "per second that a disk writes; 0: unlimited",
+         .number = &disk,
+         .max = 1000000},
+        {.name = "--disk-read",
+         .value = "MB",
+         .help = "per second that the seed's disk reads; 0: unlimited",
+         .number = &disk_read,
+         .max = 1000000},
+        {.name = "--connections",
+         .value = "N",
+         .help = "to one peer at most; 0: one per core, from 4 to 16",
+         .number = &connections,
+         .max = GOSSIP_UPLOADS_MAX},
+        {.name = "--window",
+         .value = "KIB",
+         .help = "the largest TCP window of a connection",
+         .number = &window_kib,
+         .min = 16,
+         .max = 1 << 20},
         {.name = "--socket",
          .value = "KIB",
          .help = "that a connection takes before they have left",
@@ -136,6 +210,24 @@ int verb_fanout(int argc, char **argv)
     options.leave = (uint32_t)leave;
     options.socket = socket_kib << 10;
     options.seed = seed;
+    options.files = (uint32_t)files;
+    options.zone_rate = zone_rate * 125000;
+    options.cores = (uint32_t)cores;
+    options.disk_write = disk * 1000000;
+    options.disk_read = disk_read * 1000000;
+    options.connections = (uint32_t)connections;
+    options.window = window_kib << 10;
+    if (latency != NULL)
+        options.latency_us = read_latency_us("--latency", latency);
+    if (zone_latency != NULL)
+        options.zone_latency_us = read_latency_us("--zone-latency", zone_latency);
+    if (costs != NULL && !fanout_costs_parse(costs, &options.costs))
+        arguments_refuse("--costs takes NAME=NUMBER,... with the names in docs/simulation.md, not \"%s\"",
+                         costs);
+    if (size < 2 * files)
+        arguments_refuse("each file needs at least 2 MiB: use fewer --files or a larger --size");
+    if (options.mapped && options.sequential)
+        arguments_refuse("--mapped and --sequential are different read orders: choose one");
     fanout_run(&options, &result);
     code = print_result(&options, &result, clock_processor_s() - began);
     if (page != NULL)

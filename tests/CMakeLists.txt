@@ -52,6 +52,7 @@ endforeach()
 
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
+target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
 target_link_options(test_node_request PRIVATE LINKER:--wrap=malloc)
 target_link_options(test_node_transport_heartbeat PRIVATE LINKER:--wrap=node_now_ms)

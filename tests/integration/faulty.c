@@ -19,11 +19,11 @@ int __wrap_node_transport_listen(const struct node_transport_options *options,
 int __real_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __wrap_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __real_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
-                                        size_t n, uint8_t *scratch);
+                                        const struct node_bulk_head *head, const uint8_t *bytes,
+                                        uint8_t *scratch);
 int __wrap_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
-                                        size_t n, uint8_t *scratch);
+                                        const struct node_bulk_head *head, const uint8_t *bytes,
+                                        uint8_t *scratch);
 
 static bool is(const char *fault)
 {
@@ -63,11 +63,11 @@ static int write_changed(void *context, const void *bytes, size_t n, bool more)
 }
 
 int __wrap_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
-                                        size_t n, uint8_t *scratch)
+                                        const struct node_bulk_head *head, const uint8_t *bytes,
+                                        uint8_t *scratch)
 {
     static _Atomic unsigned pieces;
     const struct node_bulk_wire changing = {.context = (void *)wire, .write = write_changed};
     bool changes = is("corrupt") && atomic_fetch_add(&pieces, 1) % (PIECES_WHOLE + 1) == PIECES_WHOLE;
-    return __real_node_bulk_record_write_piece(changes ? &changing : wire, cipher, head, bytes, n, scratch);
+    return __real_node_bulk_record_write_piece(changes ? &changing : wire, cipher, head, bytes, scratch);
 }

@@ -22,7 +22,7 @@ struct parcel {
 static inline int load(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n)
 {
     const struct parcel *own = (struct parcel *)parcel;
-    memset(bytes, parcel->head[0], own->n);
+    memset(bytes, parcel->run.head[0], own->n);
     *ret_n = own->n;
     return 0;
 }
@@ -39,7 +39,7 @@ static inline int post(struct end *from, struct end *to, struct parcels *all, ui
 {
     struct parcel *own = calloc(1, sizeof *own);
     int code;
-    *own = (struct parcel){.parcel = {.head = {first}, .load = load, .sent = sent}, .all = all, .n = n};
+    *own = (struct parcel){.parcel = {.run.head = {first}, .load = load, .sent = sent}, .all = all, .n = n};
     code = node_transport_post(from->transport, &to->self.hello.store, to->listen, &own->parcel);
     if (code != 0)
         free(own);

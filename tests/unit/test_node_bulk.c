@@ -20,7 +20,7 @@
 /* Of a piece that begins with this byte the receiver says that it was wrong. */
 #define WRONG 99
 
-static int on_piece(void *context, const struct gossip_principal *from, struct node_turn *turn,
+static int on_piece(void *context, const struct gossip_principal *from,
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct end *end = context;
@@ -31,7 +31,6 @@ static int on_piece(void *context, const struct gossip_principal *from, struct n
     end->disorder |= !whole;
     end->from = *from;
     pthread_mutex_unlock(&end->lock);
-    node_turn_done(turn);
     return head[0] == WRONG ? REPLICA_E_MISMATCH : 0;
 }
 
@@ -216,11 +215,10 @@ static void a_restarted_receiver_misses_no_piece(void **state)
 }
 
 /* Counts undelivered pieces as control messages, which the sender in these tests never receives. */
-static void on_undelivered(void *context, const struct replica_id *to,
-                           const uint8_t head[NODE_PIECE_HEAD_SIZE])
+static void on_undelivered(void *context, const struct replica_id *to, const struct node_run *run)
 {
     const struct gossip_principal receiver = {.store = *to};
-    on_message(context, CONTROL, &receiver, head, sizeof(uint32_t));
+    on_message(context, CONTROL, &receiver, run->head, sizeof(uint32_t));
 }
 
 /* The descriptor of an end's only bulk connection. */

@@ -82,9 +82,11 @@ static size_t draw_size(void)
     return which < sizeof near / sizeof near[0] ? near[which] : 1 + randombytes_uniform(NODE_PIECE_SIZE_MAX);
 }
 
-static void draw_piece(uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
+static void draw_piece(struct node_bulk_head *head)
 {
-    randombytes_buf(head, NODE_PIECE_HEAD_SIZE);
+    const size_t n = draw_size();
+    *head = (struct node_bulk_head){.size = n, .continues = randombytes_uniform(2) == 1};
+    randombytes_buf(head->piece, sizeof head->piece);
     randombytes_buf(sent, n < 64 ? n : 64);
     sent[n - 1] = (uint8_t)randombytes_uniform(256);
 }
@@ -95,14 +97,14 @@ static void pieces_come_out_as_they_went_in(void **state)
     for (uint64_t trial = 0; trial < trials(200); trial++) {
         struct ends ends = open_ends(trial % 4 == 0);
         for (int i = 0; i < 2; i++) { /* one behind the other */
-            uint8_t head[NODE_PIECE_HEAD_SIZE], got_head[NODE_PIECE_HEAD_SIZE];
-            size_t n = draw_size(), got_n;
-            draw_piece(head, n);
-            assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, head, sent, n, scratch), 0);
-            assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, got_head, got, &got_n), 0);
-            assert_int_equal(got_n, n);
-            assert_memory_equal(got_head, head, sizeof head);
-            assert_memory_equal(got, sent, n);
+            struct node_bulk_head head, got_head;
+            draw_piece(&head);
+            assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, &head, sent, scratch), 0);
+            assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, &got_head, got), 0);
+            assert_int_equal(got_head.size, head.size);
+            assert_int_equal(got_head.continues, head.continues);
+            assert_memory_equal(got_head.piece, head.piece, sizeof head.piece);
+            assert_memory_equal(got, sent, head.size);
         }
         assert_int_equal(stream.at, stream.n);
         close_ends(&ends);
@@ -114,12 +116,11 @@ static void what_was_changed_is_refused(void **state)
     (void)state;
     for (uint64_t trial = 0; trial < trials(200); trial++) {
         struct ends ends = open_ends(false);
-        uint8_t head[NODE_PIECE_HEAD_SIZE];
-        size_t n = draw_size(), got_n;
-        draw_piece(head, n);
-        assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, head, sent, n, scratch), 0);
+        struct node_bulk_head head;
+        draw_piece(&head);
+        assert_int_equal(node_bulk_record_write_piece(&wire, ends.out, &head, sent, scratch), 0);
         stream.bytes[randombytes_uniform((uint32_t)stream.n)] ^= (uint8_t)(1u << randombytes_uniform(8));
-        assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, head, got, &got_n), REPLICA_E_DENIED);
+        assert_int_equal(node_bulk_record_read_piece(&wire, ends.in, &head, got), REPLICA_E_DENIED);
         close_ends(&ends);
     }
 }
@@ -143,16 +144,17 @@ static void records_have_their_place(void **state)
 
 static void a_size_beyond_a_chunk_is_malformed(void **state)
 {
-    const size_t wrong[] = {0, NODE_PIECE_SIZE_MAX + 1, UINT32_MAX};
+    const size_t wrong[] = {0, NODE_PIECE_SIZE_MAX + 1, UINT32_C(1) << 31 /* only the continuation bit */,
+                            UINT32_MAX};
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         struct ends ends = open_ends(true);
         uint8_t head[NODE_BULK_HEAD_SIZE] = {0};
-        size_t n;
+        struct node_bulk_head got_head;
         for (int byte = 0; byte < 4; byte++)
             head[NODE_PIECE_HEAD_SIZE + byte] = (uint8_t)(wrong[i] >> (24 - 8 * byte));
         write_stream(&stream, head, sizeof head, false);
-        assert_int_equal(node_bulk_record_read_piece(&wire, NULL, head, got, &n), REPLICA_E_MALFORMED);
+        assert_int_equal(node_bulk_record_read_piece(&wire, NULL, &got_head, got), REPLICA_E_MALFORMED);
         close_ends(&ends);
     }
 }

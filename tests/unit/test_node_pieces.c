@@ -2,7 +2,6 @@
 #include "contents_fixture.h"
 
 #include "shell/node_internal.h"
-#include "transport/bulk.h"
 
 #include "replica/error.h"
 
@@ -51,25 +50,26 @@ static void unblocked(struct node_job *job)
 }
 
 /* As a thread of the connection does. */
-static void bring(struct node *node, struct fixture *fixture, struct node_turn *turn,
-                  const struct replica_content_id *id, struct replica_piece what)
+static void bring(struct node *node, struct fixture *fixture, const struct replica_content_id *id,
+                  struct replica_piece what)
 {
     const struct gossip_principal from = {.store = support_id(1, 1)};
     uint8_t header[NODE_PIECE_HEAD_SIZE] = {0};
     struct replica_buffer bytes;
-    int free_turns;
+    struct node_run run = {.following = 0};
+    int code;
     replica_buffer_init(&bytes);
     assert_int_equal(replica_contents_read_piece(fixture->source, id, what, &bytes), 0);
     replica_content_id_encode(id, header);
     header[REPLICA_CONTENT_ID_SIZE] = (uint8_t)what.kind;
     header[NODE_PIECE_HEAD_SIZE - 1] = (uint8_t)what.index;
-    atomic_fetch_add(&turn->references, 1);
-    assert_int_equal(node_pieces_receive(node, &from, turn, header, bytes.data, bytes.size), 0);
+    code = node_arrivals_write(node, &from, header, bytes.data, bytes.size);
+    assert_int_equal(code, what.kind == REPLICA_PIECE_PAGE ? REPLICA_E_AGAIN : 0);
+    memcpy(run.head, header, sizeof header);
+    if (code == 0)
+        node_arrivals_report(node, &from, NULL, &run, bytes.size, code);
     replica_buffer_close(&bytes);
     run_posts(node);
-    assert_int_equal(sem_getvalue(&turn->free, &free_turns), 0);
-    assert_int_equal(free_turns, 1); /* the connection goes on with the next piece */
-    sem_wait(&turn->free);
 }
 
 static struct replica_content_id begin_in_an_earlier_life(struct fixture *fixture)
@@ -107,20 +107,17 @@ static void a_search_of_the_disk_holds_up_nobody(void **state)
     struct replica_content_id large = begin_in_an_earlier_life(fixture),
                               small = ingest(fixture->source, "small", 5);
     struct blocker search, others;
-    struct node_turn *turn = calloc(1, sizeof *turn);
     struct node_store store = {.contents = fixture->contents};
     struct node *node = calloc(1, sizeof *node);
     node->store = &store;
-    atomic_init(&turn->references, 1);
-    sem_init(&turn->free, 0, 0);
     assert_int_equal(node_loop_new(&node->loop), 0);
     node->searcher = start_blocked(node, "searcher", &search);
     node->workers = start_blocked(node, "worker", &others);
-    bring(node, fixture, turn, &large, piece(REPLICA_PIECE_PAGE, 0));
+    bring(node, fixture, &large, piece(REPLICA_PIECE_PAGE, 0));
     assert_int_equal(steps_n, 1);
     assert_int_equal(steps[0].code, REPLICA_E_AGAIN);
     assert_int_equal(replica_contents_begin(fixture->contents, &small), 0);
-    bring(node, fixture, turn, &small, piece(REPLICA_PIECE_CHUNK, 0));
+    bring(node, fixture, &small, piece(REPLICA_PIECE_CHUNK, 0));
     assert_int_equal(replica_contents_state(fixture->contents, &small), REPLICA_CONTENTS_FILLED);
     assert_int_equal(steps_n, 2);
     sem_post(&search.ends);
@@ -134,7 +131,6 @@ static void a_search_of_the_disk_holds_up_nobody(void **state)
     node_workers_destroy(&node->workers);
     run_posts(node);
     node_loop_destroy(&node->loop);
-    node_turn_release(turn);
     free(node);
 }
 

@@ -27,7 +27,7 @@ int __wrap_node_port_borrow(uint16_t port, int *ret_fd)
     return no_names ? REPLICA_E_IO : __real_node_port_borrow(port, ret_fd);
 }
 
-static int on_piece(void *context, const struct gossip_principal *from, struct node_turn *turn,
+static int on_piece(void *context, const struct gossip_principal *from,
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct end *end = context;
@@ -35,7 +35,6 @@ static int on_piece(void *context, const struct gossip_principal *from, struct n
     pthread_mutex_lock(&end->lock);
     end->received[DATA]++;
     pthread_mutex_unlock(&end->lock);
-    node_turn_done(turn);
     return 0;
 }
 

@@ -2,6 +2,7 @@
 #include "shell/node_internal.h"
 
 #include "dashboard/dashboard.h"
+#include "process/resources.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -53,8 +54,7 @@ static int open_store(struct node *node, char **ret_message)
 
 static int start_threads(struct node *node)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned movers = cores < MOVERS_MIN ? MOVERS_MIN : cores > MOVERS_MAX ? MOVERS_MAX : (unsigned)cores;
+    const unsigned movers = (unsigned)node_resources_clamp(node_resources_cpus(), MOVERS_MIN, MOVERS_MAX);
     int rv = node_workers_new(node->loop, "worker", WORKERS, &node->workers);
     if (rv == 0)
         rv = node_workers_new(node->loop, "app-files", WORKERS, &node->app_workers);
@@ -198,6 +198,8 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_limit_start(node);
     if (rv == 0)
+        rv = node_uploads_init(node);
+    if (rv == 0)
         rv = node_keys_load(node, ret_message);
     if (rv == 0)
         rv = node_api_socket_check(node->config->socket, ret_message);
@@ -267,6 +269,7 @@ static int make_node(const struct node_config *config, struct node **ret_node, b
     node->signal_fd = -1;
     node_request_init(node);
     node_wire_init(node);
+    node_arrivals_init(node);
     node_damage_init(node);
     rv = build(node, ret_message);
     if (rv != 0) {
@@ -394,6 +397,7 @@ void node_destroy(struct node **node)
     if (gone->loop != NULL) {
         end_threads(gone);
         node_limit_close(gone);
+        node_uploads_close(gone);
     }
     if (gone->api != NULL)
         node_api_destroy(&gone->api);

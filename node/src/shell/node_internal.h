@@ -5,7 +5,8 @@
  *   node_request.c   local requests and their answers
  *   node_wire.c      control messages: in, out, and to ourselves
  *   node_alarm.c     what an operator is to know before callers complain
- *   node_pieces.c    pieces of contents in and out
+ *   node_arrivals.c  pieces of contents that arrive
+ *   node_uploads.c   pieces of contents that leave
  *   node_settle.c    drafts become contents
  *   node_oversize.c  … also those for which a cache has no room
  *   node_derived.c   … and those whose unchanged chunks are on other nodes only
@@ -41,6 +42,7 @@
 #include "store/store.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 
 #define NODE_REQUEST_BUCKETS 1024 /* of open requests by token; a power of two */
@@ -149,6 +151,12 @@ struct node_limit {
     struct node_limited *first, **last;
 };
 
+struct node_uploads {
+    size_t n, resends_n;
+    struct upload *waiting; /* Runs that wait for room in a queue of the data channel. */
+    struct node_timer *timer;
+};
+
 #define NODE_SPACE_ENOUGH 2 /* times the reserve: free again, it can be made anew */
 
 struct node_full {
@@ -231,7 +239,8 @@ struct node {
     /* bytes */
     atomic_size_t arriving_bytes; /* any thread */
     atomic_uint_fast64_t arrivals_dropped;
-    size_t uploading;
+    sem_t mover_slots; /* any thread */
+    struct node_uploads uploads;
     struct node_limit upload_limit, download_limit;
     bool map_syncing, map_sync_again; /* again: asked for while one was under way */
     bool compacting;
@@ -327,17 +336,23 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
 /* The address of a store; NULL if it is not known. */
 const char *node_wire_endpoint(const struct node *node, const struct replica_id *store);
 
-/* node_pieces.c */
-void node_pieces_arrive(struct node *node, const struct gossip_principal *from, const uint8_t *bytes,
-                        size_t n); /* any thread */
-int node_pieces_receive(void *context, const struct gossip_principal *from, struct node_turn *turn,
-                        const uint8_t header[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes,
-                        size_t n);                                                   /* any thread; blocks */
-void node_pieces_recheck(void *context, const uint8_t header[NODE_PIECE_HEAD_SIZE]); /* any thread; blocks */
-/* Sends a piece that a bulk connection lost again, over the data channel. Any thread. */
-void node_pieces_resend(void *context, const struct replica_id *to,
-                        const uint8_t header[NODE_PIECE_HEAD_SIZE]);
-void node_pieces_upload(struct node *node, const struct gossip_upload *upload);
+/* node_arrivals.c */
+void node_arrivals_init(struct node *node);
+/* An untrusted frame of the data channel. Blocks while the movers are behind, so the loop must not call it. */
+void node_arrivals_on_frame(struct node *node, const struct gossip_principal *from, const uint8_t *frame,
+                            size_t n);
+/* The transport's on_piece and on_received. Any thread; turn may be NULL. */
+int node_arrivals_write(void *context, const struct gossip_principal *from,
+                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n);
+void node_arrivals_report(void *context, const struct gossip_principal *from, struct node_turn *turn,
+                          const struct node_run *run, uint64_t bytes, int code);
+/* node_uploads.c */
+int node_uploads_init(struct node *node); /* Errors: NOMEM. */
+void node_uploads_close(struct node *node);
+void node_uploads_begin(struct node *node, const struct gossip_upload *order);
+/* The transport's on_complaint and on_undelivered. Any thread. */
+void node_uploads_recheck(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE]);
+void node_uploads_resend(void *context, const struct replica_id *to, const struct node_run *run);
 /* node_settle.c */
 void node_settle(struct node *node, const struct gossip_settle *order);
 /* node_derived.c */

@@ -186,7 +186,7 @@ static void carry_out_orders(struct node *node)
     struct gossip_update *update = &node->update;
     assert(node->stepping);
     for (size_t i = 0; i < update->uploads_n; i++)
-        node_pieces_upload(node, &update->uploads[i]);
+        node_uploads_begin(node, &update->uploads[i]);
     for (size_t i = 0; i < update->settles_n; i++)
         node_settle(node, &update->settles[i]);
     if (update->map_sync)

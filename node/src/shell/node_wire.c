@@ -152,7 +152,7 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
 {
     struct node *node = context;
     if (channel == NODE_CHANNEL_DATA)
-        node_pieces_arrive(node, from, bytes, n);
+        node_arrivals_on_frame(node, from, bytes, n);
     else if (n >= FRAME_HEADER_SIZE && n <= FRAME_HEADER_SIZE + GOSSIP_MESSAGE_SIZE_MAX &&
              (bytes[0] < GOSSIP_MODULE_N || bytes[0] == NODE_MODULE_OVERVIEW))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);

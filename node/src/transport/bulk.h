@@ -10,7 +10,7 @@
  *    ◀──────────────────────────── TICKET ──   good for one connection, by whoever has that CURVE key
  *    ── TCP to its bulk port: opening ───────▶  ticket's name, salt, seal
  *    ◀────────────────────────────── seal ──
- *    ── piece, piece, … ─────────────────────▶
+ *    ── piece, piece, … ─────────────────────▶  the chunks of a run follow each other
  *    ◀────────────── head of one that was wrong
  *
  * Nothing depends on it: where the port is closed, where the other end has none, and while a connection is
@@ -24,13 +24,13 @@
 
 #include <semaphore.h>
 
-/* Connections that others opened to us. A node takes a content from ten others at once; this is for a few of
- * them. Each has a thread and 1 MiB. */
-#define NODE_BULK_INBOUND_MAX 64
-/* Of one peer, both ways: on a fast network one processor at each end is not enough. */
-#define NODE_BULK_PEER_STREAMS_MAX 4
-/* Ours to others, likewise. Who is beyond gets his pieces over the data channel. */
-#define NODE_BULK_OUTBOUND_MAX 64
+/* Connections to or from one peer. One connection is limited by one core at each end, and by the TCP window. */
+#define NODE_BULK_PEER_STREAMS_MAX 16
+/* A peer without NODE_FEATURE_RUNS accepts no more than this. */
+#define NODE_BULK_PEER_STREAMS_MIN 4
+/* Connections in each direction, beyond node_bulk.shared_max, that only a peer's first connection may use. So
+ * additional connections never push another peer onto the data channel. */
+#define NODE_BULK_RESERVED_STREAMS 64
 /* Tickets that nobody has used yet, and of one peer: beyond, the oldest is void. */
 #define NODE_BULK_TICKETS_MAX      1024
 #define NODE_BULK_PEER_TICKETS_MAX NODE_BULK_PEER_STREAMS_MAX
@@ -51,8 +51,7 @@
 struct node_bulk_peer {
     struct node_bulk_peer *next;
     char endpoint[GOSSIP_ENDPOINT_MAX + 1];
-    uint16_t port;                    /* as its last hello says */
-    uint8_t key[NODE_CURVE_KEY_SIZE]; /* likewise */
+    struct node_bulk_listener listener; /* as its last hello says */
     pthread_cond_t changed;
     struct node_parcel *queue, **queue_end;
     size_t queue_n;
@@ -62,16 +61,17 @@ struct node_bulk_peer {
     bool opening;       /* a stream has no connection yet; only one at a time */
     bool late;          /* … and has none for so long that no parcel is to wait for it */
     bool fast;          /* the last piece was: one more stream may help */
+    bool is_distant;    /* The TCP window, not a core, limits one connection. */
     bool has_ticket;    /* for the one that is being opened */
     uint8_t ticket[NODE_BULK_TICKET_SIZE];
     uint64_t retry_ms; /* after a failure no stream is opened before */
     uint64_t used_ms;
 };
 
-/* How many pieces of a stream the handler may take on, beside those that it still has. It outlives the
- * stream, since pieces may be dealt with later. */
+/* Counts the further reports of a stream that the handler may be given. It outlives the stream, because the handler
+ * may process reports later. */
 struct node_turn {
-    _Atomic unsigned references; /* the stream's, and one for each piece that the handler has */
+    _Atomic unsigned references; /* the stream's, and one for each report that the handler has */
     sem_t free;
 };
 void node_turn_release(struct node_turn *turn); /* NULL: nothing */
@@ -85,6 +85,14 @@ struct node_bulk_recent {
     uint64_t end; /* The stream's `written` after the piece's last byte. */
 };
 
+/* Pieces of a receiving stream that the handler has stored, and that have not been reported yet. */
+struct node_bulk_unreported {
+    struct gossip_principal from;
+    struct node_run run;
+    uint64_t bytes; /* 0: there are none. */
+    uint64_t due_ms;
+};
+
 struct node_bulk_stream {
     struct node_bulk *bulk;
     struct node_bulk_stream *next;
@@ -95,6 +103,8 @@ struct node_bulk_stream {
     bool ended;                       /* its thread has nothing to do any more, and is to be joined */
     struct node_bulk_cipher *out, *in;
     struct node_turn *turn;
+    struct node_bulk_unreported unreported;
+    bool accepts_runs;        /* Of the peer that a sending stream is connected to. */
     uint8_t *bytes, *scratch; /* the latter only where it sends */
     int waits_for;            /* bytes that the kernel gathers before it wakes the thread */
     uint64_t written;         /* Bytes that the kernel has accepted. */
@@ -117,6 +127,8 @@ struct node_bulk {
     pthread_t thread; /* the listener; it also joins streams that have ended */
     bool started;
     atomic_bool stopping;
+    unsigned peer_max; /* Connections that this node opens to a nearby peer. */
+    size_t shared_max; /* Connections in each direction up to which a peer may get an additional one. */
 
     pthread_mutex_t lock; /* what follows; whoever holds it takes no other */
     struct node_bulk_stream *streams;
@@ -146,8 +158,9 @@ int node_bulk_ticket_redeem(struct node_bulk *bulk, const uint8_t name[NODE_BULK
                             struct node_bulk_ticket *ret_ticket);
 
 /* bulk_stream.c: what both kinds of streams share */
-/* The lock is held. Starts a thread that calls run(stream), and frees it in the end. Errors: NOMEM, LIMIT. */
-int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream,
+/* The lock is held. Starts a thread that calls run(stream), and frees it in the end. is_first: its peer has no other
+ * stream in this direction. Errors: NOMEM, LIMIT. */
+int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream, bool is_first,
                            void *(*run)(void *stream));
 /* The last that a thread does with its stream. */
 void node_bulk_stream_end(struct node_bulk_stream *stream);
@@ -165,6 +178,8 @@ void node_bulk_stream_sleep(const struct node_bulk *bulk, uint64_t us);
 
 /* bulk_receive.c. fd (taken) has sent that opening. Errors: DENIED, NOTFOUND, LIMIT, NOMEM. */
 int node_bulk_receive(struct node_bulk *bulk, int fd, const uint8_t opening[NODE_BULK_OPENING_SIZE]);
+/* Reports the stream's unreported pieces, if there are any. Blocks until the stream has a free turn. */
+void node_bulk_receive_report(struct node_bulk_stream *stream);
 
 /* bulk_peer.c. Under the lock: */
 struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk,

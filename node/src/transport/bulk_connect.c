@@ -64,7 +64,7 @@ static int get_ticket(struct opening *opening)
         has_ticket = peer->has_ticket;
         if (has_ticket) {
             memcpy(opening->ticket, peer->ticket, sizeof opening->ticket);
-            opening->port = peer->port; /* it may have moved just now */
+            opening->port = peer->listener.port; /* it may have moved just now */
         }
         pthread_mutex_unlock(&bulk->lock);
         if (!has_ticket)
@@ -157,7 +157,8 @@ int node_bulk_connect(struct node_bulk_stream *stream)
     pthread_mutex_lock(&bulk->lock);
     assert(stream->peer->opening && stream->fd < 0);
     memcpy(opening.endpoint, stream->peer->endpoint, sizeof opening.endpoint);
-    memcpy(opening.key, stream->peer->key, sizeof opening.key);
+    memcpy(opening.key, stream->peer->listener.key, sizeof opening.key);
+    stream->accepts_runs = stream->peer->listener.accepts_runs;
     opening.tries = stream->peer->failures;
     pthread_mutex_unlock(&bulk->lock);
     code = get_ticket(&opening);

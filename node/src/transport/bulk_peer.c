@@ -113,7 +113,7 @@ void node_bulk_peer_on_ticket(struct node_bulk *bulk, const char *endpoint, uint
     peer = find(bulk, endpoint);
     if (peer != NULL && peer->opening && !peer->has_ticket) {
         memcpy(peer->ticket, ticket, sizeof peer->ticket);
-        peer->port = port;
+        peer->listener.port = port;
         peer->has_ticket = true;
         pthread_cond_broadcast(&peer->changed);
     }

@@ -1,4 +1,5 @@
-/* Streams that others opened: their pieces are handed over as they come, each by its stream's thread. */
+/* Streams that peers opened. Each stream's thread passes every piece to the handler as it arrives, and reports the
+ * chunks of a run together. */
 #include "transport/bulk.h"
 
 #include "process/loop.h"
@@ -9,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Pieces of one stream that the handler may have at a time. Then the stream is not read any further, so that
+/* Reports of one stream that the handler may have at a time. Then the stream is not read any further, so that
  * a peer who sends without end holds up nobody but himself. */
 #define TURNS 4
 
@@ -25,14 +26,26 @@ static int find_sender(struct node_bulk_stream *stream, struct gossip_principal 
     return code;
 }
 
-static int wait_turn(struct node_bulk_stream *stream)
+/* A stopping transport posts the semaphore once, so the wait passes that wake-up on to the next call. */
+static void report(struct node_bulk_stream *stream, int code)
 {
+    const struct node_transport_handler *handler = &stream->bulk->transport->handler;
+    struct node_bulk_unreported *unreported = &stream->unreported;
+    const uint64_t bytes = unreported->bytes;
+    unreported->bytes = 0;
+    if (bytes == 0 || handler->on_received == NULL)
+        return;
     while (sem_wait(&stream->turn->free) != 0)
         ;
     if (atomic_load(&stream->bulk->stopping))
-        return REPLICA_E_CANCELLED;
+        sem_post(&stream->turn->free);
     atomic_fetch_add(&stream->turn->references, 1);
-    return 0;
+    handler->on_received(handler->context, &unreported->from, stream->turn, &unreported->run, bytes, code);
+}
+
+void node_bulk_receive_report(struct node_bulk_stream *stream)
+{
+    report(stream, 0);
 }
 
 /* The bytes of that piece were wrong: its head goes back, sealed, to whoever sent it. */
@@ -44,17 +57,40 @@ static int complain(struct node_bulk_stream *stream, const uint8_t head[NODE_PIE
     return code == 0 ? wire.write(wire.context, sealed, sizeof sealed, false) : code;
 }
 
-static int hand_over(struct node_bulk_stream *stream, const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
+/* Adds a piece to the unreported run, or reports that run and starts another. code is the handler's result. */
+static void add_piece(struct node_bulk_stream *stream, const struct gossip_principal *from,
+                      const struct node_bulk_head *head, int code)
+{
+    struct node_bulk_unreported *unreported = &stream->unreported;
+    if (code != 0 || unreported->bytes == 0 || !node_run_extend(&unreported->run, head->piece)) {
+        report(stream, 0);
+        *unreported =
+            (struct node_bulk_unreported){.from = *from, .due_ms = node_now_ms() + NODE_RUN_REPORT_MS};
+        memcpy(unreported->run.head, head->piece, sizeof head->piece);
+    }
+    unreported->bytes += head->size;
+    if (code != 0 || !head->continues)
+        report(stream, code);
+}
+
+/* The credential is checked once for each run, so that streams do not contend for the transport's lock. */
+static int hand_over(struct node_bulk_stream *stream, const struct node_bulk_head *head)
 {
     const struct node_transport_handler *handler = &stream->bulk->transport->handler;
-    struct gossip_principal from;
-    int code = find_sender(stream, &from);
-    if (code == 0)
-        code = wait_turn(stream);
-    if (code == 0 && handler->on_piece(handler->context, &from, stream->turn, head, stream->bytes, n) ==
-                         REPLICA_E_MISMATCH)
-        code = complain(stream, head);
-    return code;
+    struct gossip_principal from = stream->unreported.from;
+    struct node_run run = stream->unreported.run;
+    int code =
+        stream->unreported.bytes > 0 && node_run_extend(&run, head->piece) ? 0 : find_sender(stream, &from);
+    if (code != 0)
+        return code;
+    if (atomic_load(&stream->bulk->stopping))
+        return REPLICA_E_CANCELLED;
+    code = handler->on_piece(handler->context, &from, head->piece, stream->bytes, head->size);
+    if (code != REPLICA_E_AGAIN)
+        add_piece(stream, &from, head, code);
+    else
+        report(stream, 0);
+    return code == REPLICA_E_MISMATCH ? complain(stream, head->piece) : 0;
 }
 
 /* What cannot be read any further ends the connection; whose bytes are wrong is the handler's to find out. */
@@ -63,18 +99,19 @@ static void *run(void *context)
     struct node_bulk_stream *stream = context;
     struct node_bulk_wire wire = node_bulk_stream_wire(stream);
     bool plain = stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain;
-    uint8_t head[NODE_PIECE_HEAD_SIZE], seal[NODE_BULK_TAG_SIZE];
-    size_t n;
+    uint8_t seal[NODE_BULK_TAG_SIZE];
+    struct node_bulk_head head;
     int code = node_bulk_stream_ready(stream);
     if (code == 0)
         code = node_bulk_record_seal(stream->out, NULL, 0, seal);
     if (code == 0)
         code = wire.write(wire.context, seal, sizeof seal, false);
     while (code == 0) {
-        code = node_bulk_record_read_piece(&wire, plain ? NULL : stream->in, head, stream->bytes, &n);
+        code = node_bulk_record_read_piece(&wire, plain ? NULL : stream->in, &head, stream->bytes);
         if (code == 0)
-            code = hand_over(stream, head, n);
+            code = hand_over(stream, &head);
     }
+    report(stream, 0);
     if (code == REPLICA_E_DENIED || code == REPLICA_E_MALFORMED)
         atomic_fetch_add(&stream->bulk->transport->dropped, 1);
     node_bulk_stream_end(stream);
@@ -114,6 +151,7 @@ static size_t count_of(const struct node_bulk *bulk, const uint8_t *key)
 
 static int start(struct node_bulk *bulk, struct node_bulk_stream *stream)
 {
+    size_t others;
     int code;
     assert(stream->in != NULL && stream->out != NULL);
     fcntl(stream->fd, F_SETFL, fcntl(stream->fd, F_GETFL) & ~O_NONBLOCK);
@@ -121,9 +159,9 @@ static int start(struct node_bulk *bulk, struct node_bulk_stream *stream)
     if (stream->turn == NULL)
         return REPLICA_E_NOMEM;
     pthread_mutex_lock(&bulk->lock);
-    code = count_of(bulk, stream->key) >= NODE_BULK_PEER_STREAMS_MAX
-               ? REPLICA_E_LIMIT
-               : node_bulk_stream_start(bulk, stream, run);
+    others = count_of(bulk, stream->key);
+    code = others >= NODE_BULK_PEER_STREAMS_MAX ? REPLICA_E_LIMIT
+                                                : node_bulk_stream_start(bulk, stream, others == 0, run);
     pthread_mutex_unlock(&bulk->lock);
     return code;
 }

@@ -110,18 +110,28 @@ int node_bulk_record_keys(const uint8_t own_secret[NODE_CURVE_KEY_SIZE],
 
 /* Pieces */
 
-void node_bulk_record_pack_head(const uint8_t piece[NODE_PIECE_HEAD_SIZE], size_t n,
-                                uint8_t ret_head[NODE_BULK_HEAD_SIZE])
+#define CONTINUES (UINT32_C(1) << 31) /* in the size field */
+
+void node_bulk_record_pack_head(const struct node_bulk_head *head, uint8_t ret_head[NODE_BULK_HEAD_SIZE])
 {
-    memcpy(ret_head, piece, NODE_PIECE_HEAD_SIZE);
+    const uint32_t field = (uint32_t)head->size | (head->continues ? CONTINUES : 0);
+    memcpy(ret_head, head->piece, NODE_PIECE_HEAD_SIZE);
     for (int i = 0; i < 4; i++)
-        ret_head[NODE_PIECE_HEAD_SIZE + i] = (uint8_t)(n >> (24 - 8 * i));
+        ret_head[NODE_PIECE_HEAD_SIZE + i] = (uint8_t)(field >> (24 - 8 * i));
 }
 
-static size_t read_size(const uint8_t head[NODE_BULK_HEAD_SIZE])
+/* Errors: MALFORMED. */
+static int unpack_head(const uint8_t packed[NODE_BULK_HEAD_SIZE], struct node_bulk_head *ret_head)
 {
-    const uint8_t *size = head + NODE_PIECE_HEAD_SIZE;
-    return (size_t)size[0] << 24 | (size_t)size[1] << 16 | (size_t)size[2] << 8 | size[3];
+    const uint8_t *at = packed + NODE_PIECE_HEAD_SIZE;
+    const uint32_t field = (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
+    const size_t size = field & ~CONTINUES;
+    if (size == 0 || size > NODE_PIECE_SIZE_MAX)
+        return REPLICA_E_MALFORMED;
+    memcpy(ret_head->piece, packed, NODE_PIECE_HEAD_SIZE);
+    ret_head->size = size;
+    ret_head->continues = (field & CONTINUES) != 0;
+    return 0;
 }
 
 static size_t record_size(size_t left)
@@ -149,16 +159,15 @@ static int write_sealed(const struct node_bulk_wire *wire, struct node_bulk_ciph
 }
 
 int node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                 const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n,
-                                 uint8_t *scratch)
+                                 const struct node_bulk_head *head, const uint8_t *bytes, uint8_t *scratch)
 {
     uint8_t packed[NODE_BULK_HEAD_SIZE];
     int code;
-    node_bulk_record_pack_head(head, n, packed);
+    node_bulk_record_pack_head(head, packed);
     if (cipher != NULL)
-        return write_sealed(wire, cipher, packed, bytes, n, scratch);
+        return write_sealed(wire, cipher, packed, bytes, head->size, scratch);
     code = wire->write(wire->context, packed, sizeof packed, true);
-    return code == 0 ? wire->write(wire->context, bytes, n, false) : code;
+    return code == 0 ? wire->write(wire->context, bytes, head->size, false) : code;
 }
 
 /* A record is decrypted in place, since it has just been copied there and is still in the processor's cache.
@@ -174,19 +183,15 @@ static int read_record(const struct node_bulk_wire *wire, struct node_bulk_ciphe
 }
 
 int node_bulk_record_read_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n)
+                                struct node_bulk_head *ret_head, uint8_t *bytes)
 {
-    uint8_t head[NODE_BULK_HEAD_SIZE + NODE_BULK_TAG_SIZE];
-    size_t n, size;
-    int code = read_record(wire, cipher, head, NODE_BULK_HEAD_SIZE);
+    uint8_t packed[NODE_BULK_HEAD_SIZE + NODE_BULK_TAG_SIZE];
+    int code = read_record(wire, cipher, packed, NODE_BULK_HEAD_SIZE);
+    if (code == 0)
+        code = unpack_head(packed, ret_head);
     if (code != 0)
         return code;
-    n = read_size(head);
-    if (n == 0 || n > NODE_PIECE_SIZE_MAX)
-        return REPLICA_E_MALFORMED;
-    memcpy(ret_head, head, NODE_PIECE_HEAD_SIZE);
-    *ret_n = n;
-    for (; code == 0 && n > 0; n -= size, bytes += size) {
+    for (size_t n = ret_head->size, size; code == 0 && n > 0; n -= size, bytes += size) {
         size = record_size(n);
         code = read_record(wire, cipher, bytes, size);
     }

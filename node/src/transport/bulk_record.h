@@ -54,15 +54,20 @@ struct node_bulk_wire {
     int (*write)(void *context, const void *bytes, size_t n, bool more);
 };
 
-void node_bulk_record_pack_head(const uint8_t piece[NODE_PIECE_HEAD_SIZE], size_t n,
-                                uint8_t ret_head[NODE_BULK_HEAD_SIZE]);
-/* cipher NULL: plain. scratch: SCRATCH_SIZE bytes. n: 1 … NODE_PIECE_SIZE_MAX. Errors: the wire's, LIMIT. */
+/* What precedes the bytes of a piece. */
+struct node_bulk_head {
+    uint8_t piece[NODE_PIECE_HEAD_SIZE];
+    size_t size;    /* 1 … NODE_PIECE_SIZE_MAX */
+    bool continues; /* The next chunk of the same run follows. Only for a peer with NODE_FEATURE_RUNS. */
+};
+
+void node_bulk_record_pack_head(const struct node_bulk_head *head, uint8_t ret_head[NODE_BULK_HEAD_SIZE]);
+/* cipher NULL: plain. scratch: SCRATCH_SIZE bytes. Errors: the wire's, LIMIT. */
 int node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                 const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n,
-                                 uint8_t *scratch);
+                                 const struct node_bulk_head *head, const uint8_t *bytes, uint8_t *scratch);
 /* bytes: NODE_BULK_PIECE_SPACE of them. Errors: the wire's; DENIED; MALFORMED (no such size): the stream cannot
  * be read any further. */
 int node_bulk_record_read_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
-                                uint8_t ret_head[NODE_PIECE_HEAD_SIZE], uint8_t *bytes, size_t *ret_n);
+                                struct node_bulk_head *ret_head, uint8_t *bytes);
 
 #endif

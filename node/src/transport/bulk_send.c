@@ -3,8 +3,7 @@
  *   no stream ──parcel──▶ opening ──seal──▶ carrying ──nothing to carry for a while──▶ no stream
  *
  * A failure ends a stream in either state, and no other is opened for some time: until then parcels go over
- * the data channel. While a fast peer has more parcels waiting than streams that are idle, one more stream is
- * opened for him.
+ * the data channel. While more parcels wait for a fast peer than it has idle streams, one more stream is opened.
  *
  * A firewall may begin to block the port at any time. So when an established connection fails, the peer's
  * other connections are ended too, and pieces that TCP had not delivered are reported to the handler. */
@@ -12,6 +11,7 @@
 
 #include "process/lock.h"
 #include "process/loop.h"
+#include "transport/round_trip.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -20,12 +20,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PARCELS_MAX     64    /* that wait for one peer; the swarm sends ten at once to all */
+#define PARCELS_MAX     128   /* that wait for one peer: all uploads of the swarm, and as many resends */
 #define IDLE_MS         15000 /* without a parcel */
 #define HEAR_MS         250   /* between looks for complaints while there is none */
 #define BACKOFF_MS      1000  /* after a failure, doubled … */
 #define BACKOFF_DOUBLES 9     /* … up to some minutes: a port that is shut will hardly open soon */
 #define FAST            64    /* bytes in a microsecond: only then does one more connection make it faster */
+/* From this round-trip time on, Linux's default TCP window of about 3 MiB carries less than one core can process. */
+#define DISTANT_US 2000
 
 /* One complaint at most for each piece that is sent, so that a peer who complains of all of them costs no
  * more than reading them twice. Errors: the connection's. */
@@ -45,6 +47,27 @@ static int hear_complaint(struct node_bulk_stream *stream)
     if (code == 0 && handler->on_complaint != NULL)
         handler->on_complaint(handler->context, head);
     return code;
+}
+
+static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer);
+
+static unsigned streams_max(const struct node_bulk *bulk, const struct node_bulk_peer *peer)
+{
+    if (!peer->listener.accepts_runs)
+        return NODE_BULK_PEER_STREAMS_MIN;
+    return peer->is_distant ? NODE_BULK_PEER_STREAMS_MAX : bulk->peer_max;
+}
+
+/* Opens one more stream if that helps. A waiting run counts as a sign of speed, because the swarm forms runs only
+ * on fast links. The lock is held. */
+static void grow(struct node_bulk *bulk, struct node_bulk_peer *peer)
+{
+    assert(node_lock_is_held(&bulk->lock));
+    if (peer->opening || peer->queue_n <= peer->idle_n || node_now_ms() < peer->retry_ms ||
+        atomic_load(&bulk->stopping) || peer->streams_n >= streams_max(bulk, peer))
+        return;
+    if (peer->streams_n == 0 || peer->fast || peer->queue->run.following > 0)
+        start_stream(bulk, peer);
 }
 
 /* NULL: there was none for HEAR_MS. */
@@ -67,6 +90,7 @@ static struct node_parcel *take_parcel(struct node_bulk_stream *stream)
         peer->queue_n--;
         if (peer->queue == NULL)
             peer->queue_end = &peer->queue;
+        grow(bulk, peer);
     }
     pthread_mutex_unlock(&bulk->lock);
     return parcel;
@@ -88,64 +112,47 @@ static int next_parcel(struct node_bulk_stream *stream, struct node_parcel **ret
     return code;
 }
 
-static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer);
-
-/* The lock is held. One more stream, if that helps. */
-static void grow(struct node_bulk *bulk, struct node_bulk_peer *peer)
-{
-    assert(node_lock_is_held(&bulk->lock));
-    if (peer->opening || peer->queue_n <= peer->idle_n || node_now_ms() < peer->retry_ms ||
-        atomic_load(&bulk->stopping) ||
-        (peer->streams_n > 0 && (!peer->fast || peer->streams_n >= NODE_BULK_PEER_STREAMS_MAX)))
-        return;
-    start_stream(bulk, peer);
-}
-
-static void carried(struct node_bulk_stream *stream, size_t n, uint64_t took_us)
+/* A connection is fast if it is near one core's speed, or moves a piece per round trip and so nears the TCP window. */
+static void note_speed(struct node_bulk_stream *stream, size_t n, uint64_t took_us)
 {
     struct node_bulk *bulk = stream->bulk;
+    const uint64_t rtt_us = node_round_trip_us(stream->fd);
     pthread_mutex_lock(&bulk->lock);
     stream->peer->failures = 0;
-    stream->peer->fast = n > NODE_BULK_RECORD_MAX && n / (took_us + 1) >= FAST;
+    stream->peer->is_distant = rtt_us >= DISTANT_US;
+    stream->peer->fast = n > NODE_BULK_RECORD_MAX && (n / (took_us + 1) >= FAST || took_us < rtt_us);
     grow(bulk, stream->peer);
     pthread_mutex_unlock(&bulk->lock);
 }
 
 /* Errors: the connection's; INVALID: it is not in a file, and nothing was sent. */
-static int carry_file(struct node_bulk_stream *stream, struct node_parcel *parcel, size_t *ret_n)
+static int carry_file(struct node_bulk_stream *stream, struct node_parcel *parcel,
+                      struct node_bulk_head *head)
 {
     struct node_bulk_wire wire = node_bulk_stream_wire(stream);
-    uint8_t head[NODE_BULK_HEAD_SIZE];
+    uint8_t packed[NODE_BULK_HEAD_SIZE];
     uint64_t offset;
     int fd, code;
     assert(stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain); /* the kernel encrypts nothing */
-    if (parcel->open == NULL || parcel->open(parcel, &fd, &offset, ret_n) != 0)
+    if (parcel->open == NULL || parcel->open(parcel, &fd, &offset, &head->size) != 0)
         return REPLICA_E_INVALID;
-    node_bulk_record_pack_head(parcel->head, *ret_n, head);
-    code = wire.write(wire.context, head, sizeof head, true);
+    node_bulk_record_pack_head(head, packed);
+    code = wire.write(wire.context, packed, sizeof packed, true);
     if (code == 0)
-        code = node_bulk_stream_send_file(stream, fd, offset, *ret_n);
+        code = node_bulk_stream_send_file(stream, fd, offset, head->size);
     close(fd);
     return code;
 }
 
 /* Errors: the connection's; *ret_failed: why the parcel has no bytes, if so. */
-static int carry_bytes(struct node_bulk_stream *stream, struct node_parcel *parcel, bool plain, size_t *ret_n,
-                       int *ret_failed)
+static int carry_bytes(struct node_bulk_stream *stream, struct node_parcel *parcel, bool plain,
+                       struct node_bulk_head *head, int *ret_failed)
 {
     struct node_bulk_wire wire = node_bulk_stream_wire(stream);
-    *ret_failed = parcel->load(parcel, stream->bytes, ret_n);
+    *ret_failed = parcel->load(parcel, stream->bytes, &head->size);
     return *ret_failed != 0 ? 0
-                            : node_bulk_record_write_piece(&wire, plain ? NULL : stream->out, parcel->head,
-                                                           stream->bytes, *ret_n, stream->scratch);
-}
-
-static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parcel, size_t *ret_n,
-                       int *ret_failed)
-{
-    bool plain = stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain;
-    int code = plain ? carry_file(stream, parcel, ret_n) : REPLICA_E_INVALID;
-    return code == REPLICA_E_INVALID ? carry_bytes(stream, parcel, plain, ret_n, ret_failed) : code;
+                            : node_bulk_record_write_piece(&wire, plain ? NULL : stream->out, head,
+                                                           stream->bytes, stream->scratch);
 }
 
 static void remember_piece(struct node_bulk_stream *stream, const struct node_parcel *parcel)
@@ -153,21 +160,38 @@ static void remember_piece(struct node_bulk_stream *stream, const struct node_pa
     struct node_bulk_recent *recent = &stream->recent[stream->pieces++ % NODE_BULK_RECENT_MAX];
     recent->to = parcel->to;
     recent->end = stream->written;
-    memcpy(recent->head, parcel->head, sizeof recent->head);
+    memcpy(recent->head, parcel->run.head, sizeof recent->head);
 }
 
-/* Complaints come first: this may be the very piece, asked for once more. */
+/* Sends the first piece of the parcel's run. Complaints come first, because this may be the very piece, requested
+ * again. Only the first and the last piece of a run take the lock. Errors: as for carry_bytes. */
+static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parcel, bool is_first,
+                       int *ret_failed)
+{
+    const bool plain = stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain;
+    struct node_bulk_head head = {.continues = parcel->run.following > 0 && stream->accepts_runs};
+    int code = hear_complaint(stream);
+    const uint64_t began_us = node_now_us();
+    if (code != 0)
+        return code;
+    memcpy(head.piece, parcel->run.head, sizeof head.piece);
+    code = plain ? carry_file(stream, parcel, &head) : REPLICA_E_INVALID;
+    if (code == REPLICA_E_INVALID)
+        code = carry_bytes(stream, parcel, plain, &head, ret_failed);
+    if (code != 0 || *ret_failed != 0)
+        return code;
+    remember_piece(stream, parcel);
+    parcel->sent_bytes += head.size;
+    if (is_first || parcel->run.following == 0)
+        note_speed(stream, head.size, node_now_us() - began_us);
+    return 0;
+}
+
 static int carry(struct node_bulk_stream *stream, struct node_parcel *parcel)
 {
-    int failed = 0, code = hear_complaint(stream);
-    uint64_t began_us = node_now_us();
-    size_t n = 0;
-    if (code == 0)
-        code = carry_piece(stream, parcel, &n, &failed);
-    if (code == 0 && failed == 0) {
-        remember_piece(stream, parcel);
-        carried(stream, n, node_now_us() - began_us);
-    }
+    int failed = 0, code = carry_piece(stream, parcel, true, &failed);
+    while (code == 0 && failed == 0 && node_run_advance(&parcel->run))
+        code = carry_piece(stream, parcel, false, &failed);
     parcel->sent(parcel, code == 0 ? failed : REPLICA_E_UNAVAILABLE);
     return code;
 }
@@ -176,15 +200,20 @@ static int carry(struct node_bulk_stream *stream, struct node_parcel *parcel)
 static void report_undelivered(const struct node_bulk_stream *stream)
 {
     const struct node_transport_handler *handler = &stream->bulk->transport->handler;
-    const uint64_t first = stream->pieces > NODE_BULK_RECENT_MAX ? stream->pieces - NODE_BULK_RECENT_MAX : 0;
+    uint64_t i = stream->pieces > NODE_BULK_RECENT_MAX ? stream->pieces - NODE_BULK_RECENT_MAX : 0;
     int unacknowledged;
     if (handler->on_undelivered == NULL || atomic_load(&stream->bulk->stopping) ||
         ioctl(stream->fd, SIOCOUTQ, &unacknowledged) != 0)
         return;
-    for (uint64_t i = first; i < stream->pieces; i++) {
-        const struct node_bulk_recent *recent = &stream->recent[i % NODE_BULK_RECENT_MAX];
-        if (recent->end + (uint64_t)unacknowledged > stream->written)
-            handler->on_undelivered(handler->context, &recent->to, recent->head);
+    while (i < stream->pieces) {
+        const struct node_bulk_recent *first = &stream->recent[i++ % NODE_BULK_RECENT_MAX];
+        struct node_run run = {.following = 0};
+        if (first->end + (uint64_t)unacknowledged <= stream->written)
+            continue;
+        memcpy(run.head, first->head, sizeof run.head);
+        while (i < stream->pieces && node_run_extend(&run, stream->recent[i % NODE_BULK_RECENT_MAX].head))
+            i++;
+        handler->on_undelivered(handler->context, &first->to, &run);
     }
 }
 
@@ -246,7 +275,7 @@ static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer)
     peer->opening = true;
     peer->has_ticket = false;
     peer->streams_n++;
-    if (node_bulk_stream_start(bulk, stream, run) == 0)
+    if (node_bulk_stream_start(bulk, stream, peer->streams_n == 1, run) == 0)
         return;
     peer->opening = false;
     peer->streams_n--;
@@ -280,18 +309,16 @@ int node_transport_post(struct node_transport *transport, const struct replica_i
 {
     struct node_bulk *bulk = transport == NULL ? NULL : transport->bulk;
     struct node_bulk_peer *peer;
-    uint8_t key[NODE_CURVE_KEY_SIZE];
-    uint16_t port;
+    struct node_bulk_listener listener;
     int code;
     if (bulk == NULL ||
-        node_link_table_bulk(&transport->channels[NODE_CHANNEL_CONTROL], endpoint, to, &port, key) != 0)
+        node_link_table_bulk(&transport->channels[NODE_CHANNEL_CONTROL], endpoint, to, &listener) != 0)
         return REPLICA_E_UNAVAILABLE;
     pthread_mutex_lock(&bulk->lock);
     peer = node_bulk_peer_obtain(bulk, endpoint);
     code = peer == NULL ? REPLICA_E_UNAVAILABLE : 0;
     if (code == 0) {
-        peer->port = port;
-        memcpy(peer->key, key, sizeof peer->key);
+        peer->listener = listener;
         parcel->to = *to;
         code = push(bulk, peer, parcel);
     }

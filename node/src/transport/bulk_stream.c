@@ -3,6 +3,7 @@
 
 #include "process/bucket.h"
 #include "process/lock.h"
+#include "process/loop.h"
 #include "process/thread.h"
 
 #include <assert.h>
@@ -28,13 +29,13 @@
  * without any: the share is so small that even ten streams with some KB a second each are not given up. */
 #define SHARE_MAX ((size_t)16 << 10)
 
-int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream,
+int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream, bool is_first,
                            void *(*run)(void *stream))
 {
     size_t *n = stream->peer != NULL ? &bulk->outbound_n : &bulk->inbound_n;
     int code;
     assert(node_lock_is_held(&bulk->lock)); /* the thread may end before it is in the list */
-    if (*n >= (stream->peer != NULL ? NODE_BULK_OUTBOUND_MAX : NODE_BULK_INBOUND_MAX))
+    if (*n >= bulk->shared_max + (is_first ? NODE_BULK_RESERVED_STREAMS : 0))
         return REPLICA_E_LIMIT;
     stream->bulk = bulk;
     code = node_thread_start(stream->peer != NULL ? "bulk-out" : "bulk-in", run, stream, &stream->thread);
@@ -138,14 +139,25 @@ void node_bulk_stream_sleep(const struct node_bulk *bulk, uint64_t us)
     }
 }
 
-/* Waits until some of n bytes may move. Returns how many. */
-static size_t wait_share(const struct node_bulk *bulk, struct node_bucket *limit, size_t n)
+/* Milliseconds until the stream's unreported pieces are due. */
+static int until_report_ms(const struct node_bulk_stream *stream)
 {
+    const uint64_t now_ms = node_now_ms();
+    return stream->unreported.due_ms > now_ms ? (int)(stream->unreported.due_ms - now_ms) : 0;
+}
+
+/* Waits until some of n bytes may move. Returns how many. */
+static size_t wait_share(struct node_bulk_stream *stream, struct node_bucket *limit, size_t n)
+{
+    uint64_t wait_us;
     if (limit == NULL)
         return n;
     if (n > SHARE_MAX)
         n = SHARE_MAX;
-    node_bulk_stream_sleep(bulk, node_bucket_take(limit, n));
+    wait_us = node_bucket_take(limit, n);
+    if (stream->unreported.bytes > 0 && wait_us / 1000 >= (uint64_t)until_report_ms(stream))
+        node_bulk_receive_report(stream);
+    node_bulk_stream_sleep(stream->bulk, wait_us);
     return n;
 }
 
@@ -159,6 +171,12 @@ static bool wait_for(struct node_bulk_stream *stream, size_t n)
     if (stream->waits_for != bytes) {
         stream->waits_for = bytes;
         setsockopt(stream->fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
+    }
+    if (stream->unreported.bytes > 0) {
+        const int left_ms = until_report_ms(stream);
+        if (left_ms > 0 && poll(&polled, 1, left_ms) != 0)
+            return true;
+        node_bulk_receive_report(stream);
     }
     return poll(&polled, 1, SILENCE_S * 1000) != 0;
 }
@@ -187,7 +205,7 @@ static int read_all(void *context, void *bytes, size_t n)
     uint8_t *at = bytes;
     int code = 0;
     while (code == 0 && n > 0) {
-        size_t share = wait_share(stream->bulk, stream->bulk->transport->download, n);
+        size_t share = wait_share(stream, stream->bulk->transport->download, n);
         code = read_share(stream, at, share);
         at += share;
         n -= share;
@@ -224,7 +242,7 @@ static int write_all(void *context, const void *bytes, size_t n, bool more)
     const uint8_t *at = bytes;
     int code = 0;
     while (code == 0 && n > 0) {
-        size_t share = wait_share(stream->bulk, stream->bulk->transport->upload, n);
+        size_t share = wait_share(stream, stream->bulk->transport->upload, n);
         code = write_share(stream, at, share, more && share == n);
         at += share;
         n -= share;
@@ -251,7 +269,7 @@ int node_bulk_stream_send_file(struct node_bulk_stream *stream, int fd, uint64_t
     off_t at = (off_t)offset;
     int code = 0;
     while (code == 0 && n > 0) {
-        size_t share = wait_share(stream->bulk, stream->bulk->transport->upload, n);
+        size_t share = wait_share(stream, stream->bulk->transport->upload, n);
         code = send_file_share(stream, fd, &at, share);
         n -= share;
     }

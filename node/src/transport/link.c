@@ -187,8 +187,9 @@ static void set_token(struct node_channel_actor *channel, struct node_link *link
     link->has_token = true;
     link->refusal[0] = '\0';
     link->token_store = link->peer;
-    link->bulk_port = link->peer_port;
-    memcpy(link->bulk_key, link->peer_key, sizeof link->bulk_key);
+    link->bulk.port = link->peer_port;
+    link->bulk.accepts_runs = (link->peer_features & NODE_FEATURE_RUNS) != 0;
+    memcpy(link->bulk.key, link->peer_key, sizeof link->bulk.key);
     memcpy(link->token, token, NODE_TOKEN_SIZE);
     pthread_mutex_unlock(&channel->lock);
     if (!data->plain)

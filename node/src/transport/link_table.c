@@ -150,6 +150,17 @@ struct node_link *node_link_table_find(struct node_channel_actor *channel, const
     return link;
 }
 
+size_t node_link_table_queued(struct node_channel_actor *channel, const char *endpoint)
+{
+    const struct node_link *link;
+    size_t bytes;
+    pthread_mutex_lock(&channel->lock);
+    link = zhashx_lookup(channel->links, endpoint);
+    bytes = link == NULL ? 0 : atomic_load(&link->account->bytes);
+    pthread_mutex_unlock(&channel->lock);
+    return bytes;
+}
+
 int node_link_table_token(struct node_channel_actor *control, const char *endpoint,
                           uint8_t ret_token[NODE_TOKEN_SIZE], struct replica_id *ret_store)
 {
@@ -169,8 +180,7 @@ int node_link_table_token(struct node_channel_actor *control, const char *endpoi
 }
 
 int node_link_table_bulk(struct node_channel_actor *control, const char *endpoint,
-                         const struct replica_id *store, uint16_t *ret_port,
-                         uint8_t ret_key[NODE_CURVE_KEY_SIZE])
+                         const struct replica_id *store, struct node_bulk_listener *ret_listener)
 {
     struct node_link *link;
     int code = REPLICA_E_UNAVAILABLE;
@@ -181,9 +191,8 @@ int node_link_table_bulk(struct node_channel_actor *control, const char *endpoin
             link->bulk_wanted = true;
             mark_dirty(control, link);
         }
-        if (link->has_token && link->bulk_port != 0 && replica_id_equal(&link->token_store, store)) {
-            *ret_port = link->bulk_port;
-            memcpy(ret_key, link->bulk_key, NODE_CURVE_KEY_SIZE);
+        if (link->has_token && link->bulk.port != 0 && replica_id_equal(&link->token_store, store)) {
+            *ret_listener = link->bulk;
             code = 0;
         }
     }
@@ -236,7 +245,7 @@ uint16_t node_transport_bulk_port(struct node_transport *transport, const char *
     pthread_mutex_lock(&control->lock);
     link = zhashx_lookup(control->links, endpoint);
     if (port == 0 && link != NULL && link->has_token)
-        port = link->bulk_port;
+        port = link->bulk.port;
     pthread_mutex_unlock(&control->lock);
     return port;
 }

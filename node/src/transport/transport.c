@@ -215,7 +215,7 @@ int node_transport_start(struct node_transport *transport, const struct node_tra
     assert(transport->channels[NODE_CHANNEL_CONTROL].actor == NULL); /* once */
     *ret_message = NULL;
     transport->hello = self->hello;
-    transport->hello.features |= NODE_FEATURE_HEARTBEAT;
+    transport->hello.features |= NODE_FEATURE_HEARTBEAT | NODE_FEATURE_RUNS;
     transport->hello.features &= ~NODE_FEATURE_DATA_PLAIN;
     if (transport->channels[NODE_CHANNEL_DATA].plain)
         transport->hello.features |= NODE_FEATURE_DATA_PLAIN;
@@ -321,6 +321,11 @@ int node_transport_send(struct node_transport *transport, enum node_channel chan
             atomic_fetch_add(&transport->dropped, 1);
     }
     return code;
+}
+
+size_t node_transport_queued(struct node_transport *transport, const char *endpoint)
+{
+    return transport == NULL ? 0 : node_link_table_queued(&transport->channels[NODE_CHANNEL_DATA], endpoint);
 }
 
 void node_transport_stats(struct node_transport *transport, struct node_transport_stats *ret_stats)

@@ -42,10 +42,24 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 #define NODE_FEATURE_DATA_PLAIN (UINT64_C(1) << 0)
 /* Set by the transport: its control listener replies to PING frames. */
 #define NODE_FEATURE_HEARTBEAT (UINT64_C(1) << 1)
+/* Set by the transport: its bulk port understands the continuation bit, and accepts 16 connections per peer. */
+#define NODE_FEATURE_RUNS (UINT64_C(1) << 2)
 
-/* The right to have one more piece of a bulk connection in hand. Whoever was given a piece with it gives it
- * back once the piece has been dealt with, on any thread. A connection has few of them, and is not read any
- * further while all are out: so a peer who sends without end holds up nobody but himself. */
+/* One piece, or consecutive chunks of one content. */
+struct node_run {
+    uint8_t head[NODE_PIECE_HEAD_SIZE]; /* Identifies the first piece. */
+    uint32_t following;                 /* Chunks after the first; below GOSSIP_RUN_MAX. */
+};
+/* Adds the piece to the run if it is the next chunk and the run is not full. Returns whether it did. */
+bool node_run_extend(struct node_run *run, const uint8_t head[NODE_PIECE_HEAD_SIZE]);
+/* Removes the first chunk. Returns false, and changes nothing, if no chunk follows. */
+bool node_run_advance(struct node_run *run);
+/* Written chunks are reported after this time even if their run has not ended. */
+#define NODE_RUN_REPORT_MS 100
+
+/* Permission to have one more report of a bulk connection outstanding. The handler returns it, on any thread, once
+ * it has processed the report. A connection has few turns and is not read while all are out, so a peer that floods
+ * delays only itself. */
 struct node_turn;
 void node_turn_done(struct node_turn *turn);
 
@@ -55,18 +69,22 @@ struct node_transport_handler {
      * call. */
     void (*on_message)(void *context, enum node_channel channel, const struct gossip_principal *from,
                        const uint8_t *bytes, size_t n);
-    /* A piece over the bulk channel; NULL: there is none. On a thread of that connection, which may block for
-     * as long as its sender shall wait. from, head and bytes are valid for the call. Returns MISMATCH if
-     * these are not the bytes of that content; then its sender's on_complaint is called. */
-    int (*on_piece)(void *context, const struct gossip_principal *from, struct node_turn *turn,
+    /* Stores a piece from the bulk channel; NULL: the node has no bulk channel. Called on the connection's thread,
+     * and may block. from, head and bytes are valid for the call. Returns 0 or an error for on_received. After
+     * MISMATCH, the sender's on_complaint is called too. AGAIN: the handler reports this piece itself. */
+    int (*on_piece)(void *context, const struct gossip_principal *from,
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n);
+    /* Reports what on_piece has stored (code 0; bytes is the sum), or one piece that it refused. Stored chunks are
+     * reported when their run ends, after NODE_RUN_REPORT_MS, before an error, and when the connection ends. Called
+     * on the connection's thread; turn is taken. May be NULL. */
+    void (*on_received)(void *context, const struct gossip_principal *from, struct node_turn *turn,
+                        const struct node_run *run, uint64_t bytes, int code);
     /* Whoever was sent that piece says that its bytes were wrong: perhaps the disk has lost them, perhaps he
      * lies. On a thread of the connection. No more often than pieces were sent. */
     void (*on_complaint)(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE]);
-    /* A piece was reported as sent to that store, but its connection failed before the receiver's kernel
-     * acknowledged all of it. Called on a thread of the connection. May be NULL. */
-    void (*on_undelivered)(void *context, const struct replica_id *to,
-                           const uint8_t head[NODE_PIECE_HEAD_SIZE]);
+    /* These pieces were written to a connection to that store, which failed before the receiver's kernel
+     * acknowledged them. Called on a thread of the connection. May be NULL. */
+    void (*on_undelivered)(void *context, const struct replica_id *to, const struct node_run *run);
     /* Something an operator should read: level 0 debug … 3 error. */
     void (*on_log)(void *context, int level, const char *text);
 };
@@ -108,19 +126,23 @@ void node_transport_set_cluster(struct node_transport *transport, const struct r
  * … the channel's largest message; transport is NULL: there is none for the moment), NOMEM. */
 int node_transport_send(struct node_transport *transport, enum node_channel channel,
                         const struct replica_id *to, const char *endpoint, void *bytes, size_t n);
+/* Bytes that are queued for that address on the data channel. Returns 0 if transport is NULL. */
+size_t node_transport_queued(struct node_transport *transport, const char *endpoint);
 
-/* A piece on its way over the bulk channel: the caller's, who lends it until `sent`. All are called on a
- * thread of the connection, one after the other. */
+/* A run to be sent in order on one bulk connection. The caller lends it until `sent`. All callbacks run on the
+ * connection's thread, one at a time. */
 struct node_parcel {
-    uint8_t head[NODE_PIECE_HEAD_SIZE];
-    /* Fills bytes (at most NODE_PIECE_SIZE_MAX) once its turn has come, and may block. An error goes to
+    struct node_run
+        run; /* Advances as chunks leave. After an error, it holds the pieces that were not sent. */
+    uint64_t sent_bytes; /* Grows by the size of each piece that leaves. */
+    /* Fills bytes (at most NODE_PIECE_SIZE_MAX) with the first piece of `run`, and may block. An error goes to
      * `sent`. */
     int (*load)(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n);
     /* Of a plain connection, instead of load: the bytes lie in a file, and the kernel sends them from there.
      * *ret_fd is taken. NULL, or an error: they are loaded. */
     int (*open)(struct node_parcel *parcel, int *ret_fd, uint64_t *ret_offset, size_t *ret_n);
-    /* 0: it has left, but for what the kernel still holds (128 KiB, and what is on its way). UNAVAILABLE: it
-     * has not; the data channel is left. */
+    /* 0: the run has left, except for what the kernel still holds (128 KiB, and what is in flight). UNAVAILABLE:
+     * the caller has to send the rest over the data channel. */
     void (*sent)(struct node_parcel *parcel, int code);
     struct node_parcel *next; /* private */
     struct replica_id to;     /* private */

@@ -121,6 +121,13 @@ enum node_link_state {
     NODE_LINK_READY,    /* the other end has proved who it is */
 };
 
+/* What a peer's hello says about its bulk channel. */
+struct node_bulk_listener {
+    uint16_t port; /* 0: none */
+    uint8_t key[NODE_CURVE_KEY_SIZE];
+    bool accepts_runs; /* NODE_FEATURE_RUNS */
+};
+
 struct node_link {
     struct node_source source;              /* first */
     char endpoint[GOSSIP_ENDPOINT_MAX + 1]; /* control address: the key on both channels */
@@ -137,8 +144,7 @@ struct node_link {
     bool has_token;
     uint8_t token[NODE_TOKEN_SIZE];
     struct replica_id token_store;
-    uint16_t bulk_port; /* control channel, like what follows: as the listener's hello says; 0: none */
-    uint8_t bulk_key[NODE_CURVE_KEY_SIZE];
+    struct node_bulk_listener bulk; /* control channel, like what follows */
     bool bulk_wanted; /* somebody has pieces for it: a reason to be connected without messages */
     bool ticket_due;  /* the actor is to ask for a ticket */
     char refusal[NODE_REASON_MAX + 1]; /* control channel: why we are not let in; "" if nobody said */
@@ -343,8 +349,9 @@ int node_link_table_token(struct node_channel_actor *control, const char *endpoi
 /* Where that store listens for bulk, and its CURVE key. Errors: UNAVAILABLE (nowhere, or it is not known;
  * then the link finds out). */
 int node_link_table_bulk(struct node_channel_actor *control, const char *endpoint,
-                         const struct replica_id *store, uint16_t *ret_port,
-                         uint8_t ret_key[NODE_CURVE_KEY_SIZE]);
+                         const struct replica_id *store, struct node_bulk_listener *ret_listener);
+/* Bytes queued for that address; 0 if there is no link. */
+size_t node_link_table_queued(struct node_channel_actor *channel, const char *endpoint);
 /* Asks for a ticket, which goes to node_bulk_peer_on_ticket. */
 void node_link_table_ask_ticket(struct node_channel_actor *control, const char *endpoint);
 /* Keeps why that link is refused. */

@@ -112,7 +112,7 @@ void hostile_post_garbage(struct hostile *hostile, const struct peer *to,
     garbage->parcel.load = load_garbage;
     garbage->parcel.sent = on_garbage_sent;
     garbage->n = n;
-    pack_head(content, piece, garbage->parcel.head);
+    pack_head(content, piece, garbage->parcel.run.head);
     if (node_transport_post(hostile->transport, &to->store, to->endpoint, &garbage->parcel) == 0)
         return;
     free(garbage);
@@ -215,14 +215,13 @@ static void on_message(void *context, enum node_channel channel, const struct go
         hostile->answer(hostile, peer, bytes[0], bytes[1], &reader);
 }
 
-static int on_piece(void *context, const struct gossip_principal *from, struct node_turn *turn,
+static int on_piece(void *context, const struct gossip_principal *from,
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct hostile *hostile = context;
     (void)from, (void)head, (void)bytes, (void)n;
     while (hostile->deaf && !atomic_load(&hostile->ending))
         usleep(DEAF_US);
-    node_turn_done(turn);
     return 0;
 }
 

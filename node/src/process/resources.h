@@ -1,0 +1,26 @@
+/* resources: the CPUs and the memory that this process may use. In a container, both are less than the machine has.
+ * Thread counts and buffer limits derive from them. Any thread; each call reads the current values. */
+#ifndef NODE_RESOURCES_H
+#define NODE_RESOURCES_H
+
+#include <stdint.h>
+
+/* The CPUs of the affinity mask, or the cgroup's CPU quota (rounded up) if that is lower. At least 1. */
+unsigned node_resources_cpus(void);
+/* Bytes of physical memory, or the cgroup's memory limit if that is lower. */
+uint64_t node_resources_memory(void);
+
+/* The lowest limits of a process's cgroup and its visible ancestors, in cgroup v1 or v2. UINT64_MAX: unlimited or
+ * unknown. */
+struct node_cgroup_limits {
+    uint64_t cpus, memory;
+};
+/* proc: the directory that has the process's `cgroup` and `mountinfo` files, normally /proc/self. */
+struct node_cgroup_limits node_resources_cgroup(const char *proc);
+
+static inline uint64_t node_resources_clamp(uint64_t value, uint64_t least, uint64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+#endif

@@ -1,0 +1,206 @@
+/* Pieces that arrive.
+ *
+ *   bulk channel   the connection's thread verifies and writes each chunk ──▸ one PIECE event for the run
+ *   data channel   a mover verifies and writes a piece ──▸ the download limit ──▸ one PIECE event for the piece
+ *
+ * On both channels, a slow disk slows the sender down. Writing a page of ids may search the disk for the chunks that
+ * it references, which can take as long as reading a GiB. The searcher does that, so that later pieces do not wait. */
+#include "shell/node_pieces.h"
+
+#include "replica/contents_files.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Copied pieces count towards this limit until the peer has been told of them. Pieces beyond it are dropped. */
+#define ARRIVING_BYTES_MAX ((size_t)96 << 20)
+/* Pieces that wait for a mover or are being written. At this limit, the data channel is not read. */
+#define MOVING_MAX 32
+
+struct arrival {
+    struct node_job job;
+    struct node_post came; /* Announces a piece that takes long to write. */
+    struct node *node;
+    struct replica_id source;
+    struct replica_content_id content;
+    struct replica_piece piece;
+    uint32_t following;
+    uint64_t size;
+    int code;
+    bool filled;                 /* The content is complete and can be synced. */
+    struct node_turn *turn;      /* bulk channel */
+    struct node_limited limited; /* data channel */
+    uint8_t bytes[];             /* Only a copied piece has them. */
+};
+
+void node_arrivals_init(struct node *node)
+{
+    sem_init(&node->mover_slots, 0, MOVING_MAX);
+}
+
+/* Returns NULL if the head is malformed or memory is short. The peer requests such a piece again after a timeout. */
+static struct arrival *new_arrival(struct node *node, const struct gossip_principal *from,
+                                   const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t extra)
+{
+    struct arrival *arrival = malloc(sizeof *arrival + extra);
+    if (arrival == NULL)
+        return NULL;
+    *arrival = (struct arrival){.node = node, .source = from->store};
+    if (node_pieces_read_head(head, &arrival->content, &arrival->piece) == 0)
+        return arrival;
+    free(arrival);
+    return NULL;
+}
+
+static void set_result(struct arrival *arrival, int code)
+{
+    arrival->code = code;
+    arrival->filled = code == 0 && replica_contents_state(arrival->node->store->contents,
+                                                          &arrival->content) == REPLICA_CONTENTS_FILLED;
+}
+
+static void tell_peer(void *context)
+{
+    struct arrival *arrival = context;
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_PIECE,
+                                      .source = arrival->source,
+                                      .content = arrival->content,
+                                      .piece = arrival->piece,
+                                      .following = arrival->following,
+                                      .bytes = arrival->size,
+                                      .code = arrival->code};
+    if (arrival->filled) /* A sync for each piece would keep the disk flushing. */
+        arrival->node->contents_dirty = true;
+    node_step(arrival->node, &event);
+    if (arrival->turn != NULL)
+        node_turn_done(arrival->turn);
+    free(arrival);
+}
+
+/* Copied pieces */
+
+static void release_copy(void *context)
+{
+    struct arrival *arrival = context;
+    assert(atomic_load(&arrival->node->arriving_bytes) >= arrival->size);
+    atomic_fetch_sub(&arrival->node->arriving_bytes, arrival->size);
+    tell_peer(arrival);
+}
+
+static void copy_written(struct node_job *job)
+{
+    struct arrival *arrival = (struct arrival *)job;
+    arrival->limited = (struct node_limited){.call = release_copy, .context = arrival};
+    node_limit_pass(&arrival->node->download_limit, arrival->size, &arrival->limited);
+}
+
+static void write_copy(struct node_job *job)
+{
+    struct arrival *arrival = (struct arrival *)job;
+    set_result(arrival, replica_contents_write(arrival->node->store->contents, &arrival->content,
+                                               arrival->piece, arrival->bytes, arrival->size));
+}
+
+static void move_copy(struct node_job *job)
+{
+    write_copy(job);
+    sem_post(&((struct arrival *)job)->node->mover_slots);
+}
+
+/* Returns NULL if the piece is dropped. */
+static struct arrival *copy_piece(struct node *node, const struct gossip_principal *from,
+                                  const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
+{
+    struct arrival *arrival = NULL;
+    if (atomic_fetch_add(&node->arriving_bytes, n) + n <= ARRIVING_BYTES_MAX)
+        arrival = new_arrival(node, from, head, n);
+    if (arrival == NULL) {
+        atomic_fetch_sub(&node->arriving_bytes, n);
+        atomic_fetch_add(&node->arrivals_dropped, 1);
+        return NULL;
+    }
+    arrival->size = n;
+    memcpy(arrival->bytes, bytes, n);
+    return arrival;
+}
+
+/* Without this event, the peer would consider the piece lost during the search, and its sender dead. */
+static void tell_that_it_came(void *context)
+{
+    const struct arrival *arrival = context;
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_PIECE,
+                                      .source = arrival->source,
+                                      .content = arrival->content,
+                                      .piece = arrival->piece,
+                                      .code = REPLICA_E_AGAIN};
+    node_step(arrival->node, &event);
+}
+
+static void start_search(struct arrival *arrival)
+{
+    arrival->job = (struct node_job){.run = write_copy, .done = copy_written};
+    arrival->came = (struct node_post){.call = tell_that_it_came, .context = arrival};
+    node_loop_post(arrival->node->loop, &arrival->came);
+    node_workers_submit(arrival->node->searcher, &arrival->job);
+}
+
+/* The wait for a slot depends only on the movers. It must not depend on the loop, which joins this thread. */
+void node_arrivals_on_frame(struct node *node, const struct gossip_principal *from, const uint8_t *frame,
+                            size_t n)
+{
+    struct arrival *arrival;
+    if (n < NODE_PIECE_HEAD_SIZE || n > NODE_DATA_MESSAGE_MAX)
+        return;
+    arrival = copy_piece(node, from, frame, frame + NODE_PIECE_HEAD_SIZE, n - NODE_PIECE_HEAD_SIZE);
+    if (arrival == NULL)
+        return;
+    if (replica_contents_files_arrive_slowly(node->store->contents, &arrival->content, arrival->piece,
+                                             arrival->bytes, arrival->size)) {
+        start_search(arrival);
+        return;
+    }
+    while (sem_wait(&node->mover_slots) != 0)
+        ;
+    arrival->job = (struct node_job){.run = move_copy, .done = copy_written};
+    node_workers_submit(node->movers, &arrival->job);
+}
+
+/* Pieces that the calling thread writes */
+
+int node_arrivals_write(void *context, const struct gossip_principal *from,
+                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
+{
+    struct node *node = context;
+    struct replica_content_id content;
+    struct replica_piece piece;
+    struct arrival *arrival;
+    int rv = node_pieces_read_head(head, &content, &piece);
+    if (rv != 0)
+        return rv;
+    if (!replica_contents_files_arrive_slowly(node->store->contents, &content, piece, bytes, n))
+        return replica_contents_write(node->store->contents, &content, piece, bytes, n);
+    arrival = copy_piece(node, from, head, bytes, n);
+    if (arrival != NULL)
+        start_search(arrival);
+    return REPLICA_E_AGAIN;
+}
+
+void node_arrivals_report(void *context, const struct gossip_principal *from, struct node_turn *turn,
+                          const struct node_run *run, uint64_t bytes, int code)
+{
+    struct node *node = context;
+    struct arrival *arrival = new_arrival(node, from, run->head, 0);
+    assert(code == 0 || run->following == 0);
+    if (arrival == NULL) {
+        if (turn != NULL)
+            node_turn_done(turn);
+        return;
+    }
+    arrival->following = run->following;
+    arrival->size = bytes;
+    arrival->turn = turn;
+    set_result(arrival, code);
+    arrival->job.post = (struct node_post){.call = tell_peer, .context = arrival};
+    node_loop_post(node->loop, &arrival->job.post);
+}

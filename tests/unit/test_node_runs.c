@@ -1,0 +1,388 @@
+/* Runs of chunks between the shells of two nodes, from the order to the events. Both shells share one loop; the transports
+ * and stores are real, and the peers' steps are recorded. */
+#include "contents_fixture.h"
+#include "transport_fixture.h"
+
+#include "process/bucket.h"
+#include "shell/node_pieces.h"
+#include "transport/bulk.h"
+
+#define CHUNKS     24
+#define EVENTS_MAX 64
+#define NO_CHUNK   UINT32_MAX
+
+struct shell {
+    struct node node; /* first */
+    struct node_store store;
+    struct fixture *disk;
+    struct end end;
+    struct gossip_peer_event events[EVENTS_MAX];
+    size_t events_n;
+};
+
+static struct shell source, target;
+static struct node_loop *loop;
+static uint8_t *data;
+static struct replica_content_id content;
+static unsigned fetches;
+static bool can_fetch;
+
+void __wrap_node_step(struct node *node, struct gossip_peer_event *event);
+const char *__wrap_node_wire_endpoint(const struct node *node, const struct replica_id *store);
+bool __wrap_node_derived_fetch(struct node *node, const struct gossip_upload *order,
+                               void (*done)(void *context, int code), void *context);
+
+void __wrap_node_step(struct node *node, struct gossip_peer_event *event)
+{
+    struct shell *shell = (struct shell *)node;
+    assert_in_range(shell->events_n, 0, EVENTS_MAX - 1);
+    shell->events[shell->events_n++] = *event;
+}
+
+const char *__wrap_node_wire_endpoint(const struct node *node, const struct replica_id *store)
+{
+    (void)node, (void)store;
+    return target.end.listen;
+}
+
+bool __wrap_node_derived_fetch(struct node *node, const struct gossip_upload *order,
+                               void (*done)(void *context, int code), void *context)
+{
+    if (!can_fetch)
+        return false;
+    fetches++;
+    done(context, transfer(source.disk->source, node->store->contents, &content, order->piece));
+    return true;
+}
+
+static void on_frame(void *context, enum node_channel channel, const struct gossip_principal *from,
+                     const uint8_t *bytes, size_t n)
+{
+    assert_int_equal(channel, DATA);
+    node_arrivals_on_frame(context, from, bytes, n);
+}
+
+static void prepare_shell(struct shell *shell)
+{
+    void *disk;
+    memset(shell, 0, sizeof *shell);
+    setup_files(&disk);
+    prepare(&shell->end, key_file("key"));
+    shell->disk = disk;
+    shell->store = (struct node_store){.id = shell->end.self.hello.store, .contents = shell->disk->contents};
+    shell->node.store = &shell->store;
+    shell->node.loop = loop;
+    shell->end.options.handler = (struct node_transport_handler){.context = &shell->node,
+                                                                 .on_message = on_frame,
+                                                                 .on_piece = node_arrivals_write,
+                                                                 .on_received = node_arrivals_report,
+                                                                 .on_undelivered = node_uploads_resend};
+    node_arrivals_init(&shell->node);
+    assert_int_equal(node_uploads_init(&shell->node), 0);
+    assert_int_equal(node_workers_new(loop, "mover", 2, &shell->node.movers), 0);
+}
+
+static void begin_content(struct shell *shell)
+{
+    assert_int_equal(replica_contents_begin(shell->store.contents, &content), 0);
+    assert_int_equal(
+        transfer(source.disk->source, shell->store.contents, &content, piece(REPLICA_PIECE_PAGE, 0)), 0);
+}
+
+static int prepare_shells(void **state)
+{
+    struct support_random random = {.state = 7};
+    (void)state;
+    fetches = 0;
+    can_fetch = false;
+    assert_int_equal(node_loop_new(&loop), 0);
+    prepare_shell(&source);
+    prepare_shell(&target);
+    data = malloc(CHUNKS * MIB);
+    support_random_fill(&random, data, CHUNKS * MIB);
+    content = ingest(source.disk->source, data, CHUNKS * MIB);
+    begin_content(&source);
+    begin_content(&target);
+    return 0;
+}
+
+/* The source gets every chunk but `missing`. */
+static void open_shells(uint32_t missing)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    struct node_bulk_listener listener;
+    for (uint32_t i = 0; i < CHUNKS; i++)
+        if (i != missing)
+            assert_int_equal(
+                transfer(source.disk->source, source.store.contents, &content, piece(REPLICA_PIECE_CHUNK, i)),
+                0);
+    open_end(&source.end);
+    open_end(&target.end);
+    source.node.transport = source.end.transport;
+    while (target.end.options.handler.on_piece != NULL && node_now_ms() < deadline &&
+           node_link_table_bulk(&source.end.transport->channels[CONTROL], target.end.listen, &target.store.id,
+                                &listener) != 0)
+        usleep(500);
+}
+
+static void stop_loop(void *context)
+{
+    node_loop_stop(context);
+}
+
+static void run_posts(void)
+{
+    struct node_post last = {.call = stop_loop, .context = loop};
+    node_loop_post(loop, &last);
+    assert_int_equal(node_loop_run(loop), 0);
+}
+
+static void close_shell(struct shell *shell)
+{
+    void *disk = shell->disk;
+    shell->node.ending = true;
+    close_end(&shell->end);
+    node_workers_destroy(&shell->node.movers);
+    run_posts();
+    node_uploads_close(&shell->node);
+    assert_int_equal(shell->node.uploads.n + shell->node.uploads.resends_n, 0);
+    node_bucket_destroy(&shell->end.options.download);
+    teardown(&disk);
+}
+
+static int close_shells(void **state)
+{
+    (void)state;
+    close_shell(&source);
+    close_shell(&target);
+    node_loop_destroy(&loop);
+    free(data);
+    return 0;
+}
+
+static void upload(const struct shell *to, uint32_t first, uint32_t n)
+{
+    const struct gossip_upload order = {.to = to->store.id,
+                                        .content = content,
+                                        .piece = piece(REPLICA_PIECE_CHUNK, first),
+                                        .following = n - 1};
+    node_uploads_begin(&source.node, &order);
+}
+
+/* A bit for each chunk that the shell has reported as written. */
+static uint32_t reported(const struct shell *shell)
+{
+    uint32_t chunks = 0;
+    for (const struct gossip_peer_event *event = shell->events; event < shell->events + shell->events_n;
+         event++)
+        if (event->kind == GOSSIP_PEER_EVENT_PIECE && event->code == 0) {
+            assert_int_equal(event->bytes, (event->following + 1) * MIB);
+            assert_true(replica_id_equal(&event->source, &source.store.id));
+            chunks |= ((2u << event->following) - 1) << event->piece.index;
+        }
+    return chunks;
+}
+
+/* Until all uploads have ended and the first n chunks are reported. */
+static void wait_for_chunks(const struct shell *shell, uint32_t n)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    while ((source.node.uploads.n > 0 || reported(shell) != (1u << n) - 1) && node_now_ms() < deadline) {
+        run_posts();
+        usleep(500);
+    }
+    assert_int_equal(source.node.uploads.n, 0);
+    assert_int_equal(reported(shell), (1u << n) - 1);
+}
+
+static void expect_one_end(uint32_t chunks, int code)
+{
+    size_t n = 0;
+    for (const struct gossip_peer_event *event = source.events; event < source.events + source.events_n;
+         event++)
+        if (event->kind == GOSSIP_PEER_EVENT_UPLOADED) {
+            assert_int_equal(event->piece.index, 0);
+            assert_int_equal(event->bytes, chunks * MIB);
+            assert_int_equal(event->code, code);
+            n++;
+        }
+    assert_int_equal(n, 1);
+}
+
+static void transfer_as_one_run(void)
+{
+    upload(&target, 0, CHUNKS);
+    wait_for_chunks(&target, CHUNKS);
+    expect_one_end(CHUNKS, 0);
+    expect_bytes(target.store.contents, &content, data);
+    assert_true(target.node.contents_dirty);
+}
+
+/* Every event but the last needs a report interval of its own, however slow the machine is. */
+static void a_run_is_reported_once(void **state)
+{
+    uint64_t began_ms;
+    (void)state;
+    open_shells(NO_CHUNK);
+    began_ms = node_now_ms();
+    transfer_as_one_run();
+    assert_in_range(target.events_n, 1, 1 + (node_now_ms() - began_ms) / NODE_RUN_REPORT_MS);
+    assert_true(stats(&target.end).bulk_received_bytes > CHUNKS * MIB);
+}
+
+static void a_run_may_be_plain(void **state)
+{
+    source.end.options.data_plain = target.end.options.data_plain = true;
+    a_run_is_reported_once(state);
+}
+
+/* The limit lets the run take at least 0.4 s. */
+static void a_slow_run_is_reported_in_parts(void **state)
+{
+    (void)state;
+    target.end.options.download = node_bucket_new(2 * CHUNKS * MIB);
+    open_shells(NO_CHUNK);
+    transfer_as_one_run();
+    assert_true(target.events_n > 1);
+}
+
+static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    (void)state;
+    target.end.options.handler.on_piece = NULL;
+    open_shells(NO_CHUNK);
+    sem_init(&target.node.mover_slots, 0, 0); /* The target stops reading. */
+    upload(&target, 0, CHUNKS);
+    while (source.node.uploads.waiting == NULL && node_now_ms() < deadline)
+        run_posts();
+    assert_non_null(source.node.uploads.waiting);
+    assert_in_range(node_transport_queued(source.end.transport, target.end.listen), 0, 5 * MIB + 1024);
+    sem_post(&target.node.mover_slots);
+    wait_for_chunks(&target, CHUNKS);
+    expect_one_end(CHUNKS, 0);
+    expect_bytes(target.store.contents, &content, data);
+}
+
+static int write_then_break(void *context, const struct gossip_principal *from,
+                            const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
+{
+    struct node_bulk *bulk = source.end.transport->bulk;
+    pthread_mutex_lock(&bulk->lock);
+    if (head[NODE_PIECE_HEAD_SIZE - 1] == 2 && bulk->streams != NULL)
+        shutdown(bulk->streams->fd, SHUT_WR);
+    pthread_mutex_unlock(&bulk->lock);
+    return node_arrivals_write(context, from, head, bytes, n);
+}
+
+static void a_run_continues_when_its_connection_fails(void **state)
+{
+    (void)state;
+    target.end.options.handler.on_piece = write_then_break;
+    open_shells(NO_CHUNK);
+    transfer_as_one_run();
+    assert_in_range(stats(&target.end).bulk_received_bytes, 3 * MIB, stats(&target.end).received_bytes - MIB);
+}
+
+/* The target was told that more follows, and reports the chunks all the same. */
+static void a_missing_chunk_ends_the_run(void **state)
+{
+    (void)state;
+    open_shells(5);
+    upload(&target, 0, CHUNKS);
+    wait_for_chunks(&target, 5);
+    expect_one_end(5, REPLICA_E_ABSENT);
+}
+
+static void a_missing_chunk_of_a_derived_content_is_fetched(void **state)
+{
+    (void)state;
+    can_fetch = true;
+    open_shells(5);
+    transfer_as_one_run();
+    assert_int_equal(fetches, 1);
+}
+
+static void a_node_sends_a_run_to_itself(void **state)
+{
+    (void)state;
+    can_fetch = true;
+    open_shells(5);
+    upload(&source, 0, CHUNKS);
+    wait_for_chunks(&source, CHUNKS);
+    expect_one_end(CHUNKS, 0);
+    assert_int_equal(fetches, 1);
+}
+
+static int refuse_third(void *context, const struct gossip_principal *from,
+                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
+{
+    return head[NODE_PIECE_HEAD_SIZE - 1] == 2 ? REPLICA_E_MISMATCH
+                                               : node_arrivals_write(context, from, head, bytes, n);
+}
+
+static void an_error_is_an_event_of_its_own(void **state)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    size_t i = 0;
+    (void)state;
+    target.end.options.handler.on_piece = refuse_third;
+    open_shells(NO_CHUNK);
+    upload(&target, 0, 5);
+    while (reported(&target) != 0x1b /* chunks 0, 1, 3, 4 */ && node_now_ms() < deadline) {
+        run_posts();
+        usleep(500);
+    }
+    assert_int_equal(reported(&target), 0x1b);
+    while (i < target.events_n && target.events[i].code == 0)
+        i++;
+    assert_in_range(i, 1, 2);
+    assert_int_equal(target.events[i].code, REPLICA_E_MISMATCH);
+    assert_int_equal(target.events[i].piece.index, 2);
+    assert_int_equal(target.events[i].following, 0);
+}
+
+static size_t connections(struct shell *shell)
+{
+    struct node_bulk *bulk = shell->end.transport->bulk;
+    size_t n;
+    pthread_mutex_lock(&bulk->lock);
+    n = bulk->inbound_n;
+    pthread_mutex_unlock(&bulk->lock);
+    return n;
+}
+
+/* The target reads almost nothing, so every connection stays busy with its first run. */
+static void waiting_runs_get_more_connections(void **state)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    (void)state;
+    target.end.options.download = node_bucket_new(MIB);
+    open_shells(NO_CHUNK);
+    source.end.transport->bulk->peer_max = NODE_BULK_PEER_STREAMS_MAX;
+    for (int i = 0; i < 2 * NODE_BULK_PEER_STREAMS_MAX; i++)
+        upload(&target, 0, CHUNKS);
+    while (connections(&target) < NODE_BULK_PEER_STREAMS_MAX && node_now_ms() < deadline)
+        usleep(500);
+    assert_int_equal(connections(&target), NODE_BULK_PEER_STREAMS_MAX);
+    assert_int_equal(stats(&target.end).refused, 0);
+}
+
+#define SHELLS(name) cmocka_unit_test_setup_teardown(name, prepare_shells, close_shells)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SHELLS(a_run_is_reported_once),
+        SHELLS(a_run_may_be_plain),
+        SHELLS(a_slow_run_is_reported_in_parts),
+        SHELLS(a_run_uses_the_data_channel_with_a_short_queue),
+        SHELLS(a_run_continues_when_its_connection_fails),
+        SHELLS(a_missing_chunk_ends_the_run),
+        SHELLS(a_missing_chunk_of_a_derived_content_is_fetched),
+        SHELLS(a_node_sends_a_run_to_itself),
+        SHELLS(an_error_is_an_event_of_its_own),
+        SHELLS(waiting_runs_get_more_connections),
+    };
+    return cmocka_run_group_tests(tests, make_directory, remove_directory);
+}

@@ -1,14 +1,19 @@
 """Rows of a mounted volume, each beside the same work in an ordinary directory."""
 import contextlib
+import mmap
 import os
+import random
 import shutil
 import subprocess
+import tempfile
 
 import remora
-from measure import GIB, Speed
-from yardsticks import make_file, make_files
+from measure import GIB, Latency, Speed, process_s
+from three_nodes import on_disk
+from yardsticks import cool, make_file, make_files
 
 BLOCK = 1 << 20
+TENSOR = 16 << 20
 
 
 @contextlib.contextmanager
@@ -70,6 +75,78 @@ def write_mounted(bench):
         compare(work, node, write, top, plain)
 
 
+def commit_mounted(bench):
+    """a file of 2 GiB written with dd and committed, on the disk"""
+    size = bench.scaled(2 * GIB)
+
+    def dd(target, *options):
+        subprocess.run(["dd", f"if={source}", f"of={target}/f", "bs=1M", "status=none", *options], check=True)
+
+    with tempfile.TemporaryDirectory() as sources, on_disk(bench):
+        source = make_file(os.path.join(sources, "f"), size)
+        with bench.work("write and commit of a mounted file, on disk", Latency(1.3), size=size) as work:
+            for _ in work.pairs():
+                with directories() as (node, top, plain):  # A new node does not have the data yet.
+                    cool(2 * size)  # The mount and the store each cache the file.
+                    with work.ours(node):
+                        dd(top)
+                        node.cli("commit", top)
+                    cool(size)
+                    with work.yardstick("dd conv=fsync"):
+                        dd(plain, "conv=fsync")
+
+
+def touch_tensors(path):
+    """Maps the file and touches every page, 16 MiB at a time in random order, as a safetensors loader does."""
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as mapped:
+        offsets = list(range(0, len(mapped), TENSOR))
+        random.Random(1).shuffle(offsets)
+        for offset in offsets:
+            mapped[offset : offset + TENSOR : mmap.PAGESIZE]
+
+
+@contextlib.contextmanager
+def empty_cache(cluster, size):
+    """A new node that has none of the data, and memory that was touched before."""
+    cache = cluster.add(f"cache{len(cluster.nodes)}").start()
+    cache.wait_cluster()
+    cache.cli("ls", "v")
+    cool(size)
+    yield cache
+    cache.stop()
+    shutil.rmtree(cache.data)
+
+
+def read_cold(bench, name, goal, read):
+    size = bench.scaled(GIB)
+    with remora.Cluster(1) as cluster, bench.work(name, goal, size=size) as work:
+        source, top = os.path.join(cluster.directory, "source"), os.path.join(cluster.directory, "mounted")
+        cluster[1].cli("volume", "create", "v")
+        cluster[1].cli("put", "v", make_file(source, size), "/f")
+        os.unlink(source)
+        for _ in work.pairs():
+            with empty_cache(cluster, 2 * size) as cache:
+                cache.cli("mount", "v", top, "--read-only")
+                try:
+                    with work.ours(cluster[1], cache):
+                        read(os.path.join(top, "f"))
+                finally:
+                    subprocess.run(["umount", "-l", top], check=False)
+            with empty_cache(cluster, size) as cache:
+                with work.yardstick("warm", servers_s=lambda: process_s(cluster[1]) + process_s(cache)):
+                    cache.cli("warm", "v", "/f", "--wait")
+
+
+def read_mounted_cold(bench):
+    """a file of 1 GiB that only a peer has, read sequentially through a mount"""
+    read_cold(bench, "cold read of a mounted file", Speed(0.85), read_blocks)
+
+
+def map_mounted_cold(bench):
+    """the same file, mapped and touched in pieces of 16 MiB in random order"""
+    read_cold(bench, "cold mmap of a mounted file, random order", Speed(0.7), touch_tensors)
+
+
 def create_mounted(bench):
     """10,000 files of 4 KiB"""
     count = bench.scaled(10_000)
@@ -94,4 +171,6 @@ def walk_mounted(bench):
             compare(reading, node, read_all, top, plain)
 
 
-ROWS = {"read-mounted": read_mounted, "write-mounted": write_mounted, "create-mounted": create_mounted, "walk-mounted": walk_mounted}
+ROWS = {"read-mounted": read_mounted, "write-mounted": write_mounted, "commit-mounted": commit_mounted,
+        "read-mounted-cold": read_mounted_cold, "map-mounted-cold": map_mounted_cold, "create-mounted": create_mounted,
+        "walk-mounted": walk_mounted}

@@ -50,6 +50,7 @@ foreach(source ${UNIT_TESTS})
   set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${UNIT_TIMEOUT} LABELS unit)
 endforeach()
 
+target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=files_read_all LINKER:--wrap=fsync)
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
@@ -76,7 +77,7 @@ endforeach()
 
 # remora-sim with the switches of replica/mutant.h, and with those tests to catch what they remove. Never installed. Only in plain builds: what a
 # sanitizer adds is for the code as it is.
-list(REMOVE_ITEM SCHEDULES test_kv test_kv_leveldb test_contents_lives) # each has an fsync of its own
+list(REMOVE_ITEM SCHEDULES test_kv test_kv_leveldb test_contents_lives test_contents_backlog) # each has an fsync of its own
 if(SCHEDULES AND SLOW EQUAL 1)
   set(declarations)
   set(rows)

@@ -10,7 +10,8 @@ import tempfile
 import remora
 from measure import GIB, Latency, Speed, process_s
 from three_nodes import on_disk
-from yardsticks import cool, make_file, make_files
+from warm_memory import WarmMemory
+from yardsticks import make_file, make_files
 
 BLOCK = 1 << 20
 TENSOR = 16 << 20
@@ -28,6 +29,11 @@ def directories():
             yield node, top, plain
         finally:
             subprocess.run(["umount", "-l", top], check=False)
+
+
+def touch_memory(directory, size):
+    """Touches and frees huge pages for two cached copies of the data: one in the store and one in the mount."""
+    WarmMemory(2 * size, directory).close()
 
 
 def compare(work, node, act, top, plain):
@@ -87,11 +93,13 @@ def commit_mounted(bench):
         with bench.work("write and commit of a mounted file, on disk", Latency(1.3), size=size) as work:
             for _ in work.pairs():
                 with directories() as (node, top, plain):  # A new node does not have the data yet.
-                    cool(2 * size)  # The mount and the store each cache the file.
+                    os.sync()
+                    touch_memory(plain, size)
                     with work.ours(node):
                         dd(top)
                         node.cli("commit", top)
-                    cool(size)
+                    os.sync()
+                    touch_memory(plain, size)
                     with work.yardstick("dd conv=fsync"):
                         dd(plain, "conv=fsync")
 
@@ -106,12 +114,11 @@ def touch_tensors(path):
 
 
 @contextlib.contextmanager
-def empty_cache(cluster, size):
-    """A new node that has none of the data, and memory that was touched before."""
+def empty_cache(cluster):
+    """A new node that has none of the data."""
     cache = cluster.add(f"cache{len(cluster.nodes)}").start()
     cache.wait_cluster()
     cache.cli("ls", "v")
-    cool(size)
     yield cache
     cache.stop()
     shutil.rmtree(cache.data)
@@ -125,14 +132,16 @@ def read_cold(bench, name, goal, read):
         cluster[1].cli("put", "v", make_file(source, size), "/f")
         os.unlink(source)
         for _ in work.pairs():
-            with empty_cache(cluster, 2 * size) as cache:
+            with empty_cache(cluster) as cache:
                 cache.cli("mount", "v", top, "--read-only")
                 try:
+                    touch_memory(cluster.directory, size)
                     with work.ours(cluster[1], cache):
                         read(os.path.join(top, "f"))
                 finally:
                     subprocess.run(["umount", "-l", top], check=False)
-            with empty_cache(cluster, size) as cache:
+            with empty_cache(cluster) as cache:
+                touch_memory(cluster.directory, size)
                 with work.yardstick("warm", servers_s=lambda: process_s(cluster[1]) + process_s(cache)):
                     cache.cli("warm", "v", "/f", "--wait")
 

@@ -252,9 +252,11 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
     if (rv == 0)
+        rv = file_backlog_start(files);
+    if (rv == 0)
         *ret_files = files;
     else
-        free(files);
+        node_files_destroy(&files);
     return rv;
 }
 
@@ -263,6 +265,7 @@ void node_files_destroy(struct node_files **files)
     struct node_files *gone = *files;
     if (gone == NULL)
         return;
+    file_backlog_stop(gone);
     file_begin_close(gone);
     file_fetch_close(gone);
     file_groups_close(gone);

@@ -8,6 +8,7 @@
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
  *   file_base.c   fetching the parts of a file that a change needs
+ *   file_backlog.c  hashing drafts while they are being written
  *   file_sync.c   what survives a loss of power */
 #ifndef NODE_FILES_INTERNAL_H
 #define NODE_FILES_INTERNAL_H
@@ -24,6 +25,8 @@
 /* A path, why there was no space, and what is pinned */
 #define FILES_REFUSED_TEXT (REPLICA_PATH_MAX + 3 * NODE_SPACE_TEXT)
 
+#define FILE_HASHERS_MAX 4 /* Together they are faster than a mount can take writes. */
+
 struct node_files {
     struct node *node; /* the loop's, but for what never changes */
     struct node_loop *loop;
@@ -31,6 +34,8 @@ struct node_files {
     pthread_mutex_t lock;      /* the next one, and what hangs from it */
     struct file_group *groups; /* files that are being written, by their view */
     /* Loop only */
+    pthread_t backlog_threads[FILE_HASHERS_MAX + 1];
+    unsigned backlog_threads_n;
     struct file_begin *begins;
     struct node_file_fetch *fetches;
     struct node_timer *timer; /* of these */
@@ -117,6 +122,10 @@ struct file_base_fetch {
 bool file_base_fetch(struct file_base_fetch *fetch, struct node_file_beginning *beginning,
                      void (*done)(void *context, int code), void *context);
 void file_base_cancel(struct file_base_fetch *fetch); /* done is not called any more */
+
+/* file_backlog.c; loop only */
+int file_backlog_start(struct node_files *files); /* Errors: NOMEM; call file_backlog_stop even then. */
+void file_backlog_stop(struct node_files *files);
 
 /* file_begin.c; loop only */
 void file_begin_close(struct node_files *files);

@@ -135,7 +135,7 @@ int replica_contents_files_ingest_draft(struct replica_contents *contents, uint6
                                         int (*progress)(void *context, uint64_t bytes), void *context,
                                         struct replica_content_id *ret_id);
 /* Chunks that were hashed for that since the contents were opened: those that were not written since the
- * draft began keep their ids. */
+ * draft began keep their ids, and those that the backlog hashed (contents_backlog.h) do not count. */
 uint64_t replica_contents_files_hashed(const struct replica_contents *contents);
 /* The draft on which one rests, for as long as that has not become a content; 0: none. Errors: NOTFOUND (it
  * rests on nothing), CORRUPT, IO. */

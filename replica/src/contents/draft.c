@@ -33,6 +33,7 @@ static struct replica_draft *new_draft(struct files *files, bool frozen)
     pthread_rwlock_init(&draft->lock, NULL);
     pthread_mutex_init(&draft->rest_lock, NULL);
     pthread_cond_init(&draft->rest, NULL);
+    pthread_mutex_init(&draft->hashes.lock, NULL);
     return draft;
 }
 
@@ -42,6 +43,7 @@ static void free_draft(struct replica_draft *draft)
         return;
     assert(draft->above == 0); /* who rests on it has it open */
     draft_base_free(draft);
+    draft_hashes_end(draft);
     if (draft->fd >= 0)
         close(draft->fd);
     if (draft->whole >= 0)
@@ -49,6 +51,7 @@ static void free_draft(struct replica_draft *draft)
     pthread_rwlock_destroy(&draft->lock);
     pthread_mutex_destroy(&draft->rest_lock);
     pthread_cond_destroy(&draft->rest);
+    pthread_mutex_destroy(&draft->hashes.lock);
     free(draft);
 }
 
@@ -89,8 +92,7 @@ static int use(struct replica_draft *draft)
     return rv;
 }
 
-/* NULL: it is not in the table, or its file has gone. */
-static struct replica_draft *find_open(struct files *files, uint64_t number)
+struct replica_draft *draft_open_known(struct files *files, uint64_t number)
 {
     struct replica_draft *draft;
     pthread_mutex_lock(&files->drafts_lock);
@@ -105,7 +107,7 @@ static struct replica_draft *find_open(struct files *files, uint64_t number)
 int replica_draft_open(struct replica_contents *contents, uint64_t number, struct replica_draft **ret_draft)
 {
     struct files *files = files_of(contents);
-    struct replica_draft *draft = find_open(files, number), **at;
+    struct replica_draft *draft = draft_open_known(files, number), **at;
     int rv;
     if (draft != NULL) {
         *ret_draft = draft;
@@ -144,6 +146,15 @@ static void swap(int *a, int *b)
     *b = c;
 }
 
+/* Lock held. The table keeps the draft until it is removed. */
+static void keep(struct replica_draft *draft)
+{
+    assert(files_is_held(&draft->files->drafts_lock));
+    if (!draft->kept)
+        draft->references++;
+    draft->kept = true;
+}
+
 /* Lock held: takes the descriptors of one that nobody uses, for them to be closed. */
 static void rest(struct replica_draft *draft, int ret_fds[3])
 {
@@ -152,8 +163,10 @@ static void rest(struct replica_draft *draft, int ret_fds[3])
         return;
     swap(&draft->fd, &ret_fds[0]);
     swap(&draft->whole, &ret_fds[1]);
-    if (draft->base == NULL)
+    if (draft->base == NULL) {
+        replica_draft_freeze(draft); /* as if it were opened from its file again */
         return;
+    }
     swap(&draft->base->record, &ret_fds[2]);
     if (draft->base->reader != NULL)
         replica_contents_reader_rest(draft->base->reader);
@@ -170,6 +183,8 @@ void replica_draft_close(struct replica_draft **draft)
     files = gone->files;
     pthread_mutex_lock(&files->drafts_lock);
     assert(gone->references > 0);
+    if (draft_hashes_are_in_use(gone))
+        keep(gone);
     if (--gone->references == 0)
         *find(files, gone->number) = gone->next;
     else {
@@ -303,7 +318,7 @@ static bool is_kept_for_derived(const struct replica_draft *draft)
 
 int draft_relieve(struct files *files, uint64_t number)
 {
-    struct replica_draft *below = find_open(files, number), *above;
+    struct replica_draft *below = draft_open_known(files, number), *above;
     int rv = 0;
     if (below == NULL)
         return 0;
@@ -328,6 +343,8 @@ void draft_forget(struct files *files, uint64_t number)
     struct replica_draft *kept;
     pthread_mutex_lock(&files->drafts_lock);
     kept = *find(files, number);
+    if (kept != NULL)
+        draft_hashes_end(kept);
     if (kept != NULL && !kept->kept)
         kept = NULL;
     if (kept != NULL)
@@ -354,6 +371,7 @@ void draft_close_all(struct files *files)
             each->removed = false;
     while ((draft = next_kept(files)) != NULL)
         draft_forget(files, draft->number);
+    draft_backlog_free(files);
 }
 
 /* Looking */
@@ -463,11 +481,9 @@ void draft_set_became(struct replica_draft *draft, const struct replica_content_
     pthread_mutex_lock(&draft->files->drafts_lock);
     draft->content = *content;
     draft->became = true;
-    if (!draft->kept) { /* whoever opens it before its file is removed has to know that, too */
-        draft->kept = true;
-        draft->references++;
-    }
+    keep(draft); /* whoever opens it before its file is removed has to know that, too */
     pthread_mutex_unlock(&draft->files->drafts_lock);
+    draft_hashes_end(draft);
     atomic_store(&draft->sealed, true);
 }
 

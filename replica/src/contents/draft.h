@@ -4,6 +4,8 @@
  *   draft_base.c    what lies below those that have only some chunks of their own
  *   draft_record.c  the same for the next life of the node
  *   draft_bytes.c   reading and changing them
+ *   draft_hashes.c  the hashes of chunks that were computed before the commit
+ *   draft_backlog.c the chunks that wait for hashing and writeback
  *   draft_whole.c   all chunks in one file: for a content, or a descriptor
  *   draft_derive.c  the content id of a draft whose base is not on this node
  *   draft_derived.c such contents, until the voters have them
@@ -30,6 +32,15 @@ struct draft_base {
     unsigned lowered;
 };
 
+struct draft_hashes {
+    pthread_mutex_t
+        lock; /* protects the rest; it is taken after the table's lock, and before the backlog's */
+    struct draft_chunk *chunks;
+    uint32_t n;
+    uint64_t tickets; /* issued so far */
+    bool has_queued, has_ended;
+};
+
 struct replica_draft {
     struct files *files;
     uint64_t number;
@@ -38,6 +49,7 @@ struct replica_draft {
     atomic_uint writers;
     pthread_rwlock_t lock; /* held for reading by who writes in place, for writing by who moves the end */
     struct draft_base *base;
+    struct draft_hashes hashes;
     /* By the last writer of one that is frozen */
     pthread_mutex_t rest_lock;
     pthread_cond_t rest;
@@ -45,9 +57,10 @@ struct replica_draft {
     /* Below, by the lock of the table */
     struct replica_draft *next; /* in its bucket */
     size_t references;
-    bool kept;    /* one of these is the table's, until it is removed: it has a base, or became a content */
-    size_t above; /* drafts that rest on it */
-    bool removed; /* … the last of which takes its file along */
+    bool
+        kept; /* one of these is the table's, until it is removed: it has a base or hashes, or became a content */
+    size_t above;      /* drafts that rest on it */
+    bool removed;      /* … the last of which takes its file along */
     unsigned derived;  /* derived contents that need it; they also delay its removal */
     bool is_committed; /* the voters have the derived content that it became */
     bool became;
@@ -63,6 +76,8 @@ static inline bool draft_is_alone(struct replica_draft *draft)
     pthread_rwlock_unlock(&draft->lock);
     return false;
 }
+/* Opens a draft only if it is in the table. NULL: it is not, or its file cannot be opened. */
+struct replica_draft *draft_open_known(struct files *files, uint64_t number);
 /* Lets a change in, alone or beside others. Errors: AGAIN. */
 int draft_enter(struct replica_draft *draft, bool alone);
 void draft_leave(struct replica_draft *draft);
@@ -137,6 +152,28 @@ struct draft_moment {
 int draft_record_remember(struct replica_draft *draft, struct draft_moment *ret_moment);
 /* Errors: AGAIN (it rests on something else since, so that the chunks of then say nothing), IO, NOSPACE. */
 int draft_record_synced(struct replica_draft *draft, const struct draft_moment *moment);
+
+/* draft_hashes.c */
+/* Call these after every attempt to modify the draft's file, before draft_leave. was_written: the change was a write,
+ * and it succeeded. */
+void draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n, bool was_written);
+void draft_hashes_note_truncation(struct replica_draft *draft, uint64_t size);
+/* Hashes a chunk that was queued. buffer: REPLICA_CHUNK_SIZE bytes. */
+void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *buffer);
+/* Returns the hash of a chunk of a draft at rest. False: the caller must hash the chunk, and the backlog will not. */
+bool draft_hashes_get(struct replica_draft *draft, uint32_t index, struct replica_hash *ret_id,
+                      uint64_t *ret_checksum);
+/* As replica_contents_files_hash, for a file with the bytes of a draft at rest. Chunks that have a hash are not read. */
+int draft_hashes_complete(struct replica_draft *draft, const struct replica_file_reading *reading,
+                          struct replica_hash *ids, uint64_t *ret_checksum);
+bool draft_hashes_are_in_use(struct replica_draft *draft); /* A chunk was queued, and they have not ended. */
+void draft_hashes_end(struct replica_draft *draft);        /* Frees them. No more are computed. */
+
+/* draft_backlog.c */
+void draft_backlog_add(const struct replica_draft *draft, uint32_t chunk);
+bool draft_backlog_reserve(struct draft_backlog *backlog, size_t bytes); /* False: the budget is exhausted. */
+void draft_backlog_release(struct draft_backlog *backlog, size_t bytes);
+void draft_backlog_free(struct files *files);
 
 /* draft_derive.c */
 /* One whole chunk of a draft at rest, verified where it comes from the base. Errors: ABSENT, IO. */

@@ -147,6 +147,7 @@ int replica_draft_write(struct replica_draft *draft, const void *data, size_t n,
         return rv;
     if (draft->base == NULL || !draft_base_touches(draft->base, offset, n)) {
         rv = files_write_all(draft->fd, data, n, offset);
+        draft_hashes_note_change(draft, offset, n, rv == 0);
         draft_leave(draft);
         return rv;
     }
@@ -155,6 +156,7 @@ int replica_draft_write(struct replica_draft *draft, const void *data, size_t n,
     if (rv != 0)
         return rv;
     rv = write_over(draft, data, n, offset);
+    draft_hashes_note_change(draft, offset, n, rv == 0);
     draft_leave(draft);
     return rv;
 }
@@ -165,6 +167,7 @@ int replica_draft_truncate(struct replica_draft *draft, uint64_t size)
     if (rv != 0)
         return rv;
     rv = ftruncate(draft->fd, (off_t)size) == 0 ? draft_base_cut(draft, size) : files_errno();
+    draft_hashes_note_truncation(draft, size);
     draft_leave(draft);
     return rv;
 }
@@ -200,6 +203,7 @@ int replica_draft_punch(struct replica_draft *draft, uint64_t offset, uint64_t n
             rv = errno == EOPNOTSUPP ? write_zeros(draft->fd, offset, n) : files_errno();
         if (rv == 0)
             rv = draft_base_written(draft, offset, n);
+        draft_hashes_note_change(draft, offset, n, false);
     }
     draft_leave(draft);
     return rv;
@@ -276,8 +280,10 @@ static int sync_bytes(struct replica_draft *draft)
 {
     struct draft_moment moment;
     int rv = draft_record_remember(draft, &moment);
-    if (rv == 0 && fsync(draft->fd) != 0)
+    if (rv == 0 && fsync(draft->fd) != 0) {
         rv = files_errno();
+        draft_hashes_end(draft); /* The kernel may drop the pages that it could not write. */
+    }
     if (rv == 0)
         rv = draft_record_synced(draft, &moment);
     free(moment.state);

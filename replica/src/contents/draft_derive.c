@@ -110,7 +110,11 @@ static int hash_chunk(struct deriving *deriving, uint32_t chunk, struct replica_
 {
     const struct replica_derived_request *request = deriving->request;
     const size_t n = replica_merkle_chunk_size(deriving->size, chunk);
-    const int rv = draft_derive_read(deriving->draft, chunk, deriving->bytes, n);
+    uint64_t checksum;
+    int rv;
+    if (draft_hashes_get(deriving->draft, chunk, ret_id, &checksum))
+        return 0;
+    rv = draft_derive_read(deriving->draft, chunk, deriving->bytes, n);
     if (rv != 0)
         return rv;
     if (replica_is_zero(deriving->bytes, n))

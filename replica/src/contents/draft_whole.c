@@ -200,9 +200,7 @@ static int hash_rest(struct whole *whole)
 {
     const struct replica_file_reading reading = {
         .fd = whole->to, .length = whole->size, .known = whole->known};
-    int rv = whole->hashed ? 0 : replica_contents_files_hash(&reading, whole->ids, &whole->own);
-    for (uint32_t i = 0; i < whole->chunks && !whole->hashed; i++)
-        atomic_fetch_add(&whole->draft->files->hashed, !is_known(whole, i));
+    int rv = whole->hashed ? 0 : draft_hashes_complete(whole->draft, &reading, whole->ids, &whole->own);
     whole->hashed = rv == 0;
     return rv;
 }

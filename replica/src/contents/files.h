@@ -74,6 +74,7 @@ struct files_release {
 
 struct files_hold;
 struct replica_draft;
+struct draft_backlog;
 struct draft_derived;
 
 struct files {
@@ -114,6 +115,7 @@ struct files {
     pthread_mutex_t drafts_lock;   /* the drafts that are open */
     struct replica_draft *drafts[FILES_DRAFTS];
     struct draft_derived *derived; /* in the order of their drafts */
+    struct draft_backlog *backlog; /* NULL: drafts are hashed only when they are committed */
 };
 
 /* The contents must be of this back end. */

@@ -310,8 +310,26 @@ static int check_capacity(const struct intake *intake)
     return rv;
 }
 
+static int hash_draft(struct intake *intake, struct replica_draft *draft, struct replica_hash **ret_ids,
+                      uint64_t *ret_checksum)
+{
+    const struct replica_file_reading reading = {.fd = intake->from,
+                                                 .length = (uint64_t)intake->before.st_size,
+                                                 .progress = on_progress,
+                                                 .context = intake};
+    struct replica_hash *ids = malloc(replica_merkle_chunks(reading.length) * sizeof *ids);
+    int rv = ids == NULL ? REPLICA_E_NOMEM : draft_hashes_complete(draft, &reading, ids, ret_checksum);
+    if (rv == 0)
+        rv = check_still(intake, ids);
+    if (rv == 0)
+        *ret_ids = ids;
+    else
+        free(ids);
+    return rv;
+}
+
 /* It lies still: nobody but the node has it open. */
-static int adopt(struct intake *intake, const struct replica_draft *draft, struct replica_content_id *ret_id)
+static int adopt(struct intake *intake, struct replica_draft *draft, struct replica_content_id *ret_id)
 {
     struct replica_hash *ids;
     char name[FILES_NAME_MAX];
@@ -325,10 +343,9 @@ static int adopt(struct intake *intake, const struct replica_draft *draft, struc
         return ingest_packed(intake, true, ret_id);
     rv = check_capacity(intake);
     if (rv == 0)
-        rv = hash_source(intake, &ids, &checksum);
+        rv = hash_draft(intake, draft, &ids, &checksum);
     if (rv != 0)
         return rv;
-    atomic_fetch_add(&intake->files->hashed, replica_merkle_chunks((uint64_t)intake->before.st_size));
     draft_files_name(draft->number, name);
     rv = files_register(intake->files,
                         &(struct files_incoming){.ids = ids,

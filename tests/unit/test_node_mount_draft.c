@@ -1,5 +1,7 @@
 /* A write that is under way while its mount is left to the next node of the process. The kernel's side, and what the peer
  * does for a draft, are played here. */
+#include "contents_fixture.h"
+
 #include "replica_support.h"
 
 #include "mount/draft.h"
@@ -85,12 +87,11 @@ static struct mount_inode *open_file(struct node_mount *mount)
 
 static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
 {
-    struct node_store store = {.contents = NULL};
+    struct node_store store = {.contents = ((struct fixture *)*state)->contents};
     struct node *node = calloc(1, sizeof *node);
     struct node_mount *mount = calloc(1, sizeof *mount);
     struct node_mounts mounts = {.node = node, .first = mount};
     struct mount_change change = {.mount = mount, .act = write_late, .done = answer, .keep = UINT64_MAX};
-    (void)state;
     sem_init(&is_acting, 0, 0);
     sem_init(&goes_on, 0, 0);
     assert_int_equal(node_loop_new(&loop), 0);
@@ -131,7 +132,6 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_write_ends_when_its_mount_is_left_to_the_next_node)};
+    const struct CMUnitTest tests[] = {FILES(a_write_ends_when_its_mount_is_left_to_the_next_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -262,6 +262,7 @@ struct node {
     struct node_gather *gather;
     struct node_scrub *scrub;        /* NULL: not wanted */
     uint64_t scrubbed_bytes, scrubs; /* since the start */
+    uint64_t control_messages_sent;
 
     /* join */
     struct node_timer *resolve;

@@ -275,6 +275,8 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
     counter(page, "remora_bulk_received_bytes_total", "Of these, over the bulk channel.",
             transport.bulk_received_bytes);
     counter(page, "remora_bulk_sent_bytes_total", "Likewise, to other nodes.", transport.bulk_sent_bytes);
+    counter(page, "remora_control_messages_sent_total",
+            "Messages sent to other nodes over the control channel.", node->control_messages_sent);
     counter(page, "remora_transport_dropped_total", "Messages that found no way or no room.",
             transport.dropped);
     counter(page, "remora_transport_refused_total", "Handshakes and hellos refused: another key or cluster.",

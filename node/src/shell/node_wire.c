@@ -223,7 +223,9 @@ void node_wire_send(struct node *node, const struct gossip_send *send, const uin
         memcpy(frame + FRAME_HEADER_SIZE, payload, send->size);
     rv = node_transport_send(node->transport, NODE_CHANNEL_CONTROL, &send->to, endpoint, frame,
                              FRAME_HEADER_SIZE + send->size);
-    if (rv != 0)
+    if (rv == 0)
+        node->control_messages_sent++;
+    else
         node_log(NODE_LOG_DEBUG, "send", "endpoint=%s error=%s", endpoint, replica_error_symbol(rv));
 }
 

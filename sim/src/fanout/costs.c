@@ -4,15 +4,16 @@
 #include <ctype.h>
 #include <string.h>
 
-/* Estimates from the CPU times in docs/performance.md. */
+/* From `tests/bench/fanout_predict.py --calibrate` on two virtual cores of an AMD EPYC with SHA extensions, with Linux 7.3
+ * and the stores on tmpfs. `send` and `receive` are the CPU times of the bulk threads while three readers saturate the cores.
+ * `loop` and `transport` are the CPU times of those threads with three readers at 1 Gbit/s, divided by the number of events
+ * that the simulator charges in the same case. All include the kernel's time. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
-    .send = 800,
-    .receive = 600,
-    .store = 1000,
+    .send = 940,
+    .receive = 1500,
     .locked = 0,
-    .step = 25,
-    .post = 10,
-    .transport = 40,
+    .loop = 18,
+    .transport = 66,
 };
 
 #define COST_MAX 1000000
@@ -23,9 +24,8 @@ static uint32_t *find_cost(struct fanout_costs *costs, const char *name, size_t 
         const char *name;
         uint32_t *cost;
     } table[] = {
-        {"send", &costs->send},           {"receive", &costs->receive}, {"store", &costs->store},
-        {"locked", &costs->locked},       {"step", &costs->step},       {"post", &costs->post},
-        {"transport", &costs->transport},
+        {"send", &costs->send}, {"receive", &costs->receive},     {"locked", &costs->locked},
+        {"loop", &costs->loop}, {"transport", &costs->transport},
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         if (strlen(table[i].name) == n && memcmp(table[i].name, name, n) == 0)

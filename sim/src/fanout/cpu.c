@@ -1,7 +1,10 @@
 /* Charges work to threads, cores and disks.
  *
- * A thread does one thing at a time, so it is never faster than one core. The threads of a machine share its cores,
- * which form one lane: work is done when both its thread and that lane have had time for it. */
+ * A thread does one thing at a time, so it is never faster than one core. Each piece of work also occupies the first core
+ * of its machine that becomes free, without preemption: no piece is longer than a scheduler's time slice.
+ *
+ * Work that starts later, such as that on a segment that is still on its way, takes its core, lock or disk now and meets
+ * the present queue. A reservation for a later time would leave the resource idle until then. */
 #include "fanout/inside.h"
 
 static double ns_per_byte(uint64_t rate)
@@ -12,15 +15,22 @@ static double ns_per_byte(uint64_t rate)
 void cpu_init(struct fan *fan)
 {
     const struct fanout_options *options = fan->options;
-    size_t n = options->one_machine ? 1 : fan->nodes_n;
-    fan->machines = fanout_run_calloc(n, sizeof *fan->machines);
-    for (size_t i = 0; i < n; i++)
+    fan->machines_n = options->one_machine ? 1 : fan->nodes_n;
+    fan->machines = fanout_run_calloc(fan->machines_n, sizeof *fan->machines);
+    for (size_t i = 0; i < fan->machines_n; i++)
         fan->machines[i] =
-            (struct machine){.cores.ns_per_unit = options->cores == 0 ? 0 : 1.0 / options->cores,
+            (struct machine){.cores_free_ns = fanout_run_calloc(larger(options->cores, 1), sizeof(uint64_t)),
                              .disk_write.ns_per_unit = ns_per_byte(options->disk_write),
                              .disk_read.ns_per_unit = ns_per_byte(options->disk_read)};
     for (size_t i = 0; i < fan->nodes_n; i++)
-        fan->nodes[i].machine = &fan->machines[i % n];
+        fan->nodes[i].machine = &fan->machines[options->one_machine ? 0 : i];
+}
+
+void cpu_close(struct fan *fan)
+{
+    for (size_t i = 0; i < fan->machines_n; i++)
+        free(fan->machines[i].cores_free_ns);
+    free(fan->machines);
 }
 
 static uint64_t event_cost_ns(const struct fan *fan, uint32_t us)
@@ -33,8 +43,6 @@ static uint64_t byte_cost_ns(const struct fan *fan, uint32_t ms_per_gib, uint32_
     return fan->options->cores == 0 ? 0 : (uint64_t)((double)ms_per_gib * (NS_PER_MS / GIB) * bytes);
 }
 
-/* Work that starts later takes its share of the lane now and meets the present queue. Reserving the lane for a later
- * time would leave it idle until then. */
 static void wait_for_lane(const struct fan *fan, struct thread *thread, struct lane *lane, uint64_t at_ns,
                           uint64_t units)
 {
@@ -42,25 +50,31 @@ static void wait_for_lane(const struct fan *fan, struct thread *thread, struct l
     thread->free_ns = larger(thread->free_ns, lane_pass(lane, fan->now_ns, units) + delay_ns);
 }
 
+/* Returns how long the work waits for a core. */
+static uint64_t take_core(const struct fan *fan, struct machine *machine, uint64_t cost_ns)
+{
+    uint64_t *core = machine->cores_free_ns, start_ns;
+    for (uint32_t i = 1; i<fan->options->cores && * core> fan->now_ns; i++)
+        if (machine->cores_free_ns[i] < *core)
+            core = &machine->cores_free_ns[i];
+    start_ns = larger(*core, fan->now_ns);
+    *core = start_ns + cost_ns;
+    return start_ns - fan->now_ns;
+}
+
 static uint64_t charge(struct fan *fan, uint32_t node, struct thread *thread, uint64_t at_ns,
                        uint64_t cost_ns, double *total_s)
 {
-    thread->free_ns = larger(larger(at_ns, fan->now_ns), thread->free_ns) + cost_ns;
-    wait_for_lane(fan, thread, &fan->nodes[node].machine->cores, at_ns, cost_ns);
+    uint64_t start_ns = larger(at_ns, fan->now_ns) + take_core(fan, fan->nodes[node].machine, cost_ns);
+    thread->free_ns = larger(start_ns, thread->free_ns) + cost_ns;
     *total_s += (double)cost_ns * 1e-9;
     return thread->free_ns;
 }
 
-uint64_t cpu_step(struct fan *fan, uint32_t node, uint64_t at_ns)
+uint64_t cpu_loop(struct fan *fan, uint32_t node, uint64_t at_ns)
 {
-    return charge(fan, node, &fan->nodes[node].loop, at_ns, event_cost_ns(fan, fan->options->costs.step),
+    return charge(fan, node, &fan->nodes[node].loop, at_ns, event_cost_ns(fan, fan->options->costs.loop),
                   &fan->result->nodes[node].loop_s);
-}
-
-void cpu_post(struct fan *fan, uint32_t node)
-{
-    charge(fan, node, &fan->nodes[node].loop, fan->now_ns, event_cost_ns(fan, fan->options->costs.post),
-           &fan->result->nodes[node].loop_s);
 }
 
 uint64_t cpu_transport(struct fan *fan, uint32_t node)
@@ -80,21 +94,15 @@ uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct s
     return connection->sender.free_ns;
 }
 
-/* A piece is hashed and written once its last segment has arrived. */
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment)
 {
     const struct fanout_costs *costs = &fan->options->costs;
     struct fan_node *self = &fan->nodes[connection->to];
-    struct store_file *file = &self->store.files[segment->file];
     struct thread *thread = &connection->receiver;
-    uint32_t stored = segment->ends_piece ? store_piece_size(&file->id, segment->piece) : 0;
-    charge(fan, connection->to, thread, segment->arrival_ns,
-           byte_cost_ns(fan, costs->receive, segment->size) + byte_cost_ns(fan, costs->store, stored),
+    charge(fan, connection->to, thread, segment->arrival_ns, byte_cost_ns(fan, costs->receive, segment->size),
            &fan->result->nodes[connection->to].bulk_s);
-    if (stored > 0) {
-        wait_for_lane(fan, thread, &file->inode_lock, segment->arrival_ns,
-                      byte_cost_ns(fan, costs->locked, stored));
-        wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, stored);
-    }
+    wait_for_lane(fan, thread, &self->store.files[segment->file].inode_lock, segment->arrival_ns,
+                  byte_cost_ns(fan, costs->locked, segment->size));
+    wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, segment->size);
     return thread->free_ns;
 }

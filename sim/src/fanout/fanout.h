@@ -19,17 +19,15 @@
 struct fanout_costs {
     /* Milliseconds per GiB, on the thread of a bulk connection. */
     uint32_t send;    /* Read, encrypt and send. */
-    uint32_t receive; /* Receive and decrypt. */
-    uint32_t store;   /* Hash and write. */
-    uint32_t locked;  /* The part of `store` that holds the file's inode lock. */
+    uint32_t receive; /* Receive, decrypt, hash and write. */
+    uint32_t locked;  /* The part of `receive` that holds the file's inode lock. */
     /* Microseconds, on the single threads. */
-    uint32_t step;      /* The loop, for each event of the swarm. */
-    uint32_t post;      /* The loop, for each message or upload that it hands to another thread. */
-    uint32_t transport; /* ZeroMQ and the transport's threads, for each message, at each end. */
+    uint32_t loop; /* For each event of the swarm, and for each message or upload that results from it. */
+    uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };
 extern const struct fanout_costs FANOUT_COSTS_MEASURED;
 
-/* Applies a list such as "send=900,step=20". Returns false if a name or a number is invalid. */
+/* Applies a list such as "send=900,loop=20". Returns false if a name or a number is invalid. */
 bool fanout_costs_parse(const char *text, struct fanout_costs *costs);
 
 struct fanout_options {
@@ -55,7 +53,7 @@ struct fanout_options {
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
     uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */
     uint64_t window;          /* The largest TCP window of a connection, in bytes. */
-    uint32_t connections;     /* The most connections to one peer; 0: derived from `cores`, as in a node. */
+    uint32_t connections;     /* The most connections to one peer; 0: as a node chooses. */
     uint32_t cores;           /* Of each machine; 0: CPU time is free. */
     bool one_machine;         /* All nodes share one machine's cores and disk. */
     uint64_t disk_write;      /* Bytes per second; 0: unlimited. */
@@ -107,8 +105,10 @@ struct fanout_summary {
     double zone;                 /* most bytes into a zone over the size; 0: one zone */
     double messages_per_mib;     /* Control messages of all nodes per MiB delivered. */
     double single_s_per_gib;     /* CPU time of the busiest node's single threads per GiB of the size. */
-    double cpu_s_per_gib;        /* CPU time of all nodes per GiB delivered. */
-    uint64_t in_flight_max;      /* Of any one node. */
+    double loop_s_per_gib,
+        transport_s_per_gib; /* CPU time of these threads of all nodes per GiB delivered. */
+    double cpu_s_per_gib;    /* Likewise, of all threads. */
+    uint64_t in_flight_max;  /* Of any one node. */
 };
 void fanout_result_summarize(const struct fanout_options *options, const struct fanout_result *result,
                              struct fanout_summary *ret_summary);

@@ -28,7 +28,7 @@ static inline uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* A first-in, first-out resource with a fixed rate: one direction of a link, a disk, a lock, a machine's cores. */
+/* A first-in, first-out resource with a fixed rate: one direction of a link, a disk, or a lock. */
 struct lane {
     double ns_per_unit; /* 0: unlimited. */
     uint64_t free_ns;   /* When all the work that it has accepted is done. */
@@ -177,7 +177,9 @@ struct pair {
     uint32_t segment_size;
     uint64_t latency_ns;
     bool crosses_zones;
-    uint32_t connections_n, connections_max, opening_n, waiting_n;
+    bool fast;    /* Single chunks justify further connections. */
+    bool opening; /* A node opens one connection to a peer at a time. */
+    uint32_t connections_n;
     struct connection *connections;
     struct run *waiting, *waiting_last;
     uint64_t in_flight; /* Bytes of uploads that the receiver has not written. */
@@ -190,7 +192,7 @@ struct connections {
 /* Nodes */
 
 struct machine {
-    struct lane cores; /* In nanoseconds of CPU time. */
+    uint64_t *cores_free_ns; /* When each core has done the work that it has accepted. */
     struct lane disk_write, disk_read;
 };
 
@@ -216,10 +218,11 @@ struct fan_node {
     struct machine *machine;
     struct thread loop, transport;
     struct lane up, down;
-    uint64_t queue_ns;             /* The longest queue at which the downlink accepts another segment. */
-    bool uplink_due, downlink_due; /* Such a happening is queued. */
-    struct connections turns;      /* Connections with a segment to send. */
-    struct connections held_up;    /* Connections that wait for room at this node's downlink. */
+    uint64_t queue_ns;              /* The longest queue at which the downlink accepts another segment. */
+    bool uplink_due, downlink_due;  /* Such a happening is queued. */
+    struct connections turns;       /* Connections with a segment to send. */
+    struct connections held_up;     /* Connections that wait for room at this node's downlink. */
+    uint32_t outbound_n, inbound_n; /* Connections. */
     uint64_t in_flight;
     uint64_t arrived_ns; /* When the last new piece was written. */
     struct store store;
@@ -245,6 +248,7 @@ struct fan {
     struct fan_node *nodes;
     size_t nodes_n, unfinished;
     struct machine *machines;
+    size_t machines_n;
     struct zone *zones;
     struct pair **pairs; /* By sender and receiver; open addressing. */
     size_t pairs_n, pairs_capacity;
@@ -253,13 +257,17 @@ struct fan {
 
 /* run.c */
 void *fanout_run_calloc(size_t n, size_t size); /* Aborts if there is no memory. */
+void fanout_run_begin(struct fan *fan, const struct fanout_options *options,
+                      struct fanout_result *ret_result);
+void fanout_run_handle(struct fan *fan, const struct happening *happening); /* now_ns is its time. */
+void fanout_run_end(struct fan *fan);
 void fanout_run_finished(struct fan *fan, uint32_t node);
 
-/* cpu.c. Each function adds work to a thread and returns when the thread has done it. The work starts at at_ns
- * at the earliest. */
+/* cpu.c */
 void cpu_init(struct fan *fan);
-uint64_t cpu_step(struct fan *fan, uint32_t node, uint64_t at_ns);
-void cpu_post(struct fan *fan, uint32_t node);
+void cpu_close(struct fan *fan);
+/* These add work to a thread, and return when the thread has done it. The work starts at at_ns at the earliest. */
+uint64_t cpu_loop(struct fan *fan, uint32_t node, uint64_t at_ns);
 uint64_t cpu_transport(struct fan *fan, uint32_t node);
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment);
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment);
@@ -272,6 +280,7 @@ void loop_handle(struct fan *fan, const struct happening *happening); /* An even
 
 /* pairs.c */
 struct pair *pairs_obtain(struct fan *fan, uint32_t from, uint32_t to);
+bool pairs_may_connect(const struct fan *fan, const struct pair *pair); /* An upload is waiting. */
 void pairs_break(struct fan *fan, uint32_t node); /* Ends all of a node's connections. */
 void pairs_close(struct fan *fan);
 

@@ -75,7 +75,7 @@ static void send_message(struct fan *fan, uint32_t node, const struct gossip_sen
     if (departure.data == NULL)
         abort();
     memcpy(departure.data, fan->update.bytes.data + send->offset, send->size);
-    cpu_post(fan, node);
+    cpu_loop(fan, node, fan->now_ns);
     departure.at_ns = cpu_transport(fan, node);
     fan->result->messages++;
     happenings_push(&fan->queue, &departure);
@@ -102,7 +102,7 @@ static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event 
     for (size_t i = 0; i < update->sends_n; i++)
         send_message(fan, node, &update->sends[i]);
     for (size_t i = 0; i < update->uploads_n; i++) {
-        cpu_post(fan, node);
+        cpu_loop(fan, node, fan->now_ns);
         sender_upload(fan, node, number_of(&update->uploads[i].to), &update->uploads[i]);
     }
     for (size_t i = 0; i < update->answers_n; i++)
@@ -113,7 +113,7 @@ static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event 
 static void step_while_again(struct fan *fan, uint32_t node)
 {
     while (fan->update.again) {
-        cpu_step(fan, node, fan->now_ns);
+        cpu_loop(fan, node, fan->now_ns);
         step_once(fan, node, &(struct gossip_swarm_event){.kind = GOSSIP_SWARM_EVENT_TIMER});
     }
 }
@@ -123,7 +123,7 @@ static void step_while_again(struct fan *fan, uint32_t node)
 void loop_want_all(struct fan *fan, uint32_t node)
 {
     for (uint32_t i = 0; i < fan->options->files; i++) {
-        cpu_step(fan, node, fan->now_ns);
+        cpu_loop(fan, node, fan->now_ns);
         step_once(fan, node,
                   &(struct gossip_swarm_event){
                       .kind = GOSSIP_SWARM_EVENT_WANT, .volume = fan->volume, .content = fan->contents[i]});
@@ -135,7 +135,7 @@ void loop_tell_dead(struct fan *fan, uint32_t dead)
 {
     for (uint32_t i = 0; i < fan->nodes_n; i++)
         if (!fan->nodes[i].dead && fan->nodes[i].joined) {
-            cpu_step(fan, i, fan->now_ns);
+            cpu_loop(fan, i, fan->now_ns);
             step_once(fan, i,
                       &(struct gossip_swarm_event){.kind = GOSSIP_SWARM_EVENT_MEMBER_DEAD,
                                                    .source = fan->nodes[dead].id});
@@ -192,7 +192,7 @@ static void queue_for_loop(struct fan *fan, const struct happening *happening)
     }
     if (happening->kind == HAPPENING_MESSAGE)
         handled.at_ns = cpu_transport(fan, happening->node);
-    handled.at_ns = cpu_step(fan, happening->node, handled.at_ns);
+    handled.at_ns = cpu_loop(fan, happening->node, handled.at_ns);
     handled.charged = true;
     happenings_push(&fan->queue, &handled);
 }

@@ -1,12 +1,16 @@
-/* The table of the pairs of nodes that have exchanged pieces, and the end of their connections. */
+/* The table of the pairs of nodes that have exchanged pieces, the limits on their connections, and the end of those. */
 #include "fanout/inside.h"
 
 #include <math.h>
 
-/* A node opens further connections only to a peer that is at least this fast (node/src/transport/bulk_send.c). */
-#define FAST_NS_PER_BYTE (1000.0 / 64)
-#define CONNECTIONS_MIN  4
-#define CONNECTIONS_MAX  16
+/* The limits on connections are those of node/src/transport/bulk.c and bulk_send.c. */
+#define PEER_CONNECTIONS_MIN  4
+#define PEER_CONNECTIONS_MAX  16
+#define NODE_CONNECTIONS_MIN  32
+#define NODE_CONNECTIONS_MAX  256
+#define CONNECTIONS_PER_CORE  4
+#define FAST_NS_PER_BYTE      (1000.0 / 64)
+#define DISTANT_ROUND_TRIP_NS 2000000
 
 static struct pair **find_place(struct fan *fan, uint32_t from, uint32_t to)
 {
@@ -28,14 +32,27 @@ static void grow_table(struct fan *fan)
     free(old);
 }
 
-static uint32_t connections_max(const struct fanout_options *options, double ns_per_byte)
+/* Free CPU time counts as any number of cores. */
+static uint64_t clamp_cores(const struct fanout_options *options, uint64_t factor, uint64_t min, uint64_t max)
 {
+    return options->cores == 0 ? max : smaller(max, larger(min, options->cores * factor));
+}
+
+bool pairs_may_connect(const struct fan *fan, const struct pair *pair)
+{
+    const struct fanout_options *options = fan->options;
+    uint64_t node_max =
+        clamp_cores(options, CONNECTIONS_PER_CORE, NODE_CONNECTIONS_MIN, NODE_CONNECTIONS_MAX);
+    if (pair->connections_n == 0)
+        return true;
+    if (fan->nodes[pair->from].outbound_n >= node_max || fan->nodes[pair->to].inbound_n >= node_max ||
+        (!pair->fast && pair->waiting->following == 0))
+        return false;
     if (options->connections > 0)
-        return options->connections;
-    if (ns_per_byte > FAST_NS_PER_BYTE)
-        return 1;
-    return options->cores == 0 ? CONNECTIONS_MAX
-                               : (uint32_t)smaller(CONNECTIONS_MAX, larger(CONNECTIONS_MIN, options->cores));
+        return pair->connections_n < options->connections;
+    if (2 * pair->latency_ns >= DISTANT_ROUND_TRIP_NS)
+        return pair->connections_n < PEER_CONNECTIONS_MAX;
+    return pair->connections_n < clamp_cores(options, 1, PEER_CONNECTIONS_MIN, PEER_CONNECTIONS_MAX);
 }
 
 static struct pair *make_pair(const struct fan *fan, uint32_t from, uint32_t to)
@@ -49,8 +66,9 @@ static struct pair *make_pair(const struct fan *fan, uint32_t from, uint32_t to)
                           .to = to,
                           .segment_size = wire_segment_size(ns_per_byte),
                           .latency_ns = wire_latency_ns(fan, from, to),
-                          .crosses_zones = sender->zone != receiver->zone,
-                          .connections_max = connections_max(fan->options, ns_per_byte)};
+                          .crosses_zones = sender->zone != receiver->zone};
+    pair->fast =
+        ns_per_byte <= FAST_NS_PER_BYTE || ns_per_byte * REPLICA_CHUNK_SIZE < 2.0 * (double)pair->latency_ns;
     return pair;
 }
 

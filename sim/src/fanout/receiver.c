@@ -1,4 +1,4 @@
-/* The receiving end of a bulk connection. Its thread decrypts each segment, and hashes and writes each piece. The loop
+/* The receiving end of a bulk connection. Its thread is charged for each segment, and a piece is present after its last one. The loop
  * gets one PIECE event per run, or one for the part written so far if the run is slow. */
 #include "fanout/inside.h"
 

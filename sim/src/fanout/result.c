@@ -40,17 +40,21 @@ static bool counts(const struct fanout_node *node)
 static void summarize_costs(const struct fanout_options *options, const struct fanout_result *result,
                             struct fanout_summary *summary)
 {
-    double delivered = 0, cpu_s = 0;
+    double delivered = 0, cpu_s = 0, loop_s = 0, transport_s = 0;
     for (size_t i = 0; i < result->nodes_n; i++) {
         const struct fanout_node *node = &result->nodes[i];
         double single_s = node->loop_s + node->transport_s;
         delivered += (double)(node->received - node->duplicate);
+        loop_s += node->loop_s;
+        transport_s += node->transport_s;
         cpu_s += single_s + node->bulk_s;
         summary->single_s_per_gib = fmax(summary->single_s_per_gib, single_s * GIB / (double)options->size);
         summary->in_flight_max = larger(summary->in_flight_max, node->in_flight_max);
     }
     if (delivered > 0) {
         summary->messages_per_mib = (double)result->messages * MIB / delivered;
+        summary->loop_s_per_gib = loop_s * GIB / delivered;
+        summary->transport_s_per_gib = transport_s * GIB / delivered;
         summary->cpu_s_per_gib = cpu_s * GIB / delivered;
     }
 }

@@ -73,7 +73,7 @@ static void crash(struct fan *fan, uint32_t node)
                                                      .node = node});
 }
 
-static void happen(struct fan *fan, const struct happening *happening)
+void fanout_run_handle(struct fan *fan, const struct happening *happening)
 {
     switch ((enum happening_kind)happening->kind) {
     case HAPPENING_JOIN:
@@ -161,8 +161,18 @@ static void plan_node(struct fan *fan, uint32_t node)
                                          .kind = HAPPENING_CRASH, .at_ns = join_ns + crash_ns, .node = node});
 }
 
-static void begin(struct fan *fan)
+void fanout_run_begin(struct fan *fan, const struct fanout_options *options, struct fanout_result *ret_result)
 {
+    size_t n = options->nodes + 1;
+    *ret_result =
+        (struct fanout_result){.nodes = fanout_run_calloc(n, sizeof *ret_result->nodes), .nodes_n = n};
+    if (n <= FANOUT_PAIRS_MAX)
+        ret_result->pairs = fanout_run_calloc(n * n, sizeof *ret_result->pairs);
+    *fan = (struct fan){.options = options,
+                        .result = ret_result,
+                        .nodes = fanout_run_calloc(n, sizeof *fan->nodes),
+                        .nodes_n = n};
+    gossip_update_init(&fan->update);
     gossip_random_init(&fan->random, fan->options->seed, 0);
     gossip_random_id(&fan->random, &fan->volume);
     make_contents(fan);
@@ -177,7 +187,7 @@ static void begin(struct fan *fan)
         plan_node(fan, i);
 }
 
-static void end(struct fan *fan)
+void fanout_run_end(struct fan *fan)
 {
     for (uint32_t i = 1; i < fan->options->zones; i++)
         fan->result->zone_bytes_max = larger(fan->result->zone_bytes_max, fan->zones[i].bytes_in);
@@ -187,10 +197,10 @@ static void end(struct fan *fan)
         reader_close(&fan->nodes[i].reader);
     }
     pairs_close(fan);
+    cpu_close(fan);
     happenings_close(&fan->queue);
     gossip_update_close(&fan->update);
     free(fan->contents);
-    free(fan->machines);
     free(fan->nodes);
     free(fan->zones);
 }
@@ -204,26 +214,20 @@ static bool seed_is_to_end(const struct fan *fan)
 
 void fanout_run(const struct fanout_options *options, struct fanout_result *ret_result)
 {
-    struct fan fan = {.options = options, .result = ret_result, .nodes_n = options->nodes + 1};
+    struct fan fan;
     struct happening happening;
-    *ret_result = (struct fanout_result){.nodes_n = fan.nodes_n};
-    ret_result->nodes = fanout_run_calloc(fan.nodes_n, sizeof *ret_result->nodes);
-    if (fan.nodes_n <= FANOUT_PAIRS_MAX)
-        ret_result->pairs = fanout_run_calloc(fan.nodes_n * fan.nodes_n, sizeof *ret_result->pairs);
-    fan.nodes = fanout_run_calloc(fan.nodes_n, sizeof *fan.nodes);
-    gossip_update_init(&fan.update);
-    begin(&fan);
+    fanout_run_begin(&fan, options, ret_result);
     while (fan.unfinished > 0 && happenings_pop(&fan.queue, &happening) &&
            happening.at_ns < fan.progress_ns + (uint64_t)IDLE_MS * NS_PER_MS) {
         fan.now_ns = happening.at_ns;
         ret_result->events++;
         ret_result->hash = gossip_mix(ret_result->hash ^ happening.at_ns ^ (uint64_t)happening.node << 40 ^
                                       (uint64_t)happening.kind << 32 ^ happening.size);
-        happen(&fan, &happening);
+        fanout_run_handle(&fan, &happening);
         if (seed_is_to_end(&fan))
             crash(&fan, 0);
     }
-    end(&fan);
+    fanout_run_end(&fan);
 }
 
 void fanout_result_close(struct fanout_result *result)

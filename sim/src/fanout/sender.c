@@ -27,10 +27,8 @@ static void end_upload(struct fan *fan, const struct pair *pair, struct run *run
 static struct run *take_waiting(struct pair *pair)
 {
     struct run *run = pair->waiting;
-    if (run != NULL) {
+    if (run != NULL)
         pair->waiting = run->next;
-        pair->waiting_n--;
-    }
     return run;
 }
 
@@ -90,14 +88,17 @@ void sender_fill(struct fan *fan, struct connection *connection, uint64_t at_ns)
 
 static void open_connection(struct fan *fan, struct pair *pair)
 {
-    struct connection *connection = fanout_run_calloc(1, sizeof *connection), **end = &pair->connections;
-    *connection = (struct connection){
-        .pair = pair, .from = pair->from, .to = pair->to, .congestion_window = INITIAL_WINDOW};
-    while (*end != NULL)
-        end = &(*end)->next_of_pair;
-    *end = connection;
+    struct connection *connection = fanout_run_calloc(1, sizeof *connection);
+    *connection = (struct connection){.next_of_pair = pair->connections,
+                                      .pair = pair,
+                                      .from = pair->from,
+                                      .to = pair->to,
+                                      .congestion_window = INITIAL_WINDOW};
+    pair->connections = connection;
     pair->connections_n++;
-    pair->opening_n++;
+    pair->opening = true;
+    fan->nodes[pair->from].outbound_n++;
+    fan->nodes[pair->to].inbound_n++;
     happenings_push(&fan->queue,
                     &(struct happening){.kind = HAPPENING_OPENED,
                                         .at_ns = fan->now_ns + pair->latency_ns * 2 * HANDSHAKE_ROUND_TRIPS,
@@ -105,27 +106,36 @@ static void open_connection(struct fan *fan, struct pair *pair)
                                         .data = connection});
 }
 
+static void open_if_needed(struct fan *fan, struct pair *pair)
+{
+    if (pair->waiting != NULL && !pair->opening && pairs_may_connect(fan, pair))
+        open_connection(fan, pair);
+}
+
 void sender_opened(struct fan *fan, struct connection *connection)
 {
     if (connection->broken)
         return;
     connection->open = true;
-    connection->pair->opening_n--;
+    connection->pair->opening = false;
     sender_fill(fan, connection, fan->now_ns);
     wire_resume(fan, connection);
+    open_if_needed(fan, connection->pair);
 }
 
+/* The connection that has been idle longest takes the upload. */
 static void assign_waiting(struct fan *fan, struct pair *pair)
 {
-    for (struct connection *connection = pair->connections; connection != NULL;
-         connection = connection->next_of_pair)
-        if (connection->open && connection->run == NULL) {
-            sender_fill(fan, connection, fan->now_ns);
-            wire_resume(fan, connection);
-            return;
-        }
-    if (pair->waiting_n > pair->opening_n && pair->connections_n < pair->connections_max)
-        open_connection(fan, pair);
+    struct connection *idle = NULL;
+    for (struct connection *other = pair->connections; other != NULL; other = other->next_of_pair)
+        if (other->open && other->run == NULL &&
+            (idle == NULL || other->sender.free_ns < idle->sender.free_ns))
+            idle = other;
+    if (idle != NULL) {
+        sender_fill(fan, idle, fan->now_ns);
+        wire_resume(fan, idle);
+    }
+    open_if_needed(fan, pair);
 }
 
 static struct run *make_run(const struct gossip_upload *upload)
@@ -158,7 +168,6 @@ void sender_upload(struct fan *fan, uint32_t from, uint32_t to, const struct gos
     else
         pair->waiting_last->next = run;
     pair->waiting_last = run;
-    pair->waiting_n++;
     assign_waiting(fan, pair);
 }
 

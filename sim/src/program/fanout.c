@@ -27,7 +27,8 @@ static int print_result(const struct fanout_options *options, const struct fanou
     printf("elapsed        %.3f s\n", summary.last_s);
     printf("messages       %.3f per MiB delivered\n", summary.messages_per_mib);
     printf("single threads %.3f s of CPU time per GiB, on the busiest node\n", summary.single_s_per_gib);
-    printf("all threads    %.2f s of CPU time per GiB delivered\n", summary.cpu_s_per_gib);
+    printf("all threads    %.2f s of CPU time per GiB delivered (loop %.4f, transport %.4f)\n",
+           summary.cpu_s_per_gib, summary.loop_s_per_gib, summary.transport_s_per_gib);
     printf("in flight      %.0f MiB at most, to one node\n", (double)summary.in_flight_max / (1 << 20));
     printf("complete       %zu of %zu\n", summary.complete, summary.expected);
     if (summary.expected < options->nodes)
@@ -160,7 +161,7 @@ int verb_fanout(int argc, char **argv)
          .flag = &options.one_machine},
         {.name = "--costs",
          .value = "LIST",
-         .help = "CPU costs that replace the measured ones, such as send=900,step=20",
+         .help = "CPU costs that replace the measured ones, such as send=900,loop=20",
          .text = &costs},
         {.name = "--disk",
          .value = "MB",
@@ -174,7 +175,7 @@ int verb_fanout(int argc, char **argv)
          .max = 1000000},
         {.name = "--connections",
          .value = "N",
-         .help = "to one peer at most; 0: one per core, from 4 to 16",
+         .help = "to one peer at most; 0: as a node chooses, from 4 to 16",
          .number = &connections,
          .max = GOSSIP_UPLOADS_MAX},
         {.name = "--window",

@@ -3,7 +3,9 @@
 T* is the least time in which links of this rate bring a file of M chunks from one node to N others: (F/c)(1 + floor(log2 N)/M), c being what
 is left of the rate for TCP's payload. `sent` is what the seed's link carried, `duplicates` what the readers' links carried beyond one copy
 each. Processor time is that of all nodes, for each GiB that a reader has got; beside it is what the kernel spent on packets, which is the links'
-rather than the nodes'. Part of that is in the nodes' time as well, since it runs in whoever is interrupted."""
+rather than the nodes'. Part of that is in the nodes' time as well, since it runs in whoever is interrupted.
+
+With a rate of 0 the links are not shaped, so there is no T* and times are in seconds."""
 import argparse
 import json
 import math
@@ -18,6 +20,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release", "node", "remora"))
+import fanout_costs
 import fanout_torrent
 import remora
 from fanout_links import PAYLOAD, Host, make_switch, private_directory
@@ -27,8 +30,10 @@ from yardsticks import make_file
 
 MIB = 1 << 20
 PORT = 7410
+METRICS_PORT = 7419
 VISITORS = 9  # who glance at the file, one after the other: what one of them waits for is mostly chance
 PATIENCE = 30  # times T*: whoever has not got the file by then never will
+UNSHAPED_PATIENCE_S = 300
 
 
 def soft_interrupts_s():
@@ -43,7 +48,9 @@ class Swarm:
     def __init__(self, options):
         self.options = options
         self.size = options.size * MIB
-        self.bound_s = self.size / (options.rate * 1e6 / 8 * PAYLOAD) * (1 + math.floor(math.log2(options.n)) / options.size)
+        self.bound_s = None
+        if options.rate:
+            self.bound_s = self.size / (options.rate * 1e6 / 8 * PAYLOAD) * (1 + math.floor(math.log2(options.n)) / options.size)
         self.directory = private_directory()
         tempfile.tempdir = self.directory
         make_switch()
@@ -52,9 +59,11 @@ class Swarm:
         self.source = make_file(os.path.join(self.directory, "source"), self.size)
         self.times = []  # of the readers, in seconds; None: not through yet
 
-    def measure(self, name, wait_for_reader, processor_s, threads_s=dict, watch=lambda: None):
-        """wait_for_reader(i) returns once reader i has the file."""
-        memory = WarmMemory(self.size * self.options.n, self.directory)
+    def warm_memory(self):
+        return WarmMemory(self.size * self.options.n, self.directory)
+
+    def measure(self, name, memory, wait_for_reader, processor_s, threads_s=dict, watch=lambda: None):
+        """wait_for_reader(i) returns once reader i has the file. `memory` comes from warm_memory(), and is closed here."""
         packets_s = soft_interrupts_s()
         sent, received = self.hosts[0].sent(), sum(host.received() for host in self.hosts[1:])
         spent, threads_spent, self.times = processor_s(), threads_s(), [None] * self.options.n
@@ -78,8 +87,9 @@ class Swarm:
         received = sum(host.received() for host in self.hosts[1:]) - received
         delivered = self.size * self.options.n / GIB
         threads_spent = {name: (s - threads_spent.get(name, 0)) / delivered for name, s in threads_s().items()}
-        return {"program": name, "complete": len(done), "last": max(done, default=0) / self.bound_s,
-                "median": statistics.median(done or [0]) / self.bound_s, "seconds": max(done, default=0),
+        unit_s = self.bound_s or 1
+        return {"program": name, "complete": len(done), "last": max(done, default=0) / unit_s,
+                "median": statistics.median(done or [0]) / unit_s, "seconds": max(done, default=0),
                 "sent": (self.hosts[0].sent() - sent) / self.size,
                 "duplicates": received / (self.size * self.options.n) - 1,
                 "processor_s_per_gib": (processor_s() - spent) / delivered,
@@ -99,7 +109,8 @@ class Nodes:
         self.nodes = []
         for i, host in enumerate(swarm.hosts + swarm.visitors):
             role = ["--vote", "--expect", "1"] if i == 0 else []
-            node = remora.Node(swarm.directory, host.name, PORT, ["--key", key, "--join", seed, *role, *swarm.options.node])
+            metrics = ["--metrics", f"{host.address}:{METRICS_PORT}"]
+            node = remora.Node(swarm.directory, host.name, PORT, ["--key", key, "--join", seed, *role, *metrics, *swarm.options.node])
             node.endpoint = f"tcp://{host.address}:{PORT}"
             self.nodes.append(node.start(wait=False, prefix=host.prefix))
         for node in self.nodes:
@@ -109,7 +120,7 @@ class Nodes:
         self.nodes[0].cli("put", "v", swarm.source, "/file")
         os.unlink(swarm.source)
         self.seen_s = [0.0] * len(self.nodes)
-        self.connections = [node.api(timeout=PATIENCE * swarm.bound_s) for node in self.nodes[1:]]
+        self.connections = [node.api(timeout=PATIENCE * swarm.bound_s if swarm.bound_s else UNSHAPED_PATIENCE_S) for node in self.nodes[1:]]
         self.views = [api.view("v", read_only=True) for api in self.connections]
 
     def fetch(self, i):
@@ -135,6 +146,11 @@ class Nodes:
                 for (_, name), s in threads_of(node.process.pid).items():
                     names[name] = names.get(name, 0) + s
         return names
+
+    def usage(self):
+        """Of the seed and the readers, by host, without those that have ended."""
+        return {host.name: fanout_costs.Usage.of(node.process.pid, f"http://{host.address}:{METRICS_PORT}/metrics")
+                for host, node in zip(self.swarm.hosts, self.nodes) if node.process.returncode is None}
 
     def wait_until_seed_sent(self, share, is_enough=lambda: False):
         """Returns how much it has sent, as a share of the file."""
@@ -166,8 +182,11 @@ class Nodes:
 
     def run(self):
         options = self.swarm.options
-        result = self.swarm.measure("remora", self.cat if options.in_order else self.fetch, self.processor_s,
+        memory = self.swarm.warm_memory()
+        before = self.usage()
+        result = self.swarm.measure("remora", memory, self.cat if options.in_order else self.fetch, self.processor_s,
                                     self.threads_s, self.kill_seed if options.kill_seed else self.glance if options.glance else lambda: None)
+        result.update(fanout_costs.summarize(before, self.usage(), self.swarm.size, options.n))
         if options.glance:
             result["glance_chunks"] = [s / (MIB / (options.rate * 1e6 / 8 * PAYLOAD)) for s in self.glances_s]
         if options.kill_seed:
@@ -197,7 +216,7 @@ def run_aria2(swarm):
     def processor_s():
         return sum(process_s(client) for client in clients)
 
-    result = swarm.measure("aria2", fetch, processor_s)
+    result = swarm.measure("aria2", swarm.warm_memory(), fetch, processor_s)
     for client in clients:
         client.end()
     tracker.close()
@@ -206,10 +225,13 @@ def run_aria2(swarm):
 
 def show(swarm, result):
     options = swarm.options
-    print(f"{result['program']:8} last {result['last']:5.2f} T*   median {result['median']:5.2f} T*   the seed sent {result['sent']:5.2f} F   "
+    unit = "T*" if swarm.bound_s else "s"
+    print(f"{result['program']:8} last {result['last']:5.2f} {unit}   median {result['median']:5.2f} {unit}   the seed sent {result['sent']:5.2f} F   "
           f"duplicates {max(0, result['duplicates']) * 100:4.1f} %   "
           f"processor {result['processor_s_per_gib']:5.1f} s/GiB, packets {result['packets_s_per_gib']:.1f}"
           + (f"   complete {result['complete']} of {options.n}" if result["complete"] < options.n else ""), flush=True)
+    if "messages_per_mib" in result:
+        fanout_costs.show(result)
     if "glance_chunks" in result:
         glances = result["glance_chunks"]
         print(f"  the first byte came after {statistics.median(glances):.1f} times what a chunk takes on an idle link "
@@ -225,7 +247,7 @@ def main():
     parser = argparse.ArgumentParser(prog="fanout.sh", description="One node has a file, N others want it at once.")
     parser.add_argument("n", type=int, metavar="N", help="readers; the seed comes on top")
     parser.add_argument("size", type=int, metavar="SIZE", help="of the file, in MiB")
-    parser.add_argument("rate", type=int, metavar="RATE", help="of each link, in Mbit/s, each way")
+    parser.add_argument("rate", type=int, metavar="RATE", help="of each link, in Mbit/s, each way; 0: not shaped")
     parser.add_argument("--in-order", action="store_true", help="all read from the beginning as it arrives (remora cat)")
     parser.add_argument("--kill-seed", type=float, metavar="X", help="SIGKILL to the seed once it has sent X times the file, or the readers have each chunk of it between them")
     parser.add_argument("--glance", type=float, metavar="X", help=f"{VISITORS} more read the first byte, one after the other, once the seed has sent X times the file")
@@ -234,11 +256,14 @@ def main():
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--node", action="append", default=[], metavar="OPTION", help="for each remora node: --node=--data-plain")
     options = parser.parse_args()
-    if not 1 <= options.n <= 250 or options.size < 1 or options.rate < 1:
-        parser.error("N is 1 to 250; SIZE and RATE are 1 or more")
+    if not 1 <= options.n <= 250 or options.size < 1 or options.rate < 0:
+        parser.error("N is 1 to 250, SIZE is 1 or more, and RATE is 0 or more")
+    if options.glance and not options.rate:
+        parser.error("--glance measures in the time that a chunk takes on a link, so it needs a RATE above 0")
     swarm = Swarm(options)
     if not options.json:
-        print(f"{options.n} readers, {options.size} MiB, {options.rate} Mbit/s: T* is {swarm.bound_s:.1f} s", flush=True)
+        links = f"{options.rate} Mbit/s: T* is {swarm.bound_s:.1f} s" if options.rate else "links not shaped"
+        print(f"{options.n} readers, {options.size} MiB, {links}", flush=True)
     results = [Nodes(swarm).run()]
     if not options.json:
         show(swarm, results[0])

@@ -2,7 +2,7 @@
 # One node has a file, N others want it at once: how close the last of them comes to what the links allow. Real nodes, a network namespace
 # for each, links shaped in both directions.
 #
-#   sudo tests/bench/fanout.sh N SIZE RATE [OPTION…]     SIZE in MiB, RATE in Mbit/s; --help names the options
+#   sudo tests/bench/fanout.sh N SIZE RATE [OPTION…]     SIZE in MiB, RATE in Mbit/s (0: not shaped); --help names the options
 #
 # All of it lives in namespaces of this one process tree: processes, network, and the directories of the nodes, in memory. So nothing is left
 # however it ends, by SIGKILL too.

@@ -41,7 +41,7 @@ def make_switch():
 
 
 class Host:
-    """One network namespace; rate in Mbit/s."""
+    """One network namespace; rate in Mbit/s, or 0 for a link that is not shaped."""
 
     def __init__(self, number, rate):
         self.name = f"host{number}"
@@ -49,16 +49,17 @@ class Host:
         self.prefix = ["ip", "netns", "exec", self.name]
         port = f"port{number}"
         burst = int(max(PACKET_LEAST / PACKET_SHARE, rate * 1e6 / 8 * BURST_S))
-        packet = min(PACKET_MOST, int(burst * PACKET_SHARE))
+        packet = min(PACKET_MOST, int(burst * PACKET_SHARE)) if rate else PACKET_MOST
         command("ip", "netns", "add", self.name)
         command("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", self.name)
         command("ip", "link", "set", port, "master", "switch", "up")
         command(*self.prefix, "ip", "address", "add", f"{self.address}/16", "dev", "eth0")
         command(*self.prefix, "ip", "link", "set", "eth0", "gso_max_size", packet, "up")
         command(*self.prefix, "ip", "link", "set", "lo", "up")
-        shape = ["root", "tbf", "rate", f"{rate}mbit", "burst", burst, "latency", f"{DELAY_MS}ms"]
-        command("tc", "qdisc", "add", "dev", port, *shape)
-        command(*self.prefix, "tc", "qdisc", "add", "dev", "eth0", *shape)
+        if rate:
+            shape = ["root", "tbf", "rate", f"{rate}mbit", "burst", burst, "latency", f"{DELAY_MS}ms"]
+            command("tc", "qdisc", "add", "dev", port, *shape)
+            command(*self.prefix, "tc", "qdisc", "add", "dev", "eth0", *shape)
         self.port = port
 
     def sent(self):

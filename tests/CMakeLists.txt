@@ -52,6 +52,7 @@ endforeach()
 
 target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=files_read_all LINKER:--wrap=fsync)
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
+target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)
 target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
@@ -120,6 +121,8 @@ set_tests_properties(sim.seeds PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
 # What tests/bench/*.py run beside the product.
 add_executable(bench_socket_pair bench/socket_pair.c)
 target_link_libraries(bench_socket_pair PRIVATE PkgConfig::ZMQ)
+add_executable(bench_pipeline bench/pipeline.c)
+target_link_libraries(bench_pipeline PRIVATE replica Threads::Threads)
 add_executable(bench_committers bench/committers.c)
 target_link_libraries(bench_committers PRIVATE remora_client Threads::Threads)
 

@@ -110,6 +110,7 @@ static void a_search_of_the_disk_holds_up_nobody(void **state)
     struct node_store store = {.contents = fixture->contents};
     struct node *node = calloc(1, sizeof *node);
     node->store = &store;
+    node->budget.arriving_bytes = MIB;
     assert_int_equal(node_loop_new(&node->loop), 0);
     node->searcher = start_blocked(node, "searcher", &search);
     node->workers = start_blocked(node, "worker", &others);

@@ -72,6 +72,7 @@ static void prepare_shell(struct shell *shell)
     shell->store = (struct node_store){.id = shell->end.self.hello.store, .contents = shell->disk->contents};
     shell->node.store = &shell->store;
     shell->node.loop = loop;
+    shell->node.budget = node_resources_budget(1, 0);
     shell->end.options.handler = (struct node_transport_handler){.context = &shell->node,
                                                                  .on_message = on_frame,
                                                                  .on_piece = node_arrivals_write,
@@ -249,6 +250,7 @@ static void a_slow_run_is_reported_in_parts(void **state)
 static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
 {
     const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    size_t total;
     (void)state;
     target.end.options.handler.on_piece = NULL;
     open_shells(NO_CHUNK);
@@ -257,7 +259,8 @@ static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
     while (source.node.uploads.waiting == NULL && node_now_ms() < deadline)
         run_posts();
     assert_non_null(source.node.uploads.waiting);
-    assert_in_range(node_transport_queued(source.end.transport, target.end.listen), 0, 5 * MIB + 1024);
+    assert_in_range(node_transport_queued(source.end.transport, target.end.listen, &total), 0,
+                    5 * MIB + 1024);
     sem_post(&target.node.mover_slots);
     wait_for_chunks(&target, CHUNKS);
     expect_one_end(CHUNKS, 0);
@@ -368,6 +371,21 @@ static void waiting_runs_get_more_connections(void **state)
     assert_int_equal(stats(&target.end).refused, 0);
 }
 
+/* As if other peers had taken every connection but the reserved ones. */
+static void a_first_connection_is_reserved(void **state)
+{
+    (void)state;
+    open_shells(NO_CHUNK);
+    pthread_mutex_lock(&target.end.transport->bulk->lock);
+    source.end.transport->bulk->shared_max = target.end.transport->bulk->shared_max = 0;
+    pthread_mutex_unlock(&target.end.transport->bulk->lock);
+    for (uint32_t first = 0; first < CHUNKS; first += CHUNKS / 4)
+        upload(&target, first, CHUNKS / 4);
+    wait_for_chunks(&target, CHUNKS);
+    assert_int_equal(connections(&target), 1);
+    assert_true(stats(&target.end).bulk_received_bytes > CHUNKS * MIB);
+}
+
 #define SHELLS(name) cmocka_unit_test_setup_teardown(name, prepare_shells, close_shells)
 
 int main(void)
@@ -383,6 +401,7 @@ int main(void)
         SHELLS(a_node_sends_a_run_to_itself),
         SHELLS(an_error_is_an_event_of_its_own),
         SHELLS(waiting_runs_get_more_connections),
+        SHELLS(a_first_connection_is_reserved),
     };
     return cmocka_run_group_tests(tests, make_directory, remove_directory);
 }

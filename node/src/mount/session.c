@@ -8,6 +8,7 @@
 #include "mount/passthrough.h"
 
 #include "process/log.h"
+#include "process/resources.h"
 #include "process/thread.h"
 #include "replica/error.h"
 
@@ -285,8 +286,8 @@ static void *answer(void *context)
 
 static int start_threads(struct node_mount *mount)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned wanted = cores < 2 ? 2 : cores > MOUNT_THREADS_MAX ? MOUNT_THREADS_MAX : (unsigned)cores, n = 0;
+    const unsigned wanted = (unsigned)node_resources_clamp(node_resources_cpus(), 2, MOUNT_THREADS_MAX);
+    unsigned n = 0;
     assert(atomic_load(&mount->threads_n) == 0);
     mount->ended = (struct node_post){.call = on_ended, .context = mount};
     atomic_store(&mount->running, 1); /* for this one: none of them is the last before all are there */

@@ -12,6 +12,7 @@
 
 #define CPUS_MAX  8192 /* the largest NR_CPUS that Linux can be built with */
 #define UNLIMITED UINT64_MAX
+#define MIB       (UINT64_C(1) << 20)
 
 static FILE *open_in(const char *directory, const char *name)
 {
@@ -143,4 +144,15 @@ uint64_t node_resources_memory(void)
     if (pages > 0)
         lower(&bytes, (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE));
     return bytes;
+}
+
+/* Each part gets about a sixteenth of the memory; a connection in each direction takes 2.25 MiB. The upper bounds serve 16
+ * peers with 16 connections each, and are beyond what the data channel can use. The lower bounds keep one transfer at
+ * full speed. */
+struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)
+{
+    const uint64_t share = memory / 16, for_cpus = node_resources_clamp(4 * (uint64_t)cpus, 32, 256);
+    return (struct node_budget){.connections = node_resources_clamp(share / (2 * MIB), 16, for_cpus),
+                                .queued_bytes = node_resources_clamp(share, 16 * MIB, 256 * MIB),
+                                .arriving_bytes = node_resources_clamp(share, 32 * MIB, 96 * MIB)};
 }

@@ -3,12 +3,22 @@
 #ifndef NODE_RESOURCES_H
 #define NODE_RESOURCES_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /* The CPUs of the affinity mask, or the cgroup's CPU quota (rounded up) if that is lower. At least 1. */
 unsigned node_resources_cpus(void);
 /* Bytes of physical memory, or the cgroup's memory limit if that is lower. */
 uint64_t node_resources_memory(void);
+
+/* How much a node spends on file data in flight; docs/limits.md, "Memory", adds up the bound. */
+struct node_budget {
+    size_t connections; /* Bulk connections in each direction up to which a peer may get an additional one. */
+    size_t
+        queued_bytes; /* Send queues, beyond which each peer gets only one piece at a time on the data channel. */
+    size_t arriving_bytes; /* Pieces from the data channel that the swarm has not been told of. */
+};
+struct node_budget node_resources_budget(unsigned cpus, uint64_t memory);
 
 /* The lowest limits of a process's cgroup and its visible ancestors, in cgroup v1 or v2. UINT64_MAX: unlimited or
  * unknown. */

@@ -2,8 +2,8 @@
 #include "shell/node_internal.h"
 
 #include "dashboard/dashboard.h"
-#include "process/resources.h"
 #include "replica/contents_files.h"
+#include "replica/contents_files_write.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 #include "store/identity.h"
@@ -46,7 +46,9 @@ static int open_store(struct node *node, char **ret_message)
                                          .kept_free = node_config_free_space(node->config),
                                          .on_damage = node_damage_found,
                                          .context = node};
-    int rv = node_store_open(&options, &node->store, ret_message);
+    int rv;
+    replica_file_set_cpus(node_resources_cpus());
+    rv = node_store_open(&options, &node->store, ret_message);
     if (rv == 0)
         node->principal.store = node->store->id;
     return rv;
@@ -267,6 +269,7 @@ static int make_node(const struct node_config *config, struct node **ret_node, b
         return REPLICA_E_NOMEM;
     node->config = config;
     node->signal_fd = -1;
+    node->budget = node_resources_budget(node_resources_cpus(), node_resources_memory());
     node_request_init(node);
     node_wire_init(node);
     node_arrivals_init(node);

@@ -13,10 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Copied pieces count towards this limit until the peer has been told of them. Pieces beyond it are dropped. */
-#define ARRIVING_BYTES_MAX ((size_t)96 << 20)
 /* Pieces that wait for a mover or are being written. At this limit, the data channel is not read. */
-#define MOVING_MAX 32
+#define MOVING_MAX 16
 
 struct arrival {
     struct node_job job;
@@ -108,12 +106,12 @@ static void move_copy(struct node_job *job)
     sem_post(&((struct arrival *)job)->node->mover_slots);
 }
 
-/* Returns NULL if the piece is dropped. */
+/* A copy counts towards the budget until the peer has been told of it. Returns NULL if the piece is dropped. */
 static struct arrival *copy_piece(struct node *node, const struct gossip_principal *from,
                                   const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct arrival *arrival = NULL;
-    if (atomic_fetch_add(&node->arriving_bytes, n) + n <= ARRIVING_BYTES_MAX)
+    if (atomic_fetch_add(&node->arriving_bytes, n) + n <= node->budget.arriving_bytes)
         arrival = new_arrival(node, from, head, n);
     if (arrival == NULL) {
         atomic_fetch_sub(&node->arriving_bytes, n);

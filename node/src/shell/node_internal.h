@@ -38,6 +38,7 @@
 #include "process/complain.h"
 #include "process/http.h"
 #include "process/log.h"
+#include "process/resources.h"
 #include "shell/node.h"
 #include "store/store.h"
 
@@ -153,7 +154,7 @@ struct node_limit {
 
 struct node_uploads {
     size_t n, resends_n;
-    struct upload *waiting; /* Runs that wait for room in a queue of the data channel. */
+    struct upload *waiting; /* Uploads whose frame waits for room in a send queue, oldest first. */
     struct node_timer *timer;
 };
 
@@ -237,6 +238,7 @@ struct node {
     struct node_inbox inbox;
 
     /* bytes */
+    struct node_budget budget;
     atomic_size_t arriving_bytes; /* any thread */
     atomic_uint_fast64_t arrivals_dropped;
     sem_t mover_slots; /* any thread */

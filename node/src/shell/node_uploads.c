@@ -3,7 +3,7 @@
  *
  *   to this node   a mover reads the chunks and writes them to the store (a node reads a derived content this way)
  *   bulk channel   a connection's thread reads and sends the chunks
- *   data channel   a mover reads one chunk ──▸ the upload limit ──▸ the queue ──▸ wait until the queue is short
+ *   data channel   a mover reads one chunk ──▸ the upload limit ──▸ wait until the queue is short ──▸ the queue
  *
  * A chunk of a derived content that is absent is fetched first (node_derived.c). Any other error ends the upload. An
  * upload holds at most one chunk in memory. */
@@ -20,7 +20,7 @@
 
 /* Runs that are resent at a time. The receiver requests any others again after its timeout. */
 #define RESENDS_MAX 64
-/* A run continues on the data channel when less than this is queued for its receiver. The queue is checked at an
+/* A frame is passed to the data channel when less than this is queued for its receiver. The queue is checked at an
  * interval in which the channel cannot empty it, and a receiver that takes nothing loses the upload. */
 #define QUEUED_MAX ((size_t)4 << 20)
 #define CHECK_MS   4
@@ -246,37 +246,14 @@ static void copied(struct node_job *job)
 
 /* Over the data channel */
 
+/* An empty queue always has room, so that stalled peers cannot use up the budget of the others. */
 static bool has_room(const struct upload *upload)
 {
-    const char *endpoint = node_wire_endpoint(upload->node, &upload->order.to);
-    return endpoint == NULL || node_transport_queued(upload->node->transport, endpoint) < QUEUED_MAX;
-}
-
-static void pace(struct upload *upload)
-{
-    struct node_uploads *uploads = &upload->node->uploads;
-    if (upload->node->ending || has_room(upload)) {
-        proceed(upload);
-    } else if (node_now_ms() >= upload->stalled_ms) {
-        upload->code = REPLICA_E_BUSY;
-        finish(upload);
-    } else {
-        if (uploads->waiting == NULL)
-            node_loop_timer_set(uploads->timer, node_now_ms() + CHECK_MS);
-        upload->next_waiting = uploads->waiting;
-        uploads->waiting = upload;
-    }
-}
-
-static void check_waiting(void *context)
-{
-    struct node *node = context;
-    struct upload *upload = node->uploads.waiting, *next;
-    node->uploads.waiting = NULL;
-    for (; upload != NULL; upload = next) {
-        next = upload->next_waiting;
-        pace(upload);
-    }
+    const struct node *node = upload->node;
+    const char *endpoint = node_wire_endpoint(node, &upload->order.to);
+    size_t total = 0;
+    const size_t queued = endpoint == NULL ? 0 : node_transport_queued(node->transport, endpoint, &total);
+    return queued == 0 || (queued < QUEUED_MAX && total < node->budget.queued_bytes);
 }
 
 /* Runs on the loop, so that the transport may end before the workers do. */
@@ -292,20 +269,54 @@ static int queue_frame(struct upload *upload)
                                NODE_PIECE_HEAD_SIZE + upload->size);
 }
 
-static void send_frame(void *context)
+static void wait_for_room(struct upload *upload)
 {
-    struct upload *upload = context;
-    if (upload->code == 0)
+    struct node_uploads *uploads = &upload->node->uploads;
+    struct upload **end = &uploads->waiting;
+    if (uploads->waiting == NULL)
+        node_loop_timer_set(uploads->timer, node_now_ms() + CHECK_MS);
+    while (*end != NULL)
+        end = &(*end)->next_waiting;
+    upload->next_waiting = NULL;
+    *end = upload;
+}
+
+static void send_frame(struct upload *upload)
+{
+    if (upload->code == 0 && (upload->node->ending || has_room(upload))) {
         upload->code = queue_frame(upload);
+    } else if (upload->code == 0 && node_now_ms() < upload->stalled_ms) {
+        wait_for_room(upload);
+        return;
+    } else if (upload->code == 0) {
+        upload->code = REPLICA_E_BUSY;
+    }
     free(upload->frame);
     upload->frame = NULL;
     if (upload->code == 0)
         upload->parcel.sent_bytes += upload->size;
-    upload->stalled_ms = node_now_ms() + STALL_MS;
     if (upload->code == 0 && node_run_advance(&upload->parcel.run))
-        pace(upload);
+        proceed(upload);
     else
         fetch_or_finish(upload);
+}
+
+static void check_waiting(void *context)
+{
+    struct node *node = context;
+    struct upload *upload = node->uploads.waiting, *next;
+    node->uploads.waiting = NULL;
+    for (; upload != NULL; upload = next) {
+        next = upload->next_waiting;
+        send_frame(upload);
+    }
+}
+
+static void limit_passed(void *context)
+{
+    struct upload *upload = context;
+    upload->stalled_ms = node_now_ms() + STALL_MS;
+    send_frame(upload);
 }
 
 static void read_frame(struct node_job *job)
@@ -322,7 +333,7 @@ static void read_frame(struct node_job *job)
 static void frame_read(struct node_job *job)
 {
     struct upload *upload = (struct upload *)job;
-    upload->limited = (struct node_limited){.call = send_frame, .context = upload};
+    upload->limited = (struct node_limited){.call = limit_passed, .context = upload};
     node_limit_pass(&upload->node->upload_limit, upload->code == 0 ? upload->size : 0, &upload->limited);
 }
 

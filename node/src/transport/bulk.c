@@ -23,11 +23,6 @@
 #define ACCEPTS       32   /* per turn */
 #define SHORT_MS      1000 /* without descriptors or memory, nobody is taken for so long */
 
-/* Bounds of node_bulk.shared_max: two peers, and 16 peers, with 16 connections each. */
-#define SHARED_MIN     32
-#define SHARED_MAX     256
-#define SHARED_PER_CPU 4
-
 struct greeting {
     int fd;
     uint64_t until_ms;
@@ -157,22 +152,17 @@ static int start(struct node_bulk *bulk)
     return REPLICA_E_IO;
 }
 
-static void set_limits(struct node_bulk *bulk)
-{
-    const unsigned cpus = node_resources_cpus();
-    bulk->peer_max =
-        (unsigned)node_resources_clamp(cpus, NODE_BULK_PEER_STREAMS_MIN, NODE_BULK_PEER_STREAMS_MAX);
-    bulk->shared_max = node_resources_clamp((uint64_t)cpus * SHARED_PER_CPU, SHARED_MIN, SHARED_MAX);
-}
-
 int node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk)
 {
+    const unsigned cpus = node_resources_cpus();
     struct node_bulk *bulk = calloc(1, sizeof *bulk);
     int code;
     if (bulk == NULL)
         return REPLICA_E_NOMEM;
     bulk->transport = transport;
-    set_limits(bulk);
+    bulk->peer_max =
+        (unsigned)node_resources_clamp(cpus, NODE_BULK_PEER_STREAMS_MIN, NODE_BULK_PEER_STREAMS_MAX);
+    bulk->shared_max = node_resources_budget(cpus, node_resources_memory()).connections;
     bulk->listen_fd = bulk->wanted_fd = -1;
     pthread_mutex_init(&bulk->lock, NULL);
     bulk->tickets = calloc(NODE_BULK_TICKETS_MAX, sizeof *bulk->tickets);

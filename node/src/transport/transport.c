@@ -323,8 +323,9 @@ int node_transport_send(struct node_transport *transport, enum node_channel chan
     return code;
 }
 
-size_t node_transport_queued(struct node_transport *transport, const char *endpoint)
+size_t node_transport_queued(struct node_transport *transport, const char *endpoint, size_t *ret_total)
 {
+    *ret_total = transport == NULL ? 0 : atomic_load(&transport->total->bytes);
     return transport == NULL ? 0 : node_link_table_queued(&transport->channels[NODE_CHANNEL_DATA], endpoint);
 }
 

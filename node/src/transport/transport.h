@@ -126,8 +126,9 @@ void node_transport_set_cluster(struct node_transport *transport, const struct r
  * … the channel's largest message; transport is NULL: there is none for the moment), NOMEM. */
 int node_transport_send(struct node_transport *transport, enum node_channel channel,
                         const struct replica_id *to, const char *endpoint, void *bytes, size_t n);
-/* Bytes that are queued for that address on the data channel. Returns 0 if transport is NULL. */
-size_t node_transport_queued(struct node_transport *transport, const char *endpoint);
+/* Bytes that are queued for that address on the data channel, and in *ret_total for all peers on both channels. Both are
+ * 0 if transport is NULL. */
+size_t node_transport_queued(struct node_transport *transport, const char *endpoint, size_t *ret_total);
 
 /* A run to be sent in order on one bulk connection. The caller lends it until `sent`. All callbacks run on the
  * connection's thread, one at a time. */

@@ -133,6 +133,7 @@ int files_add(struct files *files, const struct replica_content_id *id, uint64_t
         return rv;
     }
     item->state = REPLICA_CONTENTS_PARTIAL;
+    item->writer = (struct replica_file_writer)REPLICA_FILE_WRITER_INIT;
     item->packed = id->length <= REPLICA_CONTENTS_PACKED_MAX;
     item->next = files->table[bucket(id)];
     files->table[bucket(id)] = item;

@@ -5,6 +5,7 @@
 #include "contents/contents_tree.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_hash.h"
+#include "replica/contents_files_write.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -53,8 +54,9 @@ struct files_item {
     bool dropped;     /* out of the table; the last user frees it */
     bool leftover;    /* its file is of an earlier life, nothing in it is trusted; not begun in this one */
     bool has_old;     /* … begun again: what its pages name is looked for in the old file */
-    struct files_item *next;        /* in its bucket */
-    struct files_item *filled_next; /* waiting for a sync */
+    struct replica_file_writer writer; /* of its file; used outside the lock */
+    struct files_item *next;           /* in its bucket */
+    struct files_item *filled_next;    /* waiting for a sync */
 };
 
 struct files_place {

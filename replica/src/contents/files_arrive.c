@@ -25,9 +25,10 @@ static int open_partial(const struct files *files, const struct files_item *item
     return openat(files->partial, name, flags | O_CLOEXEC);
 }
 
-/* The chunk is verified; its bytes go to the partial file outside the lock. */
-static int write_chunk(struct files *files, const struct files_item *item, uint32_t chunk, const void *data,
-                       size_t n)
+/* The chunk is verified; its bytes go to the partial file outside the lock. A narrow content's file is opened so that it
+ * cannot be mapped: a mapped write may allocate a folio's worth of the neighbouring chunk, beyond the content's room. */
+static int write_chunk(struct files *files, struct files_item *item, bool is_narrow, uint32_t chunk,
+                       const void *data, size_t n)
 {
     bool hole = replica_is_zero(data, n);
     int fd, rv;
@@ -36,10 +37,10 @@ static int write_chunk(struct files *files, const struct files_item *item, uint3
     rv = files_space_check_disk(files, n);
     if (rv != 0)
         return rv;
-    fd = open_partial(files, item, O_WRONLY);
+    fd = open_partial(files, item, is_narrow ? O_WRONLY : O_RDWR);
     if (fd < 0)
         return errno == ENOENT ? REPLICA_E_ABSENT : files_errno();
-    rv = files_write_all(fd, data, n, chunk * REPLICA_CHUNK_SIZE);
+    rv = replica_file_write(&item->writer, fd, data, n, chunk * REPLICA_CHUNK_SIZE);
     files_write_behind(fd, chunk * REPLICA_CHUNK_SIZE, n);
     if (close(fd) != 0 && rv == 0)
         rv = files_errno();
@@ -64,6 +65,7 @@ static int take_chunk(struct files *files, struct files_item *item, struct repli
 {
     const struct replica_hash *known = contents_tree_chunk_id(&item->tree, piece.index);
     const uint32_t gone = files_narrow_gone(item, piece.index, piece.index);
+    const bool is_narrow = item->room > 0;
     struct replica_hash expected, hash;
     uint64_t checksum = 0;
     int rv = 0;
@@ -78,7 +80,7 @@ static int take_chunk(struct files *files, struct files_item *item, struct repli
         rv = REPLICA_E_MISMATCH;
     else if (!item->packed) {
         checksum = replica_chunk_checksum(piece.index, data, n);
-        rv = write_chunk(files, item, piece.index, data, n);
+        rv = write_chunk(files, item, is_narrow, piece.index, data, n);
     }
     pthread_mutex_lock(&files->lock);
     if (item->dropped || item->state != REPLICA_CONTENTS_PARTIAL)

@@ -17,7 +17,7 @@
 #include <xxh_x86dispatch.h> /* the same sums, by the widest registers that this processor has */
 #endif
 
-#define THREADS_MAX 8                   /* hash as fast as memory is read */
+#define THREADS_MAX 16                  /* Hashing and writing keep up with the one thread that reads. */
 #define THREAD_SIZE ((uint64_t)4 << 20) /* for each thread at least: below, it costs as much as its hashing */
 
 static atomic_int helping; /* threads of all runs: no more than there are processors to spare */
@@ -141,7 +141,7 @@ static void *help(void *run)
 
 static bool start_helper(struct run *run, pthread_t *ret_thread)
 {
-    if (atomic_fetch_add(&helping, 1) + 1 < sysconf(_SC_NPROCESSORS_ONLN) &&
+    if (atomic_fetch_add(&helping, 1) + 1 < (int)replica_file_cpus() &&
         pthread_create(ret_thread, NULL, help, run) == 0)
         return true;
     atomic_fetch_sub(&helping, 1);

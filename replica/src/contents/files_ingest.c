@@ -39,6 +39,7 @@ struct intake {
     bool twice;        /* only a second reading proves that nobody wrote meanwhile */
     unsigned readings; /* done */
     struct stat before;
+    struct replica_file_writer writer; /* of `to` */
     int (*progress)(void *context, uint64_t bytes);
     void *context;
 };
@@ -61,10 +62,10 @@ static int on_progress(void *context, uint64_t bytes)
 
 static int write_copy(void *context, uint64_t offset, const uint8_t *bytes, size_t n)
 {
-    const struct intake *intake = context;
+    struct intake *intake = context;
     int rv = files_space_check_disk(intake->files, n);
     if (rv == 0)
-        rv = files_write_all(intake->to, bytes, n, offset);
+        rv = replica_file_write(&intake->writer, intake->to, bytes, n, offset);
     if (rv == 0)
         files_write_behind(intake->to, offset, n);
     return rv;
@@ -292,6 +293,7 @@ int replica_contents_files_ingest_fd(struct replica_contents *contents, int fd,
                             .from = own >= 0 ? own : fd,
                             .shared = own < 0,
                             .to = -1,
+                            .writer = REPLICA_FILE_WRITER_INIT,
                             .progress = progress,
                             .context = context};
     int rv = ingest_source(&intake, ret_id);

@@ -80,7 +80,9 @@ static int release_packed(struct files *files, const struct files_release *relea
     return 0;
 }
 
-static int release_one(struct files *files, const struct files_release *release)
+/* The kernel frees a file's blocks and pages when its last reference goes, which takes seconds for a large file. *ret_fd
+ * (returned to the caller, or left as it is) keeps the file until the caller has released the lock. */
+static int release_one(struct files *files, const struct files_release *release, int *ret_fd)
 {
     char name[FILES_NAME_MAX];
     struct files_place place;
@@ -97,6 +99,7 @@ static int release_one(struct files *files, const struct files_release *release)
         files_index_kept_get(files, &release->id, &place) != REPLICA_E_NOTFOUND)
         return 0; /* it came back, and was made whole anew; or others have chunks in its file */
     files_whole_name(&release->id, name);
+    *ret_fd = openat(files->whole, name, O_PATH | O_CLOEXEC);
     return unlinkat(files->whole, name, 0) == 0 || errno == ENOENT ? 0 : files_errno();
 }
 
@@ -117,9 +120,12 @@ static int release_all(struct files *files)
         rv = replica_kv_sync(files->log);
     replica_kv_batch_init(&batch);
     for (size_t i = 0; i < n && rv == 0; i++) {
+        int fd = -1;
         pthread_mutex_lock(&files->lock);
-        rv = release_one(files, &releases[i]);
+        rv = release_one(files, &releases[i], &fd);
         pthread_mutex_unlock(&files->lock);
+        if (fd >= 0)
+            close(fd);
         if (releases[i].complete) {
             files_index_going_delete(&batch, &releases[i].id);
             atomic_fetch_sub(&files->releasing, releases[i].place.stored);

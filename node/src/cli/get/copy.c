@@ -1,6 +1,8 @@
 #include "cli/get/copy.h"
 
+#include "process/resources.h"
 #include "replica/contents_files_hash.h"
+#include "replica/contents_files_write.h"
 #include "replica/error.h"
 
 #include <errno.h>
@@ -13,6 +15,7 @@
 
 struct copy {
     int to;
+    struct replica_file_writer writer;
     atomic_int error; /* errno of a write */
     int (*progress)(void *context, uint64_t done);
     void *context;
@@ -32,7 +35,7 @@ int cli_copy_write(int fd, const uint8_t *bytes, size_t n, uint64_t offset)
 static int write_chunk(void *context, uint64_t offset, const uint8_t *bytes, size_t n)
 {
     struct copy *copy = context;
-    if (cli_copy_write(copy->to, bytes, n, offset) == 0)
+    if (replica_file_write(&copy->writer, copy->to, bytes, n, offset) == 0)
         return 0;
     atomic_store(&copy->error, errno);
     return REPLICA_E_IO;
@@ -65,16 +68,24 @@ static int hash_and_copy(const struct replica_file_reading *reading, char ret_co
     return rv;
 }
 
+static void plan_cpus(void)
+{
+    replica_file_set_cpus(node_resources_cpus());
+}
+
 int cli_copy(int from, int to, uint64_t size, int (*progress)(void *context, uint64_t done), void *context,
              char ret_content[CLI_CONTENT_TEXT], uint64_t *ret_checksum)
 {
-    struct copy copy = {.to = to, .progress = progress, .context = context};
+    struct copy copy = {
+        .to = to, .writer = REPLICA_FILE_WRITER_INIT, .progress = progress, .context = context};
     const struct replica_file_reading reading = {.fd = from,
                                                  .length = size,
                                                  .take = to >= 0 ? write_chunk : NULL,
                                                  .progress = on_progress,
                                                  .context = &copy};
+    static pthread_once_t planned = PTHREAD_ONCE_INIT;
     int code;
+    pthread_once(&planned, plan_cpus);
     if (to >= 0 && ftruncate(to, (off_t)size) != 0)
         return -1;
     /* Other threads may have copied all of it before this one asks for the first time. */

@@ -15,7 +15,7 @@ import statistics
 import time
 
 GIB = 1 << 30
-CORES = os.cpu_count()
+CORES = len(os.sched_getaffinity(0))
 
 
 def quantile(values, q):
@@ -37,6 +37,22 @@ class Speed:
     def judge(self, work):
         share = statistics.median(y / t for t, y in zip(work.times, work.slowest()))
         return f"{share * 100:.0f} %", share >= self.share
+
+
+class SpeedAndCost(Speed):
+    """At least this share of the yardstick's speed, for at most this multiple of its CPU time (medians over the pairs)."""
+
+    def __init__(self, share, cost):
+        super().__init__(share)
+        self.cost = cost
+
+    def __str__(self):
+        return f"{super().__str__()}, CPU time ≤ {self.cost:g}×"
+
+    def judge(self, work):
+        speed, fast = super().judge(work)
+        cost = statistics.median(ours / theirs for ours, theirs in zip(work.cpu_times, work.yardstick_cpu_times))
+        return f"{speed}, {cost:.2f}×", fast and cost <= self.cost
 
 
 class Latency:
@@ -119,7 +135,8 @@ class Work:
         self.pairs_n = pairs
         self.times = []
         self.yardsticks = {}  # name → times
-        self.yardstick_s = 0  # processor time of the programs that they ran
+        self.cpu_times = []  # of the nodes and the command line, for each run
+        self.yardstick_cpu_times = []  # of the programs that the yardsticks ran
         self.threads = {}  # name → processor time in all of our runs; "client": the command line
 
     def pairs(self):
@@ -132,6 +149,7 @@ class Work:
         yield
         self.times.append(time.perf_counter() - began)
         self._spent("client", children_s() - client)
+        self.cpu_times.append(children_s() - client + sum(process_s(node) - total for node, (total, _) in zip(nodes, before)))
         for node, (total, then) in zip(nodes, before):
             total = process_s(node) - total
             for thread, ran in threads_of(node.process.pid).items():
@@ -152,7 +170,7 @@ class Work:
         spent, began = children_s() + servers_s(), time.perf_counter()
         yield
         self.yardsticks.setdefault(name, []).append(time.perf_counter() - began)
-        self.yardstick_s += children_s() + servers_s() - spent
+        self.yardstick_cpu_times.append(children_s() + servers_s() - spent)
 
     def slowest(self):
         return [max(times) for times in zip(*self.yardsticks.values())]
@@ -162,7 +180,7 @@ class Work:
         units = len(self.times) * (self.size / GIB if self.size else self.count)
         client = self.threads["client"]
         return {"node": (sum(self.threads.values()) - client - self.threads.get("starved", 0)) / units, "client": client / units,
-                "yardstick": self.yardstick_s / units}
+                "yardstick": sum(self.yardstick_cpu_times) / units}
 
     def result(self):
         measured, met = self.goal.judge(self) if self.goal else ("", None)

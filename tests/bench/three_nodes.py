@@ -9,10 +9,10 @@ import time
 
 import gluster
 import remora
-from measure import GIB, Latency, Rate, Speed, Within, process_s
+from measure import CORES, GIB, Latency, Rate, Speed, SpeedAndCost, Within, process_s
 from one_node import fill
 from warm_memory import WarmMemory
-from yardsticks import append_and_sync, cool, copy, hash_on_one_core, make_file, make_files
+from yardsticks import append_and_sync, cool, copy, hash_on_one_core, make_file, make_files, remove
 
 PROGRAMS = os.path.join(os.path.dirname(os.environ["REMORA"]), "..", "tests")
 COMMITTERS = 200
@@ -68,6 +68,66 @@ def get_far_curve(bench):
 def get_far_plain(bench):
     """the same with --data-plain"""
     get_far(bench, "get of a large file from another node, plain", Speed(0.4), "--data-plain")
+
+
+def warm(size, directory):
+    """Half a second's worth is freed ahead, because the thread that frees memory competes with the transfer for a CPU."""
+    return contextlib.closing(WarmMemory(size, directory, ahead=GIB // 2))
+
+
+def wait_durable(node):
+    """Waits until the node has synced everything that it received."""
+    partial = os.path.join(node.data, "contents", "partial")
+    while True:
+        with contextlib.suppress(FileNotFoundError):  # A synced file gets a second name, and then loses this one.
+            if all(os.stat(os.path.join(partial, name)).st_nlink > 1 for name in os.listdir(partial)):
+                return
+        time.sleep(0.001)
+
+
+def transfer(bench):
+    """a file of 2 GiB from one node to another until it is durable, beside the bare pipeline"""
+    size = bench.scaled(2 * GIB)
+    with remora.Cluster(1) as cluster, bench.work("transfer of a large file", SpeedAndCost(0.85, 1.2), size=size) as work:
+        cluster[1].cli("volume", "create", "v")
+        source, target = make_file(os.path.join(cluster.directory, "source"), size), os.path.join(cluster.directory, "target")
+        cluster[1].cli("put", "v", source, "/file")
+        for i in work.pairs():
+            cache = cluster.add(f"cache{i}").start()
+            cache.wait_cluster()
+            with cache.api() as api:
+                view = api.view("v")
+                with warm(size, cluster.directory), work.ours(cluster[1], cache):
+                    api.call("fs.fetch", view=view, path="file")
+                    wait_durable(cache)
+            cache.stop()
+            shutil.rmtree(cache.data)
+            with warm(size, cluster.directory), work.yardstick("the bare pipeline"):
+                program("bench_pipeline", CORES, source, target)
+            os.remove(target)
+
+
+def replicate(bench):
+    """a put of 1 GiB on a cache until all three voters have it, beside a local copy and three bare pipelines"""
+    size = bench.scaled(GIB)
+    with remora.scratch() as directory, bench.work("put of a large file, three voters", SpeedAndCost(0.85, 1.2), size=size) as work:
+        source = make_file(os.path.join(directory, "source"), size)
+        copy_path, *targets = (os.path.join(directory, f"target{i}") for i in range(4))
+        for _ in work.pairs():
+            with remora.Cluster(3) as cluster:
+                voters, writer = list(cluster.nodes), cluster.add("writer").start()
+                writer.wait_cluster()
+                writer.cli("volume", "create", "v")
+                with warm(4 * size, directory), work.ours(*cluster.nodes):
+                    writer.cli("put", "v", source, "/file")
+                    for voter in voters:
+                        with voter.api() as api:
+                            api.call("fs.fetch", view=api.view("v"), path="file")
+                        wait_durable(voter)
+            with warm(4 * size, directory), work.yardstick("a copy and three bare pipelines"):
+                program("bench_pipeline", "--copy", CORES, source, copy_path)
+                program("bench_pipeline", CORES, copy_path, *targets)
+            remove(copy_path, *targets)
 
 
 def commit_small(bench):
@@ -187,6 +247,7 @@ def idle(bench):
                        "met": percent <= IDLE_PERCENT})
 
 
-ROWS = {"get-far": get_far_curve, "get-far-plain": get_far_plain, "commit-small": commit_small, "commit-many": commit_many,
+ROWS = {"get-far": get_far_curve, "get-far-plain": get_far_plain, "transfer": transfer, "replicate": replicate,
+        "commit-small": commit_small, "commit-many": commit_many,
         "reload": reload, "put-small-three": put_small, "gluster-large": large_beside_gluster, "gluster-small": small_beside_gluster,
         "newcomer": newcomer, "idle": idle}

@@ -13,11 +13,12 @@ PERIOD_S = 0.05
 
 
 class WarmMemory:
-    """`size` bytes for the tmpfs at `directory`, until close()."""
+    """`size` bytes for the tmpfs at `directory`, until close(). `ahead` bytes are freed before it needs them."""
 
-    def __init__(self, size: int, directory: str) -> None:
+    def __init__(self, size: int, directory: str, ahead: int = AHEAD) -> None:
+        self.ahead = ahead
         self.directory = directory
-        self.kept = mmap.mmap(-1, size + AHEAD, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
+        self.kept = mmap.mmap(-1, size + ahead, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
         with contextlib.suppress(OSError):  # a kernel without large pages
             self.kept.madvise(mmap.MADV_HUGEPAGE)
         for at in range(0, len(self.kept), mmap.PAGESIZE):
@@ -30,7 +31,7 @@ class WarmMemory:
     def _follow(self) -> None:
         given = 0
         while given < len(self.kept) and not self.ended.is_set():
-            due = (shutil.disk_usage(self.directory).used - self.used_before + AHEAD) // STEP * STEP
+            due = (shutil.disk_usage(self.directory).used - self.used_before + self.ahead) // STEP * STEP
             if due > given:
                 self.kept.madvise(mmap.MADV_DONTNEED, given, due - given)
                 given = due

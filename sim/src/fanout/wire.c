@@ -201,8 +201,11 @@ static void serve_uplink(struct fan *fan, uint32_t node)
 static void serve_downlink(struct fan *fan, uint32_t node)
 {
     struct fan_node *receiver = &fan->nodes[node];
-    while (receiver->held_up.first != NULL && !is_full(fan, receiver))
-        wire_resume(fan, delist(&receiver->held_up));
+    while (receiver->held_up.first != NULL && !is_full(fan, receiver)) {
+        struct connection *connection = delist(&receiver->held_up);
+        enlist(&fan->nodes[connection->from].turns, connection);
+        serve_uplink(fan, connection->from);
+    }
     watch_downlink(fan, node);
 }
 

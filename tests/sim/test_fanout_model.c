@@ -61,11 +61,11 @@ static void begin_bench(struct bench *bench)
     for (size_t node = 1; node < bench->fan.nodes_n; node++) {
         struct store *store = &bench->fan.nodes[node].store;
         bench->fan.nodes[node].joined = true;
-        for (uint16_t file = 0; file < store->files_n; file++) {
+        for (uint32_t file = 0; file < store->files_n; file++) {
             store->files[file].begun = store->files[file].root = true;
             for (uint32_t page = 0; page < store->files[file].pages; page++)
-                store_take(store, file, (struct replica_piece){.kind = REPLICA_PIECE_PAGE, .index = page},
-                           &known);
+                store_take(store, (uint16_t)file,
+                           (struct replica_piece){.kind = REPLICA_PIECE_PAGE, .index = page}, &known);
         }
     }
 }

@@ -71,8 +71,9 @@ static int write_copy(void *context, uint64_t offset, const uint8_t *bytes, size
     return rv;
 }
 
-/* Errors: BUSY (it is not what was read before), those of hashing. */
-static int read_again(struct intake *intake, const struct replica_hash *ids)
+/* The checksum suffices to notice a concurrent writer, and costs a tenth of the hash. A deliberate collision gains nothing:
+ * the stored bytes still match their id. Errors: BUSY (it is not what was read before), those of hashing. */
+static int read_again(struct intake *intake, uint64_t checksum)
 {
     const uint64_t length = (uint64_t)intake->before.st_size;
     const struct replica_file_reading reading = {.fd = intake->from,
@@ -80,26 +81,21 @@ static int read_again(struct intake *intake, const struct replica_hash *ids)
                                                  .shared = intake->shared,
                                                  .progress = on_progress,
                                                  .context = intake};
-    struct replica_hash *now;
-    int rv = files_ingest_hash(&reading, &now, NULL);
+    uint64_t now;
+    int rv = replica_contents_files_hash(&reading, NULL, &now);
     assert(intake->twice);
-    if (rv != 0)
-        return rv;
-    if (memcmp(now, ids, replica_merkle_chunks(length) * sizeof *ids) != 0)
-        rv = REPLICA_E_BUSY;
-    free(now);
-    return rv;
+    return rv == 0 && now != checksum ? REPLICA_E_BUSY : rv;
 }
 
 /* Whether what was read is a state that the file had. Errors: BUSY, those of hashing. */
-static int check_still(struct intake *intake, const struct replica_hash *ids)
+static int check_still(struct intake *intake, uint64_t checksum)
 {
     struct stat after;
     int rv = 0;
     if (intake->frozen)
         return 0;
     if (intake->twice)
-        rv = read_again(intake, ids);
+        rv = read_again(intake, checksum);
     if (rv == 0 && (replica_files_source_look(intake->from, &after) != 0 ||
                     !replica_files_source_is_unchanged(&intake->before, &after)))
         rv = REPLICA_E_BUSY;
@@ -121,7 +117,7 @@ static int hash_source(struct intake *intake, struct replica_hash **ret_ids, uin
     intake->readings = 0;
     rv = files_ingest_hash(&reading, ret_ids, ret_checksum);
     intake->readings = 1;
-    if (rv == 0 && (rv = check_still(intake, *ret_ids)) != 0)
+    if (rv == 0 && (rv = check_still(intake, *ret_checksum)) != 0)
         free(*ret_ids);
     return rv;
 }
@@ -207,11 +203,12 @@ static int find_held(struct intake *intake, struct replica_content_id *ret_id)
     struct files_item *item;
     struct files_place place;
     struct replica_hash *ids;
+    uint64_t checksum;
     int rv;
     intake->to = -1;
     intake->cloned = intake->frozen = false;
     show_writes(intake);
-    rv = hash_source(intake, &ids, NULL);
+    rv = hash_source(intake, &ids, &checksum);
     if (rv != 0)
         return rv;
     contents_tree_root(ids, replica_merkle_chunks((uint64_t)intake->before.st_size),

@@ -7,7 +7,8 @@ import remora
 
 # What each verb is called with, and before it what prepares that. {n} is another number at each call, {at} a directory.
 CALLS = {
-    "keygen": ("{at}/key{n}",), "wait": ("",), "doctor": ("",), "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
+    "keygen": ("{at}/key{n}",), "wait": ("",), "doctor": ("",), "bench": ("--seconds 0.1",),
+    "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
@@ -21,7 +22,7 @@ ELSEWHERE = ("node", "cluster init", "cluster leave")  # the settings of a node;
 # Values of options, with others that they need.
 VALUES = {
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",
-    "keygen --expires": "1d --role cache --from {key}", "wait --volume": "v", "volume create --version": "1",
+    "bench --seconds": "0.1", "keygen --expires": "1d --role cache --from {key}", "wait --volume": "v", "volume create --version": "1",
     "volume create --voters": "1", "volume voters --set": "{name}", "dashboard --hours": "1", "top --interval": "1", "top --sort": "size",
     "ls --local": "", "cat --offset": "1", "cat --length": "1", "put --exclude": "x", "put --exclude-from": "{at}/tree/f", "get --exclude": "x",
     "get --label": "{label}",

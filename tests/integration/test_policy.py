@@ -58,7 +58,7 @@ class Policy(unittest.TestCase):
         for arguments in (("cat", "secret", "/file"), ("ls", "secret"), ("log", "secret"), ("volume", "info", "secret"),
                           ("cat", "nowhere", "/file"), ("put", "weights", "-", "/new"), ("rm", "weights", "/file"),
                           ("volume", "create", "another"), ("volume", "rename", "-y", "logs", "mine"),
-                          ("volume", "delete", "-y", "logs"), ("cluster", "init")):
+                          ("volume", "delete", "-y", "logs"), ("cluster", "init"), ("bench",)):
             said = self.cli(*arguments, check=7, input=b"x").stderr.decode()
             self.assertTrue(said.strip(), arguments)
         self.assertIn("54321", self.cli("cat", "secret", "/file", check=7).stderr.decode())

@@ -232,6 +232,8 @@ struct replica_view *api_view(const struct api_call *call,
  * control log: then the log is asked, and the method runs again from its beginning; so this is the first
  * thing that a method does. */
 int api_params_get_volume(struct api_call *call, const char *key, const struct gossip_volume **ret_volume);
+/* A member by its name, or by its store's id in hex; of several with one name, the one that is alive. */
+int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store);
 /* Of the volumes that the caller may read, the one whose name was probably meant. Empty: none is like it. */
 struct node_guess api_params_guess_volume(const struct api_call *call, const char *name);
 /* 0, or the call is answered DENIED. */

@@ -7,6 +7,7 @@
 static const struct api_method METHODS[] = {
     {"node.info", api_cluster_node_info, NODE_RIGHT_NONE, false, API_READS},
     {"node.doctor", api_doctor, NODE_RIGHT_ALL, false, API_READS},
+    {"node.bench", api_bench, NODE_RIGHT_ALL, false, API_READS},
     {"node.gc", api_gc, NODE_RIGHT_ALL, false, API_READS},
     {"cluster.init", api_cluster_init, NODE_RIGHT_ALL, false, API_CHANGES},
     {"cluster.members", api_cluster_members, NODE_RIGHT_NONE, false, API_READS},

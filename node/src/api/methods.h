@@ -25,6 +25,9 @@ void api_dashboard_link(struct api_call *call);
 /* gc.c */
 void api_gc(struct api_call *call);
 
+/* bench.c */
+void api_bench(struct api_call *call);
+
 /* doctor.c */
 void api_doctor(struct api_call *call);
 

@@ -291,3 +291,36 @@ int api_params_get_volume(struct api_call *call, const char *key, const struct g
     *ret_volume = volume;
     return 0;
 }
+
+int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record record;
+    size_t cursor = 0, alive = 0, found = 0;
+    while (gossip_member_next(member, &cursor, &record)) {
+        bool here = gossip_member_is_alive(member, &record.store);
+        char id[33];
+        replica_id_format(&record.store, id);
+        if (n == strlen(id) && memcmp(text, id, n) == 0) {
+            *ret_store = record.store;
+            return 0;
+        }
+        if (n != strlen(record.name) || memcmp(text, record.name, n) != 0)
+            continue;
+        if (here || alive == 0)
+            *ret_store = record.store;
+        alive += here;
+        found++;
+    }
+    if (found == 0)
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "there is no node \"%.*s\" (`remora cluster members` shows them)", (int)n, text);
+    else if (alive > 1 || (alive == 0 && found > 1))
+        api_call_fail(
+            call, REPLICA_E_INVALID,
+            "several nodes are called \"%.*s\": give the store's id (`remora cluster members --json` has it)",
+            (int)n, text);
+    else
+        return 0;
+    return REPLICA_E_INVALID;
+}

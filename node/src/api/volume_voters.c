@@ -9,40 +9,6 @@ struct choice {
     struct gossip_control_request request;
 };
 
-/* A member by its name, or by its store's id in hex; of several with one name the one that is alive. */
-static int find_store(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store)
-{
-    const struct gossip_member *member = gossip_peer_member(api_peer(call));
-    struct gossip_member_record record;
-    size_t cursor = 0, alive = 0, found = 0;
-    while (gossip_member_next(member, &cursor, &record)) {
-        bool here = gossip_member_is_alive(member, &record.store);
-        char id[33];
-        replica_id_format(&record.store, id);
-        if (n == strlen(id) && memcmp(text, id, n) == 0) {
-            *ret_store = record.store;
-            return 0;
-        }
-        if (n != strlen(record.name) || memcmp(text, record.name, n) != 0)
-            continue;
-        if (here || alive == 0)
-            *ret_store = record.store;
-        alive += here;
-        found++;
-    }
-    if (found == 0)
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "there is no node \"%.*s\" (`remora cluster members` shows them)", (int)n, text);
-    else if (alive > 1 || (alive == 0 && found > 1))
-        api_call_fail(
-            call, REPLICA_E_INVALID,
-            "several nodes are called \"%.*s\": give the store's id (`remora cluster members --json` has it)",
-            (int)n, text);
-    else
-        return 0;
-    return REPLICA_E_INVALID;
-}
-
 /* 0, or the call is answered. *ret_given: whether there are any. */
 static int read_voters(struct api_call *call, struct gossip_control_request *request, bool *ret_given)
 {
@@ -63,7 +29,7 @@ static int read_voters(struct api_call *call, struct gossip_control_request *req
             api_call_fail(call, REPLICA_E_INVALID, "nodes that are to vote are given by name or store id");
             return REPLICA_E_INVALID;
         }
-        if (find_store(call, text, size, &request->voters[i]) != 0)
+        if (api_params_find_member(call, text, size, &request->voters[i]) != 0)
             return REPLICA_E_INVALID;
         for (size_t j = 0; j < i; j++)
             if (replica_id_equal(&request->voters[i], &request->voters[j])) {

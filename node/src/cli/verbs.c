@@ -50,6 +50,9 @@ static const struct cli_option WAIT[] = {
      "also wait until this node is current and any other voter may be stopped"},
     END};
 
+static const struct cli_option BENCH[] = {
+    {0, "seconds", CLI_SECONDS, "S", "duration of each of the six parts, from 0.1 to 30 (default 2)"}, END};
+
 static const struct cli_option VOLUME_CREATE[] = {
     {0, "version", CLI_NUMBER, "1|2",
      "2 (default): no file limit, hard links; 1: at most 500,000 inodes, no hard links"},
@@ -218,6 +221,15 @@ const struct cli_verb CLI_VERBS[] = {
      "if a check fails, and with 0 if there are only warnings; -q hides the checks that pass. If no node\n"
      "is running, doctor runs the local checks itself: pass the options of `remora node` after \"--\".",
      NULL, 0, -1, cli_verb_doctor},
+    {"bench", "[PEER]", "measure disk, CPU and network, and name the bottleneck of transfers",
+     "The node measures the link to PEER in both directions, hashing, encryption, and writes and uncached\n"
+     "reads on its store's disk. It then says what limits a transfer, at what rate, and what to do.\n\n"
+     "PEER is a name or store ID from `remora cluster members`. Without PEER, the node picks an online\n"
+     "member, or skips the link if there is none.\n\n"
+     "The test loads the link, all CPUs and the disk in turn, so run it while both nodes are idle. It obeys\n"
+     "rate limits, uses at most a quarter of the free disk space, and leaves no files behind. Exits with 1\n"
+     "if a part could not be measured.",
+     BENCH, 0, 1, cli_verb_bench},
     {"cluster init", "", "bootstrap a cluster with this node (run once)",
      "Fails if a cluster already exists.", NULL, 0, 0, cli_verb_cluster_init},
     {"cluster members", "", "list the nodes of the cluster", NULL, NULL, 0, 0, cli_verb_cluster_members},

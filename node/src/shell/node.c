@@ -200,6 +200,8 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_limit_start(node);
     if (rv == 0)
+        rv = node_bench_link_new(node, &node->bench_link);
+    if (rv == 0)
         rv = node_uploads_init(node);
     if (rv == 0)
         rv = node_keys_load(node, ret_message);
@@ -408,6 +410,7 @@ void node_destroy(struct node **node)
     node_mounts_destroy(&gone->mounts);
     node_files_destroy(&gone->files);
     node_overview_destroy(&gone->overview);
+    node_bench_link_destroy(&gone->bench_link);
     if (gone->syncer != NULL)
         node_syncer_destroy(&gone->syncer);
     sync_last(gone);
@@ -451,6 +454,11 @@ struct node_mounts *node_get_mounts(struct node *node)
 struct node_overview *node_get_overview(struct node *node)
 {
     return node->overview;
+}
+
+struct node_bench_link *node_get_bench_link(struct node *node)
+{
+    return node->bench_link;
 }
 
 struct node_dashboard *node_get_dashboard(struct node *node)

@@ -173,7 +173,10 @@ int node_arrivals_write(void *context, const struct gossip_principal *from,
     struct replica_content_id content;
     struct replica_piece piece;
     struct arrival *arrival;
-    int rv = node_pieces_read_head(head, &content, &piece);
+    int rv;
+    if (node_bench_link_take_filler(node->bench_link, from, head, n))
+        return REPLICA_E_AGAIN; /* There is nothing to report. */
+    rv = node_pieces_read_head(head, &content, &piece);
     if (rv != 0)
         return rv;
     if (!replica_contents_files_arrive_slowly(node->store->contents, &content, piece, bytes, n))

@@ -31,6 +31,7 @@
 #define NODE_NODE_INTERNAL_H
 
 #include "api/api.h"
+#include "bench/link.h"
 #include "files/files.h"
 #include "gossip/outbox.h"
 #include "mount/mount.h"
@@ -205,6 +206,7 @@ struct node {
     struct node_api *api;
     struct node_mounts *mounts;
     struct node_overview *overview;
+    struct node_bench_link *bench_link;     /* Outlives the transport, whose threads use it. */
     char endpoint[GOSSIP_ENDPOINT_MAX + 1]; /* where others reach us */
     char bound[GOSSIP_ENDPOINT_MAX + 1];    /* where we listen */
 

@@ -154,7 +154,8 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
     if (channel == NODE_CHANNEL_DATA)
         node_arrivals_on_frame(node, from, bytes, n);
     else if (n >= FRAME_HEADER_SIZE && n <= FRAME_HEADER_SIZE + GOSSIP_MESSAGE_SIZE_MAX &&
-             (bytes[0] < GOSSIP_MODULE_N || bytes[0] == NODE_MODULE_OVERVIEW))
+             (bytes[0] < GOSSIP_MODULE_N || bytes[0] == NODE_MODULE_OVERVIEW ||
+              bytes[0] == NODE_MODULE_BENCH))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);
     else
         node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"a frame of no module\"", n);
@@ -172,7 +173,12 @@ static void step_message(struct node *node, const struct node_message *message)
     };
     if (message->module < GOSSIP_MODULE_N)
         node_step(node, &event);
-    else if (node->overview != NULL) /* NULL while the node starts: peers ask again */
+    else if (node->overview == NULL) /* The node is still starting: peers ask again. */
+        return;
+    else if (message->module == NODE_MODULE_BENCH)
+        node_bench_link_heard(node->bench_link, &message->from, message->type, message->payload,
+                              message->size);
+    else
         node_overview_heard(node->overview, &message->from, message->type, message->payload, message->size);
 }
 
@@ -235,4 +241,11 @@ void node_wire_tell(struct node *node, const struct replica_id *to, uint8_t modu
     struct gossip_send send = {
         .to = *to, .module = (enum gossip_module)module, .type = type, .size = payload->size};
     node_wire_send(node, &send, payload->data);
+}
+
+int node_wire_post(struct node *node, const struct replica_id *to, struct node_parcel *parcel)
+{
+    const char *endpoint = node_wire_endpoint(node, to);
+    return endpoint == NULL ? REPLICA_E_UNAVAILABLE
+                            : node_transport_post(node->transport, to, endpoint, parcel);
 }

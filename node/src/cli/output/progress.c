@@ -129,6 +129,20 @@ void cli_progress_add(struct cli_progress *progress, uint64_t bytes)
     draw(progress);
 }
 
+void cli_progress_seconds(struct cli_progress *progress, uint64_t done_ms, uint64_t total_ms)
+{
+    char bar[BAR_MAX + 1], line[CLI_PROGRESS_WIDTH_MAX];
+    if (!progress->shown)
+        return;
+    cli_progress_hide(progress);
+    draw_bar(bar, BAR_MAX, done_ms, total_ms);
+    snprintf(line, terminal_width(), "%s  [%s]  %.0f of %.0f s", progress->verb, bar, (double)done_ms / 1000,
+             (double)total_ms / 1000);
+    fputs(line, stderr);
+    fflush(stderr);
+    progress->lines = 1;
+}
+
 /* Erases from the last line upwards; the cursor ends where the first began. */
 void cli_progress_hide(struct cli_progress *progress)
 {

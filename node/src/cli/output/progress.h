@@ -25,7 +25,9 @@ void cli_progress_begin(struct cli_progress *progress, const char *verb, uint64_
 void cli_progress_file(struct cli_progress *progress, const char *name, uint64_t size);
 void cli_progress_at(struct cli_progress *progress, uint64_t file_bytes); /* of the file in course */
 void cli_progress_add(struct cli_progress *progress,
-                      uint64_t bytes);                 /* whole files; none is in course then */
+                      uint64_t bytes); /* whole files; none is in course then */
+/* Draws a bar for work that is measured in time instead of bytes. */
+void cli_progress_seconds(struct cli_progress *progress, uint64_t done_ms, uint64_t total_ms);
 void cli_progress_hide(struct cli_progress *progress); /* before anything else is printed */
 
 /* One bar, at most width characters: "label  [####    ]  45 %  1.2 GiB of 2.6 GiB  310 MiB/s  0:04". Pure. */

@@ -319,7 +319,7 @@ static int hash_draft(struct intake *intake, struct replica_draft *draft, struct
     struct replica_hash *ids = malloc(replica_merkle_chunks(reading.length) * sizeof *ids);
     int rv = ids == NULL ? REPLICA_E_NOMEM : draft_hashes_complete(draft, &reading, ids, ret_checksum);
     if (rv == 0)
-        rv = check_still(intake, ids);
+        rv = check_still(intake, *ret_checksum);
     if (rv == 0)
         *ret_ids = ids;
     else

@@ -76,6 +76,7 @@ static bool hear(struct listener *listener, struct greeting *greeting)
 {
     const size_t left = sizeof greeting->bytes - greeting->n;
     const ssize_t got = recv(greeting->fd, greeting->bytes + greeting->n, left, MSG_DONTWAIT);
+    int code;
     assert(left > 0); /* a whole one is no greeting any more */
     if (got < 0 && (errno == EAGAIN || errno == EINTR))
         return true;
@@ -83,9 +84,12 @@ static bool hear(struct listener *listener, struct greeting *greeting)
         greeting->n += (size_t)got;
     if (got > 0 && greeting->n < sizeof greeting->bytes)
         return true;
-    if (got <= 0)
+    if (got <= 0) {
         close(greeting->fd);
-    else if (node_bulk_receive(listener->bulk, greeting->fd, greeting->bytes) != 0)
+        return false;
+    }
+    code = node_bulk_receive(listener->bulk, greeting->fd, greeting->bytes);
+    if (code != 0 && code != REPLICA_E_LIMIT) /* A busy node declines additional connections routinely. */
         atomic_fetch_add(&listener->bulk->transport->refused, 1);
     return false;
 }

@@ -61,7 +61,7 @@ int __wrap_fsync(int fd)
 static struct subject start(struct fixture *fixture, size_t memory_max)
 {
     assert_int_equal(replica_backlog_start(fixture->contents, memory_max), 0);
-    return (struct subject){.fixture = fixture, .draft = begin(fixture, &NOTHING)};
+    return (struct subject){.fixture = fixture, .draft = begin(fixture, &NOTHING), .random = {.state = 1}};
 }
 
 static bool hash_next(const struct subject *subject)
@@ -303,6 +303,20 @@ static void chunks_appended_to_a_committed_file_are_hashed_early(void **state)
     assert_int_equal(commit(&subject).chunks_hashed, 0);
 }
 
+static void a_write_that_reaches_into_the_base_discards_hashes_too(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    const struct replica_content_id base = ingest(subject.fixture->contents, subject.fixture->bytes, 4 * MIB);
+    replica_draft_close(&subject.draft);
+    assert_int_equal(replica_contents_sync(subject.fixture->contents), 0);
+    begin_over(&subject, &base);
+    write_range(&subject, 0, 2 * MIB, MIB);
+    assert_int_equal(hash_all(&subject), 2);
+    assert_int_equal(write_back_all(&subject), 0);
+    write_range(&subject, 2 * MIB - 8, 16, 16);
+    assert_int_equal(commit(&subject).chunks_hashed, 2);
+}
+
 static void overwrite_start(struct subject *subject)
 {
     write_range(subject, 0, 16, 16);
@@ -332,10 +346,12 @@ static void a_change_during_hashing_discards_the_result(void **state)
 
 static pthread_barrier_t overlap;
 static pthread_t second_hasher;
+static bool has_overlapped;
 
 static void wait_for_first_hasher(struct subject *subject)
 {
     (void)subject;
+    has_overlapped = true;
     pthread_barrier_wait(&overlap);
     pthread_barrier_wait(&overlap);
 }
@@ -343,6 +359,8 @@ static void wait_for_first_hasher(struct subject *subject)
 static void *run_second_hasher(void *subject)
 {
     hash_next_with(subject, wait_for_first_hasher);
+    if (!has_overlapped) /* The test must fail instead of hanging. */
+        wait_for_first_hasher(subject);
     return NULL;
 }
 
@@ -437,6 +455,12 @@ static void random_changes_give_the_id_of_the_bytes(void **state)
         setup_files(&fixture);
         subject = start(fixture, MEMORY_MAX);
         subject.random.state = seed;
+        if (seed % 2 == 0) {
+            const struct replica_content_id base =
+                ingest(subject.fixture->contents, subject.fixture->bytes, 4 * MIB);
+            replica_draft_close(&subject.draft);
+            begin_over(&subject, &base);
+        }
         for (int step = 0; step < STEPS; step++)
             step_randomly(&subject);
         commit(&subject);
@@ -465,11 +489,21 @@ static void *run_hasher(void *contents)
     return NULL;
 }
 
+static pthread_t hashers[2];
+
+static int stop_hashers(void **state)
+{
+    replica_backlog_stop(((struct fixture *)*state)->contents);
+    for (size_t i = 0; i < 2; i++)
+        pthread_join(hashers[i], NULL);
+    return teardown(state);
+}
+
 /* The commit begins when the first writer has ended, and freezes the draft under the others. */
 static void concurrent_writers_and_hashers_give_the_id_of_the_bytes(void **state)
 {
     struct subject subject = start(*state, MEMORY_MAX), writers[3];
-    pthread_t hashers[2], threads[3];
+    pthread_t threads[3];
     for (size_t i = 0; i < 2; i++)
         assert_int_equal(pthread_create(&hashers[i], NULL, run_hasher, subject.fixture->contents), 0);
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -488,9 +522,6 @@ static void concurrent_writers_and_hashers_give_the_id_of_the_bytes(void **state
         }
         subject.draft = begin(*state, &NOTHING);
     }
-    replica_backlog_stop(subject.fixture->contents);
-    for (size_t i = 0; i < 2; i++)
-        pthread_join(hashers[i], NULL);
     replica_draft_close(&subject.draft);
 }
 
@@ -550,10 +581,12 @@ int main(void)
         FILES(a_file_that_is_truncated_and_rewritten_is_hashed_again),
         FILES(a_restart_or_a_failed_sync_discards_all_hashes),
         FILES(chunks_appended_to_a_committed_file_are_hashed_early),
+        FILES(a_write_that_reaches_into_the_base_discards_hashes_too),
         FILES(a_change_during_hashing_discards_the_result),
         FILES(a_late_hasher_does_not_replace_a_newer_one),
         cmocka_unit_test(random_changes_give_the_id_of_the_bytes),
-        FILES(concurrent_writers_and_hashers_give_the_id_of_the_bytes),
+        cmocka_unit_test_setup_teardown(concurrent_writers_and_hashers_give_the_id_of_the_bytes, setup_files,
+                                        stop_hashers),
         FILES(hashes_stay_within_their_budget),
         FILES(a_removed_draft_releases_its_hashes),
         FILES(a_full_queue_drops_chunks),

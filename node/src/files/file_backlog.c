@@ -1,13 +1,13 @@
 /* The threads that hash drafts and start their writeback while they are being written (replica/contents_backlog.h). */
 #include "files/files_internal.h"
 
+#include "process/resources.h"
 #include "process/thread.h"
 #include "replica/contents_backlog.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 /* This holds the hashes of at least 270 GiB of uncommitted data in large files. */
 #define HASHES_MEMORY_MAX ((size_t)16 << 20)
@@ -31,8 +31,7 @@ static void *run_writeback(void *contents)
 /* Half of the CPUs are left to the programs that write, and to the mount. */
 static unsigned count_hashers(void)
 {
-    const long half = sysconf(_SC_NPROCESSORS_ONLN) / 2;
-    return half < 1 ? 1 : half > FILE_HASHERS_MAX ? FILE_HASHERS_MAX : (unsigned)half;
+    return (unsigned)node_resources_clamp(node_resources_cpus() / 2, 1, FILE_HASHERS_MAX);
 }
 
 static int start_thread(struct node_files *files, const char *name, void *(*run)(void *contents))

@@ -192,10 +192,22 @@ static void threads_share_the_cores_of_their_machine(void **state)
 static void the_inode_lock_serialises_writes_to_one_file(void **state)
 {
     struct bench *bench = *state;
-    bench->options.costs = (struct fanout_costs){.receive = 1000, .locked = 500};
+    bench->options.cores = 4;
+    bench->options.connections = 16;
+    bench->options.costs = (struct fanout_costs){.receive = 500, .locked = 500};
     assert_reaches(throughput(bench), 2 * GIB);
     bench->options.files = 2;
     assert_reaches(throughput(bench), 4 * GIB);
+}
+
+/* The lock admits 1 GiB per second. Each further GiB costs 2 s of CPU time instead of 1 s. */
+static void more_cores_bypass_the_inode_lock_at_a_cost(void **state)
+{
+    struct bench *bench = *state;
+    bench->options.rate = (uint64_t)(4 * GIB);
+    bench->options.costs = (struct fanout_costs){.receive = 1000, .locked = 1000, .unlocked = 1000};
+    assert_reaches(throughput(bench), bench->options.rate);
+    assert_float_equal(bench->result.nodes[1].bulk_s, 1 + 3 * 2, 0.2);
 }
 
 static void disks_limit_writes_and_the_seeds_reads(void **state)
@@ -382,6 +394,7 @@ int main(void)
         BENCH_TEST(a_connection_is_limited_to_one_core_at_each_end),
         BENCH_TEST(threads_share_the_cores_of_their_machine),
         BENCH_TEST(the_inode_lock_serialises_writes_to_one_file),
+        BENCH_TEST(more_cores_bypass_the_inode_lock_at_a_cost),
         BENCH_TEST(disks_limit_writes_and_the_seeds_reads),
         BENCH_TEST(a_fast_run_is_one_event_at_each_end),
         BENCH_TEST(a_slow_run_is_reported_in_parts),

@@ -7,11 +7,15 @@
 /* From `tests/bench/fanout_predict.py --calibrate` on two virtual cores of an AMD EPYC with SHA extensions, with Linux 7.3
  * and the stores on tmpfs. `send` and `receive` are the CPU times of the bulk threads while three readers saturate the cores.
  * `loop` and `transport` are the CPU times of those threads with three readers at 1 Gbit/s, divided by the number of events
- * that the simulator charges in the same case. All include the kernel's time. */
+ * that the simulator charges in the same case. All include the kernel's time.
+ *
+ * `locked` is pwrite's part of the receiving threads in a profile. `unlocked` is the difference between one thread's times for
+ * writing a file through mappings and with pwrite. On ext4 with large folios, both are about a third lower. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .send = 940,
     .receive = 1500,
-    .locked = 0,
+    .locked = 500,
+    .unlocked = 560,
     .loop = 18,
     .transport = 66,
 };
@@ -24,8 +28,8 @@ static uint32_t *find_cost(struct fanout_costs *costs, const char *name, size_t 
         const char *name;
         uint32_t *cost;
     } table[] = {
-        {"send", &costs->send}, {"receive", &costs->receive},     {"locked", &costs->locked},
-        {"loop", &costs->loop}, {"transport", &costs->transport},
+        {"send", &costs->send},         {"receive", &costs->receive}, {"locked", &costs->locked},
+        {"unlocked", &costs->unlocked}, {"loop", &costs->loop},       {"transport", &costs->transport},
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         if (strlen(table[i].name) == n && memcmp(table[i].name, name, n) == 0)

@@ -7,6 +7,8 @@
  * the present queue. A reservation for a later time would leave the resource idle until then. */
 #include "fanout/inside.h"
 
+#define MAPPING_CORES_MIN 5 /* As in replica/src/contents/files_write.c. */
+
 static double ns_per_byte(uint64_t rate)
 {
     return rate == 0 ? 0 : (double)NS_PER_S / (double)rate;
@@ -94,15 +96,34 @@ uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct s
     return connection->sender.free_ns;
 }
 
+/* As replica_file_write: a writer sleeps until it has the inode lock. If another writer is waiting already and the machine has
+ * enough cores, it writes through a mapping instead. */
+static void write_piece(struct fan *fan, struct connection *connection, const struct segment *segment)
+{
+    const struct fanout_options *options = fan->options;
+    struct fan_node *self = &fan->nodes[connection->to];
+    struct store_file *file = &self->store.files[segment->file];
+    struct thread *thread = &connection->receiver;
+    uint32_t size = store_piece_size(&file->id, segment->piece);
+    uint64_t locked_ns = byte_cost_ns(fan, options->costs.locked, size);
+    uint64_t wait_ns = larger(file->inode_lock.free_ns, fan->now_ns) - fan->now_ns;
+    if (wait_ns > locked_ns && options->cores >= MAPPING_CORES_MIN) {
+        charge(fan, connection->to, thread, segment->arrival_ns,
+               byte_cost_ns(fan, options->costs.unlocked, size), &fan->result->nodes[connection->to].bulk_s);
+    } else {
+        lane_pass(&file->inode_lock, fan->now_ns, locked_ns);
+        thread->free_ns += wait_ns;
+    }
+    wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, size);
+}
+
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment)
 {
-    const struct fanout_costs *costs = &fan->options->costs;
-    struct fan_node *self = &fan->nodes[connection->to];
     struct thread *thread = &connection->receiver;
-    charge(fan, connection->to, thread, segment->arrival_ns, byte_cost_ns(fan, costs->receive, segment->size),
+    charge(fan, connection->to, thread, segment->arrival_ns,
+           byte_cost_ns(fan, fan->options->costs.receive, segment->size),
            &fan->result->nodes[connection->to].bulk_s);
-    wait_for_lane(fan, thread, &self->store.files[segment->file].inode_lock, segment->arrival_ns,
-                  byte_cost_ns(fan, costs->locked, segment->size));
-    wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, segment->size);
+    if (segment->ends_piece)
+        write_piece(fan, connection, segment);
     return thread->free_ns;
 }

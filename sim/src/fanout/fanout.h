@@ -18,9 +18,10 @@
 /* CPU time that a node spends. costs.c has the measured values. */
 struct fanout_costs {
     /* Milliseconds per GiB, on the thread of a bulk connection. */
-    uint32_t send;    /* Read, encrypt and send. */
-    uint32_t receive; /* Receive, decrypt, hash and write. */
-    uint32_t locked;  /* The part of `receive` that holds the file's inode lock. */
+    uint32_t send;     /* Read, encrypt and send. */
+    uint32_t receive;  /* Receive, decrypt, hash and write. */
+    uint32_t locked;   /* The part of `receive` that holds the file's inode lock. */
+    uint32_t unlocked; /* The additional cost of writing through a mapping, which needs no inode lock. */
     /* Microseconds, on the single threads. */
     uint32_t loop; /* For each event of the swarm, and for each message or upload that results from it. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */

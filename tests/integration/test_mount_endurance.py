@@ -191,6 +191,13 @@ class Memory(unittest.TestCase):
 
     def test_mounts_leave_nothing(self):
         with alone() as (node, top):
+            # The node starts its notifier on first use and keeps one socket to it. An unmount needs the notifier only if it overtakes
+            # a close, so a reload starts it before the descriptors are counted.
+            write(os.path.join(top, "f"), b"old")
+            node.cli("commit", top)
+            node.cli("put", "v", "-", "/f", "--force", input=b"new")
+            node.cli("reload", top)
+            wait_for("the reload starts the notifier", node.children)
             node.cli("umount", top)
 
             def taken():

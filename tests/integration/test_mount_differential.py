@@ -67,8 +67,11 @@ class Differential(unittest.TestCase):
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)  # The model holds every inode.
         with Cluster(1, arguments=("--background-commit", "1")) as cluster:
             cluster.add("cache", "--background-commit", "1").start().wait_cluster()
+            passed = []
             for seed in seeds():
                 run_program(cluster.nodes[seed % 2], cluster.nodes[1 - seed % 2], seed)
+                passed.append(seed)
+            print(f"  {len(passed)} programs of {STEPS} steps passed, with the seeds {passed[0]} to {passed[-1]}")
 
 
 if __name__ == "__main__":

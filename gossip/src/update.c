@@ -140,11 +140,12 @@ void gossip_update_progress(struct gossip_update *update, uint64_t token,
 }
 
 void gossip_update_upload(struct gossip_update *update, const struct replica_id *to,
-                          const struct replica_content_id *content, struct replica_piece piece)
+                          const struct replica_content_id *content, struct replica_piece piece,
+                          uint32_t following)
 {
     if (RESERVE(update, uploads))
         update->uploads[update->uploads_n++] =
-            (struct gossip_upload){.to = *to, .content = *content, .piece = piece};
+            (struct gossip_upload){.to = *to, .content = *content, .piece = piece, .following = following};
 }
 
 void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft,

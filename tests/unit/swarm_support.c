@@ -275,6 +275,23 @@ struct replica_content_id swarm_net_put_sparse(struct swarm_net *net, size_t nod
 
 /* The shell's part */
 
+static void read_run(const struct swarm_net_node *node, const struct gossip_upload *upload,
+                     struct replica_buffer *data)
+{
+    struct replica_buffer bytes;
+    replica_buffer_init(&bytes);
+    replica_buffer_clear(data);
+    for (uint32_t i = 0; i <= upload->following; i++) {
+        const struct replica_piece piece = {upload->piece.kind, upload->piece.index + i};
+        if (replica_contents_read_piece(node->contents, &upload->content, piece, &bytes) != 0)
+            abort();
+        if (node->lies || (node->lies_in_runs && i > 0))
+            bytes.data[0] ^= 1;
+        replica_buffer_append(data, bytes.data, bytes.size);
+    }
+    replica_buffer_close(&bytes);
+}
+
 static void send_pieces(struct swarm_net *net, size_t from)
 {
     struct swarm_net_node *node = &net->nodes[from];
@@ -284,10 +301,9 @@ static void send_pieces(struct swarm_net *net, size_t from)
         const struct gossip_upload *upload = &node->update.uploads[i];
         struct swarm_packet *packet;
         size_t to = node_of(net, &upload->to);
-        if (replica_contents_read_piece(node->contents, &upload->content, upload->piece, &data) != 0)
-            abort();
-        if (node->lies)
-            data.data[0] ^= 1;
+        read_run(node, upload, &data);
+        if (upload->following + 1 > node->run_max)
+            node->run_max = upload->following + 1;
         if (node->busy_until_ms < net->now_ms)
             node->busy_until_ms = net->now_ms;
         node->busy_until_ms += data.size / node->rate;
@@ -386,6 +402,38 @@ static void look(struct swarm_net *net, const struct swarm_packet *packet)
     push(net, later);
 }
 
+/* The chunks that were written are one event, and each error is another. */
+static void write_run(struct swarm_net *net, const struct swarm_packet *packet,
+                      struct gossip_swarm_event *event)
+{
+    struct swarm_net_node *node = &net->nodes[packet->to];
+    struct replica_piece piece = packet->piece;
+    event->bytes = 0;
+    event->is_buffered = node->buffers;
+    for (size_t at = 0; at < packet->size; at += REPLICA_CHUNK_SIZE, piece.index++) {
+        const size_t size = packet->size - at < REPLICA_CHUNK_SIZE ? packet->size - at : REPLICA_CHUNK_SIZE;
+        const int code =
+            replica_contents_write(node->contents, &packet->content, piece, packet->data + at, size);
+        struct gossip_swarm_event failure = *event;
+        if (code == 0) {
+            event->following = piece.index - event->piece.index;
+            event->bytes += size;
+            continue;
+        }
+        if (event->bytes > 0)
+            swarm_net_step(net, packet->to, event);
+        failure.piece = piece;
+        failure.following = 0;
+        failure.bytes = size;
+        failure.code = code;
+        swarm_net_step(net, packet->to, &failure);
+        event->piece.index = piece.index + 1;
+        event->bytes = 0;
+    }
+    if (event->bytes > 0)
+        swarm_net_step(net, packet->to, event);
+}
+
 static void arrive(struct swarm_net *net, const struct swarm_packet *packet)
 {
     struct swarm_net_node *node = &net->nodes[packet->to];
@@ -414,8 +462,8 @@ static void arrive(struct swarm_net *net, const struct swarm_packet *packet)
             look(net, packet);
             event.code = REPLICA_E_AGAIN;
         } else {
-            event.code = replica_contents_write(node->contents, &packet->content, packet->piece, packet->data,
-                                                packet->size);
+            write_run(net, packet, &event);
+            return;
         }
         break;
     }

@@ -19,14 +19,16 @@ struct swarm_net_node {
     struct gossip_update update;
     uint64_t wake_ms;
     /* behaviour */
-    bool dead;        /* hears and says nothing */
-    bool mute;        /* hears, but sends no bytes and no words */
-    uint64_t look_ms; /* that it takes to look which chunks of a page are there already */
-    bool hangs;       /* its disk takes what arrives, and is never done with it */
-    bool lies;        /* sends wrong bytes */
-    bool stranger;    /* may not read the volume */
-    bool denies;      /* nothing belongs to the volume, as far as it knows */
-    bool forgot;      /* nothing on it needs any content */
+    bool dead;         /* hears and says nothing */
+    bool mute;         /* hears, but sends no bytes and no words */
+    uint64_t look_ms;  /* that it takes to look which chunks of a page are there already */
+    bool hangs;        /* its disk takes what arrives, and is never done with it */
+    bool lies;         /* sends wrong bytes */
+    bool lies_in_runs; /* sends wrong bytes after the first chunk of a run */
+    bool buffers;      /* what arrives waits in memory, as on the data channel */
+    bool stranger;     /* may not read the volume */
+    bool denies;       /* nothing belongs to the volume, as far as it knows */
+    bool forgot;       /* nothing on it needs any content */
     uint64_t zone;
     uint64_t rate; /* bytes per ms of its uplink */
     uint64_t busy_until_ms;
@@ -35,6 +37,7 @@ struct swarm_net_node {
     size_t haves;      /* NOTE_HAVE */
     size_t messages, steps;
     size_t uploading, uploading_max; /* pieces at once */
+    uint32_t run_max;                /* chunks of its longest upload */
     int code;                        /* of the last final answer */
     uint64_t answered;               /* its token; 0: none */
     uint64_t answered_ms;

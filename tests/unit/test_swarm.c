@@ -242,13 +242,14 @@ static void unwant_ends_the_fetch(void **state)
     gossip_swarm_options_default(&options);
     options.upload_slots = 2;
     net = swarm_net_new(2, 2, &options);
+    net->nodes[0].rate = MIB / 100; /* A link this slow carries single chunks. */
     id = swarm_net_put(net, 0, 3, 40 * MIB);
     unwant.volume = net->volume;
     unwant.content = id;
     swarm_net_want(net, 1, &id, 0, 0);
     swarm_net_want(net, 1, &id, 0, 0);
     swarm_net_want(net, 1, &id, 0, 7);
-    swarm_net_run(net, 100);
+    swarm_net_run(net, 1000);
     swarm_net_step(net, 1, &unwant);
     swarm_net_step(net, 1, &unwant);
     swarm_net_step(net, 1, &unwant); /* one too many means nothing */
@@ -314,7 +315,8 @@ static void dropped_fetch_of_pages_resumes(void **state)
     uint64_t uploaded;
     (void)state;
     swarm_net_want(net, 1, &id, 0, 0);
-    swarm_net_run(net, 90);
+    while (net->nodes[0].uploaded <= 2 * MIB)
+        swarm_net_run(net, 1);
     swarm_net_restart(net, 1, NULL);
     swarm_net_run(net, 2000);
     assert_false(swarm_net_is_filled(net, 1, &id));

@@ -126,7 +126,8 @@ static void ids_and_chunk_come_from_one_receiver_without_a_turn(void **state)
         giver = holder->gave_ids ? holder : giver;
     assert_non_null(giver);
     assert_int_equal(giver->state, SWARM_PARTIAL);
-    assert_int_equal(giver->peer->asked_bytes, MIB);
+    assert_int_equal(giver->peer->asked, 1);
+    assert_false(swarm_bit(fetch->large->asked, 1));
     assert_true(swarm_bit(fetch->large->asked, 0));
     swarm_net_run(scene->net, SWARM_LATENCY_MS + 1);
     for (size_t node = FIRST; node <= SECOND; node++)

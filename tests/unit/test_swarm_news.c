@@ -99,7 +99,7 @@ static void who_takes_turns_gets_fewer_messages(void **state)
     assert_true(messages[1] <= messages[0] / 2);
 }
 
-static void news_come_before_a_turn(void **state)
+static void news_come_with_a_turn(void **state)
 {
     struct scene scene = begin(SWARM_FEATURE_TURNS);
     const struct gossip_update *update = &scene.net->nodes[RECEIVER].update;
@@ -115,9 +115,8 @@ static void news_come_before_a_turn(void **state)
                                        out.data, out.size),
                      0);
     replica_buffer_close(&out);
-    assert_int_equal(update->sends_n, 2);
-    assert_int_equal(update->sends[0].type, SWARM_HAVE);
-    assert_int_equal(update->sends[1].type, SWARM_TURN);
+    assert_int_equal(update->sends_n, 1);
+    assert_int_equal(update->sends[0].type, SWARM_TURN);
     assert_int_equal(count_untold(&scene), 0);
     swarm_net_destroy(&scene.net);
 }
@@ -189,20 +188,29 @@ static void news_that_waited_are_told_when_the_fetch_is_given_up(void **state)
     swarm_net_destroy(&scene.net);
 }
 
+static void note_chunk(struct swarm_pace *pace, const struct replica_content_id *content)
+{
+    struct swarm_peer peer = {.round_trip_ms = 1};
+    swarm_pace_note(pace, &(struct swarm_sample){.content = content,
+                                                 .peer = &peer,
+                                                 .chunks = 1,
+                                                 .took_ms = CHUNK_MS,
+                                                 .delivered = pace->delivered});
+}
+
 /* The places are the link's: a short content beside a long one may use all of them, and is not left with those that the long
  * one does not need. */
 static void a_link_has_more_places_while_it_carries_a_long_content(void **state)
 {
     const struct replica_content_id shorter = {.length = 512 * MIB - 1}, longer = {.length = 512 * MIB};
     struct swarm_pace pace = {0};
-    uint64_t now_ms = 0;
     (void)state;
-    swarm_pace_note(&pace, &shorter, now_ms += CHUNK_MS);
+    note_chunk(&pace, &shorter);
     assert_int_equal(swarm_pace_at_once(&pace), SWARM_PACE_MIN);
-    swarm_pace_note(&pace, &longer, now_ms += CHUNK_MS);
+    note_chunk(&pace, &longer);
     for (int i = 0; i < SWARM_PACE_MAX; i++) {
         assert_int_equal(swarm_pace_at_once(&pace), 6);
-        swarm_pace_note(&pace, &shorter, now_ms += CHUNK_MS);
+        note_chunk(&pace, &shorter);
     }
     assert_int_equal(swarm_pace_at_once(&pace), SWARM_PACE_MIN);
 }
@@ -212,7 +220,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_chunk_is_told_at_once),
         cmocka_unit_test(who_takes_turns_gets_fewer_messages),
-        cmocka_unit_test(news_come_before_a_turn),
+        cmocka_unit_test(news_come_with_a_turn),
         cmocka_unit_test(news_that_waited_are_told_though_no_more_come),
         cmocka_unit_test(news_that_waited_are_told_when_the_fetch_is_given_up),
         cmocka_unit_test(a_link_has_more_places_while_it_carries_a_long_content),

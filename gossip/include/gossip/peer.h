@@ -186,6 +186,7 @@ struct gossip_peer_event {
     struct replica_content_id content;
     struct replica_piece piece;
     uint32_t following; /* Further chunks of the run that were written with `piece`; 0 unless code is 0. */
+    bool is_buffered;   /* The piece waited in memory before it was written, as on the data channel. */
     uint64_t bytes;
     int code;
     const char *const *endpoints;

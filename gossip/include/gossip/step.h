@@ -81,6 +81,9 @@ struct gossip_answer {
 
 /* Chunks in one run: the most that one request, one upload and one PIECE event cover. */
 #define GOSSIP_RUN_MAX 64
+/* A shell reports the chunks of an unfinished run after this time. It is longer than a run should take, because a
+ * run that is reported in parts is passed on in parts. */
+#define GOSSIP_RUN_REPORT_MS 1000
 /* Uploads of one node at a time. A run occupies one connection, and so one core at each end. */
 #define GOSSIP_UPLOADS_MAX 64
 
@@ -185,7 +188,8 @@ void gossip_update_answer(struct gossip_update *update, uint64_t token, int code
 void gossip_update_progress(struct gossip_update *update, uint64_t token,
                             const struct replica_buffer *payload);
 void gossip_update_upload(struct gossip_update *update, const struct replica_id *to,
-                          const struct replica_content_id *content, struct replica_piece piece);
+                          const struct replica_content_id *content, struct replica_piece piece,
+                          uint32_t following);
 void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft,
                           bool exceeds);
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,

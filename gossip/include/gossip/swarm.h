@@ -87,7 +87,9 @@ struct gossip_swarm_event {
     struct replica_id source;
     struct replica_content_id content;
     struct replica_piece piece;
-    uint32_t following; /* PIECE: further chunks of the run that were written with `piece`; 0 unless code is 0 */
+    uint32_t
+        following; /* PIECE: further chunks of the run that were written with `piece`; 0 unless code is 0 */
+    bool is_buffered; /* PIECE: the piece waited in memory before it was written, as on the data channel */
     uint32_t first, count;
     bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
     /* Of a WANT whose content is too large to be here whole: bytes that its chunks may take at a time. A

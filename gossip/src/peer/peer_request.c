@@ -171,7 +171,7 @@ static bool make_narrow(const struct gossip_peer *peer, const struct gossip_peer
     uint32_t most;
     event->space = peer_evict_room(peer, &request->content);
     most = gossip_swarm_narrow_chunks(event->space);
-    if (event->space > 0 && request->ahead && event->count > most)
+    if (event->space > 0 && (request->ahead || request->kind == GOSSIP_PEER_WAS_READ) && event->count > most)
         event->count = most;
     return event->space == 0 || (event->count > 0 && event->count <= most);
 }
@@ -188,7 +188,7 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .volume = request->volume,
                                    .content = request->content,
                                    .first = request->first,
-                                   .count = was_read ? 1 : request->count,
+                                   .count = was_read && request->count == 0 ? 1 : request->count,
                                    .is_exact = request->is_exact,
                                    .token = request->token};
     bool fits = make_narrow(peer, request, &e), spared = false;

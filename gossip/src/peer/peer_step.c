@@ -99,6 +99,7 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
                                    .content = event->content,
                                    .piece = event->piece,
                                    .following = event->following,
+                                   .is_buffered = event->is_buffered,
                                    .code = event->code,
                                    .bytes = event->bytes};
     if (note != NULL) {

@@ -82,7 +82,7 @@ enum swarm_message {
 };
 
 /* Feature bits in CONNECT and MAP. */
-#define SWARM_FEATURE_TURNS   1u
+#define SWARM_FEATURE_TURNS   4u /* 1 stood for turns of single chunks; those nodes are served without turns */
 #define SWARM_FEATURE_FETCHES 2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
@@ -115,8 +115,10 @@ struct swarm_peer {
     uint32_t window; /* chunks that may be asked at once */
     uint32_t asked;  /* pieces asked, and their bytes */
     uint64_t asked_bytes;
-    bool full;            /* of small pieces: first a part of them must come */
-    uint64_t progress_ms; /* last answer */
+    uint32_t run;           /* the longest run that may be requested from it (swarm_pace.c) */
+    uint32_t round_trip_ms; /* the shortest time that it took to answer; UINT32_MAX: not measured */
+    bool full;              /* of small pieces: first a part of them must come */
+    uint64_t progress_ms;   /* last answer */
     uint64_t paused_until_ms;
     struct swarm_link outgoing; /* requests that are not in a message yet: empty between steps */
     struct swarm_link requests; /* sent, oldest first */
@@ -174,10 +176,11 @@ struct swarm_wish {
         in_turns; /* in swarm->wishes or swarm->silent, or in swarm->turns_given while its answer is awaited */
     struct swarm_peer *peer;
     struct replica_content_id content;
-    bool far;       /* its receiver is in another zone */
-    bool silent;    /* not counted among those who wait */
-    uint32_t given; /* chunks that it may ask for now; 0: it is not its turn */
-    uint32_t first; /* the first of as many chunks that were named with the turn */
+    bool far;              /* its receiver is in another zone */
+    bool silent;           /* not counted among those who wait */
+    uint32_t run;          /* the length of the runs that the receiver wants */
+    uint32_t given;        /* runs that it may ask for now; 0: it is not its turn */
+    uint32_t first, named; /* the chunks that were named with the turn */
     uint64_t given_ms;
 };
 
@@ -189,12 +192,14 @@ struct swarm_request {
     bool slow;    /* … and it has taken so long that another turn is taken beside it */
     bool far;     /* … of another zone */
     bool sent;
-    uint32_t usual_ms; /* what a chunk from there takes others; 0: not known, or not in a turn */
-    bool here;         /* it has come, but the shell is not done with it */
-    uint32_t index;
-    uint32_t bytes;
+    uint32_t usual_ms;         /* what a chunk from there takes others; 0: not known, or not in a turn */
+    bool here;                 /* it has come, but the shell is not done with it */
+    uint32_t index, following; /* the first piece, and the further chunks of the run */
+    uint64_t missing;          /* bit i: piece index + i has not arrived */
+    uint32_t bytes;            /* of the credit; 0 for turns and runs, which the pace limits */
     uint64_t asked_ms;
-    uint64_t lost_ms; /* its holder has died, and what had left before is here by then; 0: it lives */
+    uint64_t delivered; /* the pace's count when it was sent */
+    uint64_t lost_ms;   /* its holder has died, and what had left before is here by then; 0: it lives */
 };
 
 /* A caller with a token. */
@@ -240,12 +245,16 @@ struct swarm_large {
      * each page that this node begins with, if it is one of them; and those that come to this zone before others */
     struct replica_id importers[SWARM_IMPORTERS];
     uint64_t share[REPLICA_PAGE_CHUNKS / 64], firsts[REPLICA_PAGE_CHUNKS / 64];
-    uint64_t drawn;          /* a sum of all on whom both depend */
-    uint64_t named_ms;       /* when complete holders were last asked who imports */
-    uint8_t named_n;         /* … and how often, as far as that matters */
-    bool share_done;         /* the zone has them: the others follow */
-    bool awaits;             /* others bring it in */
-    bool hurried;            /* nothing comes: it asks other zones for all that is missing */
+    uint64_t drawn;    /* a sum of all on whom both depend */
+    uint64_t named_ms; /* when complete holders were last asked who imports */
+    uint8_t named_n;   /* … and how often, as far as that matters */
+    bool share_done;   /* the zone has them: the others follow */
+    bool awaits;       /* others bring it in */
+    bool hurried;      /* nothing comes: it asks other zones for all that is missing */
+    /* The chunks in flight to this node, in multiples of those on a slow link. Distances in chunks grow with it. */
+    uint32_t scale;
+    uint32_t jumps;          /* times that a reader waited for a chunk before the previous one */
+    uint32_t missed_at;      /* the chunk that a reader waited for last */
     uint32_t read_at;        /* the chunk that a reader asked for last */
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
     uint64_t slow_until_ms;  /* all that he gets beforehand was here lately: he reads slower than it comes */
@@ -289,11 +298,13 @@ struct swarm_upload {
     struct swarm_peer *peer;
     struct replica_content_id content;
     struct replica_piece piece;
-    bool turn;  /* a chunk for somebody who takes turns; what others ask for is sent beside these */
-    bool far;   /* … in another zone */
-    bool slow;  /* … whose link is slow: others have their turns beside it */
-    bool left;  /* in swarm->unheard */
-    bool heard; /* its receiver was quicker to tell than the shell */
+    uint32_t following;
+    uint64_t delivered; /* the pace's count when the upload began */
+    bool turn;          /* a chunk for somebody who takes turns; what others ask for is sent beside these */
+    bool far;           /* … in another zone */
+    bool slow;          /* … whose link is slow: others have their turns beside it */
+    bool left;          /* in swarm->unheard */
+    bool heard;         /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
 };
 
@@ -302,19 +313,35 @@ struct swarm_item {
     struct replica_id volume;
     struct replica_content_id content;
     uint8_t kind;
-    uint32_t index;
-    bool turn; /* asked for in a turn */
+    uint32_t index, following;
+    uint32_t run; /* ASK: the length of the runs that the receiver wants next; 0: it did not say */
+    bool is_last; /* ASK: the receiver withdraws its wish */
+    bool turn;    /* asked for in a turn */
     int code;
 };
 
-/* Chunks that a node gives, and takes, at once in turns (swarm_pace.c). With fewer than four a link is idle whenever one
- * is held up; sixteen fill a link of 10 Gbit/s while the messages of a turn take 10 ms. */
+/* Runs that a node gives, and takes, at once in turns. With fewer than four a link is idle whenever one is held up. One
+ * receiver gets at most half of the upload slots. */
 #define SWARM_PACE_MIN 4
-#define SWARM_PACE_MAX 16
+#define SWARM_PACE_MAX (GOSSIP_UPLOADS_MAX / 2 - 2)
+/* One direction of the traffic with this zone, or with the other zones (swarm_pace.c). */
 struct swarm_pace {
-    uint64_t since_ms;
-    uint32_t n, at_once; /* chunks since then, and in the time that was measured last */
-    uint32_t long_left;  /* chunks of short contents until no long one counts as being on its way */
+    uint32_t n;             /* runs that are in flight in turns, without the slow ones */
+    uint32_t ms;            /* the time that a run takes, smoothed; 0: not known */
+    uint32_t chunk_ms;      /* the same for each chunk of a run */
+    uint32_t round_trip_ms; /* of the peers, smoothed */
+    uint32_t rate;          /* chunks per second, smoothed */
+    uint64_t delivered;     /* chunks so far */
+    uint32_t long_left;     /* runs of short contents until no long one counts as being in flight */
+};
+
+/* A completed run, as the pace learns of it. */
+struct swarm_sample {
+    const struct replica_content_id *content;
+    struct swarm_peer *peer;
+    uint32_t chunks;
+    uint64_t took_ms;
+    uint64_t delivered; /* the pace's count when the run began */
 };
 
 /* A reader who comes late, and for whose first chunk the link is kept free (swarm_first.c). */
@@ -330,12 +357,6 @@ struct swarm_lag {
     uint32_t late_n;   /* chunks that came late, less those that came in time since; LATE_MAX at most */
     uint32_t usual_ms; /* … and what those take others, at the quickest holder */
     bool slow;         /* late_n has been at LATE_MAX, and not at 0 since */
-};
-
-/* Chunks on their way in turns. */
-struct swarm_passing {
-    uint32_t n;  /* without the slow ones */
-    uint32_t ms; /* what one takes, smoothed; 0: not known */
 };
 
 struct gossip_swarm {
@@ -354,9 +375,9 @@ struct gossip_swarm {
     size_t waiters_n;
 
     uint64_t credit_used;
-    struct swarm_pace taking_pace, giving_pace;
+    uint64_t wanted_chunks; /* the length of all large contents that are being fetched */
     struct swarm_lag lag;
-    struct swarm_passing taking[2];          /* chunks asked for in turns: of this zone, of others */
+    struct swarm_pace taking[2];             /* runs asked for in turns: of this zone, of others */
     struct swarm_link dirty, active, unused; /* peers */
     struct swarm_link dry, searching[SWARM_SEARCH_LEVELS], scanning, telling; /* fetches */
     struct swarm_link progress;                                               /* waiters */
@@ -367,10 +388,9 @@ struct gossip_swarm {
     size_t wishes_n[2];                       /* with those whose turn it is */
     struct swarm_link silent;                 /* wishes of silent peers */
     size_t silent_n;
-    uint64_t silent_ms;        /* when one of them is given a turn though others wait */
-    struct swarm_link unheard; /* uploads that have left, and that their receivers have not told of */
-    struct swarm_passing
-        giving[2]; /* chunks that may be asked for, or were, until their receivers tell of them */
+    uint64_t silent_ms;          /* when one of them is given a turn though others wait */
+    struct swarm_link unheard;   /* uploads that have left, and that their receivers have not told of */
+    struct swarm_pace giving[2]; /* runs that may be asked for, or were, until they are delivered */
     struct swarm_welcome welcome;
     size_t giving_far_n;     /* those to other zones, with the slow ones */
     struct swarm_link turns; /* peers that wait for an upload */
@@ -388,12 +408,19 @@ struct gossip_swarm {
     struct replica_buffer bitmap;  /* inside it */
 };
 
+/* A piece, or consecutive chunks. */
+struct swarm_run {
+    uint8_t kind;
+    uint32_t index, following;
+};
+
 /* swarm_fetch.c: what is wanted */
 struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
                                      const struct replica_content_id *content);
 bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                        const struct replica_id *volume);
-bool swarm_fetch_whole(const struct swarm_fetch *fetch); /* somebody wants more than ranges */
+bool swarm_fetch_whole(
+    const struct swarm_fetch *fetch); /* somebody wants more than ranges, or reads all over it */
 /* A reader waits for a chunk of it, or has read one lately. */
 bool swarm_fetch_is_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Somebody wants it whole, or reads it in order, and so will want it whole in the end; and this node's link is no slower than
@@ -420,9 +447,9 @@ bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch
 void swarm_arrival_scan_some(struct gossip_swarm *swarm, struct gossip_update *update);
 void swarm_arrival_scan(struct gossip_swarm *swarm,
                         struct swarm_fetch *fetch); /* what an earlier life left, in slices */
-/* The piece is here and verified. The fetch may be gone afterwards. */
-void swarm_arrival_of_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint8_t kind,
-                            uint32_t index, uint64_t bytes, struct gossip_update *update);
+/* The pieces are here and verified. The fetch may be gone afterwards. */
+void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run,
+                          uint64_t bytes, struct gossip_update *update);
 void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                  struct gossip_update *update);
 /* The content vanished: begin anew. */
@@ -486,18 +513,29 @@ void swarm_narrow_wanted(struct swarm_large *large, uint32_t first, uint32_t end
 void swarm_narrow_was_read(struct swarm_large *large, uint32_t chunk);
 void swarm_narrow_forget(struct swarm_large *large);      /* nothing is known to be here */
 bool swarm_narrow_tells(const struct swarm_large *large); /* so much went that others are told */
-/* Whether another chunk may be asked for; one that nobody needs goes for it. */
-bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* Whether so many further chunks may be requested. Chunks that nobody needs are evicted for them. */
+bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunks);
 
 /* A receiver that has so many chunks more than another is far ahead of it; those that differ by less are abreast. Those
- * who begin together stay within it: it is twice what may be on its way to one of them. */
-#define SWARM_LEAD_CHUNKS (2 * SWARM_PACE_MAX)
+ * who begin together stay within it: it is several times what may be on its way to one of them. */
+#define SWARM_LEAD_CHUNKS 32
+static inline uint32_t swarm_lead(const struct swarm_large *large)
+{
+    return SWARM_LEAD_CHUNKS * large->scale;
+}
+
+/* The end of the pages from which chunks are chosen. It may lie beyond the last page. */
+static inline uint32_t swarm_pages_end(const struct swarm_large *large)
+{
+    return large->page_low + SWARM_WINDOW_PAGES + large->scale / 4;
+}
 
 /* swarm_pick.c: which piece next */
 #define SWARM_FROM_ANY UINT32_MAX
-/* from: of equally rare chunks the first from there on; SWARM_FROM_ANY: any. */
-bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from,
-                struct replica_piece *ret_piece);
+/* from: of equally rare chunks the first from there on; SWARM_FROM_ANY: any. The run lies within an aligned block of
+ * `length` chunks, which is a power of two. */
+bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from, uint32_t length,
+                struct swarm_run *ret_run);
 /* Whether ids of chunks may have to be asked for, which nobody waits with until it is his turn. */
 bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index);
@@ -516,9 +554,11 @@ void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store
 /* It has said something of its own accord: it is not dead, unless it has left. */
 void swarm_peer_revive(const struct gossip_swarm *swarm, struct swarm_peer *peer);
 struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct swarm_holder *holder,
-                                             uint8_t kind, uint32_t index, bool turn);
+                                             struct swarm_run run, bool turn);
 struct swarm_request *swarm_peer_request_find(const struct swarm_fetch *fetch, const struct replica_id *store,
                                               uint8_t kind, uint32_t index);
+/* These pieces have arrived, from whichever source. Returns whether the request now has all of its pieces. */
+bool swarm_peer_request_fill(struct swarm_request *request, struct swarm_run run);
 /* Frees it and returns its credit. cancel: the peer is told. */
 void swarm_peer_request_release(struct gossip_swarm *swarm, struct swarm_request *request, bool cancel);
 
@@ -544,7 +584,8 @@ void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
                         struct gossip_update *update);
 void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, const struct replica_id *volume,
                      const struct replica_content_id *content, uint32_t chunks, struct gossip_update *update);
-void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, struct gossip_update *update);
+void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
+                     struct gossip_update *update);
 void swarm_send_asks(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update);
 void swarm_send_cancels(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update);
 void swarm_send_cancel_later(struct swarm_peer *peer, const struct swarm_request *request);
@@ -559,8 +600,9 @@ void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *hold
                      const uint32_t *chunks, uint32_t n, struct gossip_update *update);
 
 /* swarm_news.c: when other receivers hear what has changed here */
-void swarm_news_of_chunk(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
-                         struct gossip_update *update);
+/* The chunks first + i, for each bit i of `chunks`, have arrived. */
+void swarm_news_of_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t first,
+                          uint64_t chunks, struct gossip_update *update);
 /* The ids of further pages' chunks are here. */
 void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* The content is complete. */
@@ -573,15 +615,26 @@ void swarm_news_forget(struct swarm_large *large);
 /* The fetch is about to end before the content is complete; its chunks stay, and are given to others. */
 void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                           struct gossip_update *update);
-/* The wish's receiver is about to choose among the chunks that are here. */
-void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish,
-                            struct gossip_update *update);
+/* Appends the news that the store has not heard to swarm->payload, as one field. They count as told. */
+void swarm_news_pack(struct gossip_swarm *swarm, const struct replica_id *store,
+                     const struct replica_content_id *content);
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update);
 
-/* swarm_pace.c: how many chunks are on their way at once */
-/* A chunk of that content is through. */
-void swarm_pace_note(struct swarm_pace *pace, const struct replica_content_id *content, uint64_t now_ms);
+/* swarm_pace.c: how many runs are in flight, and how long they are */
+void swarm_pace_given(struct gossip_swarm *swarm, const struct swarm_upload *upload);
+/* is_buffered: the run waited in memory at this node. */
+void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *request, bool is_buffered);
+void swarm_pace_note(struct swarm_pace *pace, const struct swarm_sample *sample);
+/* The peer answered after that time. */
+void swarm_pace_answered(struct swarm_peer *peer, uint64_t took_ms);
 uint32_t swarm_pace_at_once(const struct swarm_pace *pace);
+/* The part of swarm_pace_at_once that the rate and the round trip require. */
+uint32_t swarm_pace_streams(const struct swarm_pace *pace);
+/* The length of the runs to request from that holder, and to give to a receiver that wants `wanted`. Powers of two. */
+uint32_t swarm_pace_run_to_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+uint32_t swarm_pace_run_to_give(const struct swarm_pace *pace, uint32_t wanted);
+/* Sets large->scale. */
+void swarm_pace_rescale(const struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Whether there is a place for another chunk of that holder's, and whether it is worth telling it so. */
 bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
@@ -599,7 +652,7 @@ void swarm_first_on_wish(struct gossip_swarm *swarm, const struct replica_id *st
 
 /* Times what a transfer takes that it is waited for; then others go on beside it. */
 #define SWARM_PATIENCE 3
-uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_passing passing[2],
+uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_pace passing[2],
                                 bool far);
 static inline uint32_t swarm_smooth(uint32_t smoothed, uint64_t took_ms)
 {
@@ -609,19 +662,26 @@ static inline uint32_t swarm_smooth(uint32_t smoothed, uint64_t took_ms)
 /* swarm_turn.c: whose turn it is */
 void swarm_turn_pass_slow(struct gossip_swarm *swarm);
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update);
-void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from,
-                const struct replica_content_id *content, uint32_t chunks, uint32_t first, uint32_t usual_ms,
+/* What a TURN says. */
+struct swarm_turn {
+    struct replica_content_id content;
+    uint32_t runs, run; /* how many runs may be requested, and their greatest length */
+    uint32_t first;     /* the best chunk to begin with */
+    uint32_t usual_ms;  /* the time that the holder's runs take for each chunk; 0: not known */
+};
+void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from, const struct swarm_turn *turn,
                 struct gossip_update *update);
 void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principal *from,
                         const struct replica_id *volume, const struct replica_content_id *content,
                         uint32_t chunks, struct gossip_update *update);
-/* It asked for something of that content. */
-/* It asks, by a turn or not. Returns how many chunks it was given. */
-uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer,
-                          const struct replica_content_id *content);
+/* The peer requests that item, in a turn or not. Returns how many runs it was given. */
+uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item);
 /* A receiver told that it has a chunk: what was given to it of that has arrived. */
 void swarm_turn_heard_of(struct gossip_swarm *swarm, const struct replica_id *store,
                          const struct replica_content_id *content, uint32_t chunk);
+/* New chunks are here. While the uplink has free places, neighbours that lack them get a turn without wishing for it. */
+void swarm_turn_offer(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunk);
+bool swarm_turn_is_wished(const struct swarm_peer *peer, const struct replica_content_id *content);
 void swarm_turn_forget_wishes(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update);
 
@@ -638,8 +698,8 @@ void swarm_zone_heard(const struct gossip_swarm *swarm, struct swarm_fetch *fetc
                       const struct replica_id *store, bool fetches);
 /* Others count on whoever takes part in fetching the content: if that has changed, they hear of it. */
 void swarm_zone_tell(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
-/* A chunk took this node took_ms, and usually takes its holder's receivers usual_ms; 0: not known. */
-void swarm_zone_compare(struct gossip_swarm *swarm, uint64_t took_ms, uint32_t usual_ms);
+/* Compares the time that a completed request took with the usual time at its holder. */
+void swarm_zone_compare(struct gossip_swarm *swarm, const struct swarm_request *request);
 /* Before choosing among another zone's chunks */
 void swarm_zone_share(const struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Whether another chunk may be asked of the holder's zone, if max are taken at once from all. */
@@ -652,12 +712,12 @@ bool swarm_zone_waits(const struct gossip_swarm *swarm, const struct swarm_fetch
 /* swarm_ledger.c: what a holder remembers of a content. Who asked about it, … */
 void swarm_ledger_remember(struct gossip_swarm *swarm, const struct replica_content_id *content,
                            const struct replica_id *store, bool fetches);
-/* … some of these, not the one who asks; and the next chunks that were not given in this round, n at most, which count
+/* … some of these, not the one who asks; and the next chunks that were not given in this round, at most so many aligned runs, which count
  * as given from then on. Returns how many; 0: all are on their way. */
 size_t swarm_ledger_others(struct gossip_swarm *swarm, const struct replica_content_id *content,
                            const struct replica_id *asker, struct replica_id ret[SWARM_OTHERS_MAX]);
 uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
-                           uint32_t n, uint32_t *ret_first);
+                           uint32_t runs, uint32_t run, uint32_t *ret_first);
 /* They were given, or not after all. */
 void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
                        uint32_t first, uint32_t n, bool given);
@@ -685,6 +745,8 @@ void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upl
 void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                           struct gossip_update *update);
 void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *update);
+/* Pieces and runs that may be sent at once. */
+uint32_t swarm_serve_slots(const struct gossip_swarm *swarm);
 void swarm_serve_close(struct gossip_swarm *swarm);
 
 /* swarm_report.c: what is told to people. An event is counted before it is dealt with. */
@@ -714,6 +776,20 @@ static inline void swarm_bit_set(uint64_t *bits, uint32_t index, bool value)
 static inline size_t swarm_bit_words(uint32_t n)
 {
     return ((size_t)n + 63) / 64;
+}
+
+/* The lowest n bits of a word; n is 64 at most. */
+static inline uint64_t swarm_bit_mask(uint32_t n)
+{
+    return n < 64 ? ((uint64_t)1 << n) - 1 : UINT64_MAX;
+}
+
+/* The bits of that word whose indexes are in [low, end). */
+static inline uint64_t swarm_bit_range(size_t word, uint32_t low, uint32_t end)
+{
+    const uint32_t first = (uint32_t)word * 64;
+    return (end <= first ? 0 : swarm_bit_mask(end - first)) &
+           ~(low <= first ? 0 : swarm_bit_mask(low - first));
 }
 
 /* How many of n bits are set. Further bits of the last word have to be zero. */

@@ -198,50 +198,59 @@ static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint
         swarm_news_of_ids(swarm, fetch, update);
 }
 
-static void cancel_others(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint8_t kind, uint32_t index)
+static void cancel_others(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run)
 {
     for (struct swarm_link *link = fetch->requests.next, *next; link != &fetch->requests; link = next) {
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
         next = link->next;
-        if (request->kind != kind || request->index != index)
-            continue;
-        swarm_peer_request_release(swarm, request, true);
+        if (swarm_peer_request_fill(request, run))
+            swarm_peer_request_release(swarm, request, true);
     }
 }
 
-void swarm_arrival_of_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint8_t kind,
-                            uint32_t index, uint64_t bytes, struct gossip_update *update)
+static void take_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run,
+                        struct gossip_update *update)
+{
+    struct swarm_large *large = fetch->large;
+    uint64_t fresh = 0;
+    for (uint32_t i = 0; i <= run.following && run.index + i < large->chunks; i++) {
+        const struct replica_piece chunk = {REPLICA_PIECE_CHUNK, run.index + i};
+        if (large->narrow != NULL && !replica_contents_has(swarm->contents, &fetch->content, chunk))
+            continue; /* It was evicted since it came. */
+        if (swarm_bit(large->have, chunk.index))
+            swarm->duplicate_bytes += replica_merkle_chunk_size(fetch->content.length, chunk.index);
+        else
+            fresh |= (uint64_t)1 << i;
+        set_present(large, chunk.index);
+        swarm_narrow_came(large, chunk.index);
+    }
+    if (fresh != 0)
+        swarm_news_of_chunks(swarm, fetch, run.index, fresh, update);
+}
+
+void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run,
+                          uint64_t bytes, struct gossip_update *update)
 {
     struct swarm_large *large = fetch->large;
     fetch->progress_ms = swarm->now_ms;
     fetch->level = 0;
     for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
         SWARM_ITEM(link, struct swarm_waiter, in_fetch)->received_bytes +=
-            kind == REPLICA_PIECE_CHUNK ? bytes : 0;
+            run.kind == REPLICA_PIECE_CHUNK ? bytes : 0;
     if (fetch->wants > 0)
         gossip_update_note_piece(update, &fetch->content, bytes);
     if (fetch->searching) {
         swarm_fetch_awake(swarm, fetch);
         fetch->begun = true; /* there is space after all */
     }
-    cancel_others(swarm, fetch, kind, index);
+    cancel_others(swarm, fetch, run);
     if (large != NULL && !fetch->scanning) {
-        if (kind == REPLICA_PIECE_ROOT) {
+        if (run.kind == REPLICA_PIECE_ROOT)
             large->root = true;
-        } else if (kind == REPLICA_PIECE_PAGE && index < large->pages) {
-            take_ids(swarm, fetch, index, update);
-        } else if (kind == REPLICA_PIECE_CHUNK && index < large->chunks &&
-                   (large->narrow == NULL || /* there it may have gone since it came */
-                    replica_contents_has(swarm->contents, &fetch->content,
-                                         (struct replica_piece){REPLICA_PIECE_CHUNK, index}))) {
-            const bool known = swarm_bit(large->have, index);
-            set_present(large, index);
-            swarm_narrow_came(large, index);
-            if (known)
-                swarm->duplicate_bytes += bytes;
-            else
-                swarm_news_of_chunk(swarm, fetch, index, update);
-        }
+        else if (run.kind == REPLICA_PIECE_PAGE && run.index < large->pages)
+            take_ids(swarm, fetch, run.index, update);
+        else if (run.kind == REPLICA_PIECE_CHUNK)
+            take_chunks(swarm, fetch, run, update);
         raise_page_low(fetch);
         swarm_arrival_answer_ranges(swarm, fetch, update);
         if (large->present < large->chunks || large->page_low < large->pages) {

@@ -26,8 +26,9 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
            !swarm_bit(large->pages_have, large->ids_low));
     for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
         const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        if (request->kind == REPLICA_PIECE_CHUNK)
-            assert(swarm_bit(large->asked, request->index));
+        assert(request->missing != 0);
+        for (uint32_t i = 0; i <= request->following && request->kind == REPLICA_PIECE_CHUNK; i++)
+            assert((request->missing >> i & 1) == 0 || swarm_bit(large->asked, request->index + i));
     }
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
         assert(holder->news_told <= large->news_n);
@@ -95,7 +96,6 @@ static void count_of_peer(const struct swarm_peer *peer, struct passing *passing
         passing->giving[wish->far] += wish->given;
         passing->giving_far += wish->far ? wish->given : 0;
     }
-    count_uploads(&peer->queue, passing);
 }
 
 static void check_passing(const struct gossip_swarm *swarm, struct passing passing)
@@ -144,7 +144,7 @@ void swarm_check_invariants(const struct gossip_swarm *swarm)
     check_passing(swarm, passing);
     assert(bytes == swarm->credit_used);
     assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);
-    assert(swarm->uploading_n <= swarm->options.upload_slots);
+    assert(swarm->uploading_n <= GOSSIP_UPLOADS_MAX);
     assert(swarm->queued_n <= SWARM_QUEUES_MAX);
     assert(swarm->peers.n <= SWARM_PEERS_MAX);
     assert(swarm->ledgers.n <= SWARM_LEDGERS_MAX);

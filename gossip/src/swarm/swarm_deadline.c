@@ -115,31 +115,55 @@ static bool is_suspect(const struct gossip_swarm *swarm, const struct swarm_peer
            record.state == GOSSIP_MEMBER_SUSPECT;
 }
 
-/* A reader waits for just this chunk. */
-static bool is_awaited(const struct swarm_fetch *fetch, uint32_t chunk)
+/* A reader waits for one of the request's chunks. */
+static bool is_awaited(const struct swarm_fetch *fetch, const struct swarm_request *request)
 {
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
         const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
-        if (waiter->range && waiter->cursor == chunk)
+        if (waiter->range && waiter->cursor - request->index <= request->following)
             return true;
     }
     return false;
 }
 
+/* All chunks that are missing have been requested. */
+static bool is_all_asked(const struct swarm_large *large)
+{
+    for (size_t word = large->page_low * (REPLICA_PAGE_CHUNKS / 64); word < swarm_bit_words(large->chunks);
+         word++)
+        if ((~(large->have[word] | large->asked[word]) & swarm_bit_range(word, 0, large->chunks)) != 0)
+            return false;
+    return true;
+}
+
+/* The beginning of what the request lacks, as far as the holder can send it as one run. False: it has none of it. */
+static bool find_rest(const struct swarm_request *request, const struct swarm_holder *holder,
+                      struct swarm_run *ret_run)
+{
+    const uint32_t first = (uint32_t)__builtin_ctzll(request->missing),
+                   most = holder->turns ? holder->peer->run : 1;
+    uint32_t n = 0;
+    while (n < most && first + n <= request->following && (request->missing >> (first + n) & 1) != 0 &&
+           swarm_holder_has(holder, request->index + first + n))
+        n++;
+    *ret_run = (struct swarm_run){REPLICA_PIECE_CHUNK, request->index + first, n - 1};
+    return n > 0;
+}
+
 /* An idle holder that would have answered long ago, or any if the one that was asked may be dead */
 static struct swarm_holder *quicker(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                                    const struct swarm_request *request)
+                                    const struct swarm_request *request, struct swarm_run *ret_run)
 {
-    bool is_last = fetch->large != NULL && fetch->large->present + fetch->requests_n >= fetch->large->chunks;
     bool suspect = is_suspect(swarm, request->holder->peer);
-    if (request->turn && !suspect && (!request->slow || (!is_last && !is_awaited(fetch, request->index))))
+    if (request->turn && !suspect &&
+        (!request->slow || (!is_all_asked(fetch->large) && !is_awaited(fetch, request))))
         return NULL; /* its bytes are on their way, and nobody waits for them */
     for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
         uint64_t patience = (uint64_t)TAKE_OVER_FACTOR * holder->peer->srtt_ms;
         if (patience < swarm->options.request_ms_min / 2)
             patience = swarm->options.request_ms_min / 2;
         if (holder != request->holder && !holder->far && swarm_holder_usable(swarm, holder) &&
-            holder->peer->measured && holder->peer->asked == 0 && swarm_holder_has(holder, request->index) &&
+            holder->peer->measured && holder->peer->asked == 0 && find_rest(request, holder, ret_run) &&
             (suspect || swarm->now_ms >= request->asked_ms + patience))
             return holder;
     }
@@ -150,15 +174,15 @@ void swarm_deadline_take_over(struct gossip_swarm *swarm, struct swarm_fetch *fe
 {
     for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+        struct swarm_run run;
         struct swarm_holder *holder =
-            request->kind == REPLICA_PIECE_CHUNK ? quicker(swarm, fetch, request) : NULL;
-        uint32_t chunk = request->index;
+            request->kind == REPLICA_PIECE_CHUNK ? quicker(swarm, fetch, request, &run) : NULL;
         if (holder == NULL)
             continue;
         request->holder->peer->window =
             request->holder->peer->window > 1 ? request->holder->peer->window / 2 : 1;
         swarm_peer_request_release(swarm, request, true);
-        swarm_peer_request_add(swarm, holder, REPLICA_PIECE_CHUNK, chunk, false);
+        swarm_peer_request_add(swarm, holder, run, false);
         swarm_peer_dirty(swarm, holder->peer);
         return; /* one at a time: it is idle no longer */
     }

@@ -7,6 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Jumps back by more than a kernel's read-ahead reorders, after which a reader no longer counts as moving forward. */
+#define JUMPS_MIN   2
+#define JUMP_CHUNKS 16
+
 static uint64_t content_hash(const struct replica_content_id *content)
 {
     return replica_u64_decode(content->root); /* a hash already */
@@ -40,9 +44,17 @@ bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetc
     return false;
 }
 
+/* A reader jumps back and forth, and has read a good part of the content, as a program does that loads the tensors of a
+ * mapped file. It will probably read the rest, too. A scan of a few columns only moves forward. */
+static bool is_read_all_over(const struct swarm_large *large)
+{
+    return large != NULL && large->narrow == NULL && large->jumps >= JUMPS_MIN &&
+           large->present >= SWARM_AHEAD_FACTOR && large->present * SWARM_AHEAD_FACTOR >= large->chunks;
+}
+
 bool swarm_fetch_whole(const struct swarm_fetch *fetch)
 {
-    if (fetch->wants > 0)
+    if (fetch->wants > 0 || is_read_all_over(fetch->large))
         return true;
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
         if (!SWARM_ITEM(link, struct swarm_waiter, in_fetch)->range)
@@ -74,17 +86,27 @@ bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm
             (is_read_in_order(swarm, fetch) && swarm->now_ms >= fetch->large->slow_until_ms));
 }
 
-/* A few times as far as he has come. */
+/* The chunks before `end` that are present without a gap, up to about `most`. */
+static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint32_t most)
+{
+    uint32_t n = 0;
+    while (n < end && n < most && swarm_bit(large->have, end - n - 1))
+        n += (end - n) % 64 == 0 && large->have[(end - n) / 64 - 1] == UINT64_MAX ? 64 : 1;
+    return n < most ? n : most;
+}
+
+/* A few times as far as the reader has come. Readers in a larger swarm are further behind its front. */
 uint32_t swarm_fetch_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    uint32_t n = 0;
-    if (!is_read_in_order(swarm, fetch))
+    uint32_t n, most;
+    if (!is_read_in_order(swarm, fetch) || is_read_all_over(large))
         return 0;
-    while (n < large->read_at && n < SWARM_AHEAD_MAX / SWARM_AHEAD_FACTOR &&
-           swarm_bit(large->have, large->read_at - n - 1))
-        n++;
-    n *= SWARM_AHEAD_FACTOR;
+    most = SWARM_AHEAD_MAX * large->scale *
+           (fetch->holders_n < SWARM_DEGREE ? fetch->holders_n : SWARM_DEGREE) / SWARM_DEGREE;
+    n = SWARM_AHEAD_FACTOR *
+        count_before(large, large->read_at,
+                     (most > SWARM_AHEAD_MAX ? most : SWARM_AHEAD_MAX) / SWARM_AHEAD_FACTOR);
     while (n > 1 && large->narrow != NULL && !swarm_narrow_takes(large->narrow->space, n))
         n /= 2;
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
@@ -93,12 +115,11 @@ uint32_t swarm_fetch_ahead_to(const struct gossip_swarm *swarm, const struct swa
 bool swarm_fetch_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint32_t ahead_to = swarm_fetch_ahead_to(swarm, fetch);
-    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || !is_read_in_order(swarm, fetch))
+    if (swarm_fetch_whole(fetch) || !swarm_link_alone(&fetch->waiters) || !is_read_in_order(swarm, fetch))
         return false;
-    for (uint32_t chunk = fetch->large->read_at; chunk < ahead_to; chunk++)
-        if (!swarm_bit(fetch->large->have, chunk))
-            return false;
-    return true;
+    return ahead_to <= fetch->large->read_at ||
+           count_before(fetch->large, ahead_to, ahead_to - fetch->large->read_at) ==
+               ahead_to - fetch->large->read_at;
 }
 
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch)
@@ -151,6 +172,7 @@ static struct swarm_large *make_large(const struct gossip_swarm_event *event)
         return NULL;
     }
     large->root = large->pages == 1;
+    large->scale = 1;
     return large;
 }
 
@@ -178,6 +200,8 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
         free(fetch);
         return NULL;
     }
+    if (fetch->large != NULL)
+        swarm->wanted_chunks += fetch->large->chunks;
     return fetch;
 }
 
@@ -211,6 +235,8 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     swarm_fetch_awake(swarm, fetch);
     swarm_table_remove(&swarm->fetches, &fetch->node);
     swarm_report_forget(swarm, fetch);
+    if (fetch->large != NULL)
+        swarm->wanted_chunks -= fetch->large->chunks;
     free_large(fetch->large);
     free(fetch);
 }
@@ -218,7 +244,8 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                   struct gossip_update *update)
 {
-    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || is_read_in_order(swarm, fetch))
+    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || is_read_in_order(swarm, fetch) ||
+        (is_read_all_over(fetch->large) && swarm_fetch_is_read(swarm, fetch)))
         return false;
     if (fetch->large != NULL)
         swarm_news_tell_rest(swarm, fetch, update);
@@ -253,7 +280,12 @@ static void follow_reader(const struct gossip_swarm *swarm, struct swarm_fetch *
 {
     struct swarm_large *large = fetch->large;
     bool in_order = chunk == 0 || swarm_bit(large->have, chunk - 1);
-    if (is_read_in_order(swarm, fetch) && (!in_order || (!waits && chunk < large->read_at)))
+    if (waits) {
+        large->jumps += chunk + JUMP_CHUNKS <= large->missed_at;
+        large->missed_at = chunk;
+    }
+    if (!is_read_all_over(large) && is_read_in_order(swarm, fetch) &&
+        (!in_order || (!waits && chunk < large->read_at)))
         return;
     large->read_at = chunk;
     large->reads_until_ms = swarm->now_ms + SWARM_READER_MS;
@@ -263,9 +295,12 @@ static void follow_reader(const struct gossip_swarm *swarm, struct swarm_fetch *
 static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                       const struct gossip_swarm_event *event, struct gossip_update *update)
 {
-    if (fetch->large != NULL) {
-        follow_reader(swarm, fetch, event->first, false);
-        swarm_narrow_was_read(fetch->large, event->first);
+    if (fetch->large != NULL && event->count > 0) {
+        const uint32_t rest = fetch->large->chunks - event->first,
+                       n = event->count < rest ? event->count : rest;
+        follow_reader(swarm, fetch, event->first + n - 1, false);
+        for (uint32_t i = 0; i < n; i++)
+            swarm_narrow_was_read(fetch->large, event->first + i);
     }
     gossip_update_answer(update, event->token, 0, NULL, false);
 }

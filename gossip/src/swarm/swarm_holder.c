@@ -149,7 +149,7 @@ static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_hold
     if (holder->state != SWARM_PARTIAL)
         return false;
     return holder->peer->dead ||
-           (holder->present + SWARM_LEAD_CHUNKS <= holder->fetch->large->present &&
+           (holder->present + swarm_lead(holder->fetch->large) <= holder->fetch->large->present &&
             holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS &&
             !has_what_lacks_here(holder));
 }
@@ -588,7 +588,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     if (!asked)
         doubt_wishes(swarm, fetch);
     if (!asked && !is_connecting(fetch) && !is_wishing(fetch) && !swarm_zone_waits(swarm, fetch) &&
-        swarm_narrow_has_place(swarm, fetch)) {
+        swarm_narrow_has_place(swarm, fetch, 1)) {
         if (swarm_arrival_finish_if_filled(swarm, fetch, update))
             return;
         if (++large->dry_rounds > 2) { /* the second look let it ask for everything */

@@ -16,7 +16,9 @@
 #define WAVE_MS     60000 /* who asks after such a pause belongs to others than those before */
 
 struct round {
-    uint64_t *given; /* a bit for each chunk; NULL: none yet */
+    uint64_t
+        *given; /* a bit for each chunk that was requested, or is named in an open turn; NULL: none yet */
+    uint64_t *asked; /* those that were requested; in the same allocation */
     uint32_t low;    /* all before were given */
 };
 
@@ -147,8 +149,12 @@ void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_
     struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
     if (round == NULL || round->given == NULL || n == 0 || first >= chunks)
         return;
-    for (uint32_t i = 0; i < n && i < chunks - first; i++)
-        swarm_bit_set(round->given, first + i, given);
+    /* A chunk that one receiver declines may have been requested by another meanwhile. */
+    for (uint32_t i = 0; i < n && i < chunks - first; i++) {
+        if (given)
+            swarm_bit_set(round->asked, first + i, true);
+        swarm_bit_set(round->given, first + i, swarm_bit(round->asked, first + i));
+    }
     if (!given && first < round->low)
         round->low = first;
 }
@@ -192,27 +198,30 @@ static bool begin_round(const struct gossip_swarm *swarm, struct swarm_ledger *l
     if (is_under_way(swarm, ledger, far))
         return false;
     memset(round->given, 0,
-           swarm_bit_words(replica_merkle_chunks(ledger->content.length)) * sizeof(uint64_t));
+           2 * swarm_bit_words(replica_merkle_chunks(ledger->content.length)) * sizeof(uint64_t));
     round->low = 0;
     return true;
 }
 
 uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
-                           uint32_t n, uint32_t *ret_first)
+                           uint32_t runs, uint32_t run, uint32_t *ret_first)
 {
     struct swarm_ledger *ledger = find_ledger(swarm, content);
     uint32_t chunks = replica_merkle_chunks(content->length), taken = 0;
     struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
-    assert(n > 0);
+    assert(runs > 0);
     *ret_first = 0;
-    if (round != NULL && round->given == NULL)
-        round->given = calloc(swarm_bit_words(chunks), sizeof(uint64_t));
+    if (round != NULL && round->given == NULL &&
+        (round->given = calloc(2 * swarm_bit_words(chunks), sizeof(uint64_t))) != NULL)
+        round->asked = round->given + swarm_bit_words(chunks);
     if (round == NULL || round->given == NULL)
-        return 1; /* not remembered: any will do */
+        return run; /* not remembered: any will do */
     if (!seek(round, chunks) && !begin_round(swarm, ledger, far))
         return 0;
     *ret_first = round->low;
-    for (; taken < n && round->low < chunks && !swarm_bit(round->given, round->low); taken++)
+    for (;
+         taken < runs * run - *ret_first % run && round->low < chunks && !swarm_bit(round->given, round->low);
+         taken++)
         swarm_bit_set(round->given, round->low++, true);
     assert(taken > 0); /* 0 would mean that all are on their way */
     return taken;

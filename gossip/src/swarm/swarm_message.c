@@ -6,14 +6,18 @@
  *                                                   the answer; stores: others that fetch or have it. Unasked: so
  *                                                   much is left, as others needed the space
  *   HAVE     [content, whole, [chunk…], ids]        what arrived since, to those connected
- *   ASK      [[volume, content, [piece…]]…]         bytes, please: over the bulk or the data channel
+ *   ASK      [[volume, content, [piece…], following, run, news]…]
+ *                                                   bytes, please: over the bulk or the data channel. following: a
+ *                                                   byte for each piece, the further chunks of its run
  *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it
  *   CANCEL   [[content, piece]…]                    no longer needed
- *   WISH     [volume, content, 1 or 0]              1: "I would take chunks of yours"; 0: "give me no turns"
- *   TURN     [content, chunks, first, usual]        "ASK now for so many; best from the first on": answered by
- *                                                   ASK or WISH; usual: ms that a chunk from here takes
+ *   WISH     [volume, content, run, news]           "I would take runs of this length"; 0: "give me no turns"
+ *   TURN     [content, runs, first, usual, run, news]
+ *                                                   "ASK now for so many runs of at most this length; best from the
+ *                                                   first on": answered by ASK or WISH; usual: ms for each chunk
  *
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
+ * News are the chunks of a HAVE. Older nodes leave out the last three fields of an ASK.
  * Ids: of so many pages, from the first on, the sender has the ids of all chunks, and gives them to others.
  * A bitmap has chunk i in byte i / 8, bit i % 8, and ends where only zeros follow. */
 #include "swarm/swarm.h"
@@ -163,68 +167,108 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     return 0;
 }
 
-/* Adds the chunks to what the holder has. */
-static void take_news(struct gossip_swarm *swarm, struct swarm_holder *holder, bool whole,
-                      const uint32_t *chunks, size_t n, uint32_t ids)
+/* The chunks that have arrived at a message's sender. */
+struct news {
+    size_t n;
+    uint32_t chunks[SWARM_HAVE_MAX];
+};
+
+/* is_there: the message has this field. */
+static void read_news(struct replica_pack_reader *reader, bool is_there,
+                      const struct replica_content_id *content, struct news *ret_news)
 {
-    if (whole) {
-        swarm_holder_learn(swarm, holder, SWARM_WHOLE, NULL, 0, ids);
-        return;
+    ret_news->n = 0;
+    if (is_there)
+        replica_pack_read_array(reader, SWARM_HAVE_MAX, &ret_news->n);
+    for (size_t i = 0; i < ret_news->n && !reader->failed; i++) {
+        uint64_t chunk = 0;
+        replica_pack_read_uint(reader, PIECE_MAX / 4, &chunk);
+        ret_news->chunks[i] = (uint32_t)chunk;
+        if (chunk >= replica_merkle_chunks(content->length))
+            reader->failed = true;
+    }
+}
+
+/* Adds the chunks to what the sender is known to have. Returns the sender as a holder, or NULL if nothing more can be
+ * learnt about it. */
+static struct swarm_holder *take_news(struct gossip_swarm *swarm, const struct replica_id *from,
+                                      const struct replica_content_id *content, const struct news *news)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    struct swarm_holder *holder =
+        fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, from);
+    if (holder == NULL || holder->state == SWARM_BAD || holder->state == SWARM_WHOLE)
+        return NULL;
+    swarm_peer_revive(swarm, holder->peer);
+    if (!holder->connected && holder->state != SWARM_PARTIAL) {
+        holder->state =
+            SWARM_UNKNOWN; /* it has not said yet whether it gives turns, and what it had before */
+        swarm_holder_ready(swarm, holder);
+        return NULL;
     }
     if (holder->state != SWARM_PARTIAL || holder->bits == NULL)
-        swarm_holder_learn(swarm, holder, SWARM_PARTIAL, NULL, 0, ids);
-    holder->ids = ids;
+        swarm_holder_learn(swarm, holder, SWARM_PARTIAL, NULL, 0, holder->ids);
     holder->heard_ms = swarm->now_ms;
-    for (size_t i = 0; i < n && holder->bits != NULL; i++)
-        swarm_holder_set_chunk(holder, chunks[i], true);
+    for (size_t i = 0; i < news->n && holder->bits != NULL; i++)
+        swarm_holder_set_chunk(holder, news->chunks[i], true);
+    swarm_holder_ready(swarm, holder); /* a search goes on beside it until something comes */
+    return holder;
 }
 
 static int on_have(struct gossip_swarm *swarm, const struct gossip_principal *from,
                    struct replica_pack_reader *reader)
 {
-    uint32_t chunks[SWARM_HAVE_MAX];
     struct replica_content_id content;
-    struct swarm_fetch *fetch;
     struct swarm_holder *holder;
+    struct news news;
     uint64_t ids;
     bool whole;
-    size_t fields = begin_fields(reader, 3), n;
+    size_t fields = begin_fields(reader, 3);
     replica_pack_read_content_id(reader, &content);
     replica_pack_read_bool(reader, &whole);
-    replica_pack_read_array(reader, SWARM_HAVE_MAX, &n);
-    for (size_t i = 0; i < n && !reader->failed; i++) {
-        uint64_t chunk = 0;
-        replica_pack_read_uint(reader, PIECE_MAX / 4, &chunk);
-        chunks[i] = (uint32_t)chunk;
-        if (chunk >= replica_merkle_chunks(content.length))
-            reader->failed = true;
-    }
+    read_news(reader, true, &content, &news);
     ids = read_later_field(reader, fields, 3, UINT32_MAX);
     skip_fields(reader, fields, 4);
     if (replica_pack_reader_finish(reader) != 0)
         return REPLICA_E_MALFORMED;
-    for (size_t i = 0; i < n && (swarm->uploading_n > 0 || !swarm_link_alone(&swarm->unheard)); i++)
-        swarm_turn_heard_of(swarm, &from->store, &content, chunks[i]);
-    fetch = swarm_fetch_find(swarm, &content);
-    holder = fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, &from->store);
-    if (holder == NULL || holder->state == SWARM_BAD || holder->state == SWARM_WHOLE)
-        return 0;
-    swarm_peer_revive(swarm, holder->peer);
-    if (holder->connected || holder->state == SWARM_PARTIAL)
-        take_news(swarm, holder, whole, chunks, n, (uint32_t)ids);
-    else /* it has not said yet whether it gives turns, and what it had before */
-        holder->state = SWARM_UNKNOWN;
-    swarm_holder_ready(swarm, holder); /* a search goes on beside it until something comes */
+    for (size_t i = 0; i < news.n && (swarm->uploading_n > 0 || !swarm_link_alone(&swarm->unheard)); i++)
+        swarm_turn_heard_of(swarm, &from->store, &content, news.chunks[i]);
+    holder = take_news(swarm, &from->store, &content, &news);
+    if (holder != NULL && whole)
+        swarm_holder_learn(swarm, holder, SWARM_WHOLE, NULL, 0, (uint32_t)ids);
+    else if (holder != NULL)
+        holder->ids = (uint32_t)ids;
     return 0;
 }
 
-static int on_ask(struct gossip_swarm *swarm, const struct gossip_principal *from,
-                  struct replica_pack_reader *reader, struct gossip_update *update)
+/* The lengths of the runs of n items. A run consists of chunks of its content. */
+static void read_following(struct replica_pack_reader *reader, struct swarm_item *items, size_t n)
 {
-    size_t runs, items = 0;
-    replica_pack_read_array(reader, SWARM_ASK_MAX, &runs);
-    for (size_t i = 0; i < runs && !reader->failed; i++) {
+    const uint8_t *following;
+    size_t size;
+    uint64_t run = 0;
+    replica_pack_read_bin(reader, n, &following, &size);
+    replica_pack_read_uint(reader, GOSSIP_RUN_MAX, &run);
+    reader->failed = reader->failed || size != n;
+    for (size_t i = 0; i < n && !reader->failed; i++) {
+        items[i].following = following[i];
+        items[i].run = (uint32_t)run;
+        items[i].is_last = run == 0;
+        reader->failed = following[i] > 0 &&
+                         (following[i] >= GOSSIP_RUN_MAX || items[i].kind != REPLICA_PIECE_CHUNK ||
+                          items[i].index + following[i] >= replica_merkle_chunks(items[i].content.length));
+    }
+}
+
+/* Reads the items into swarm->items and returns their number. The news are taken only if `from` is not NULL. */
+static size_t read_asks(struct gossip_swarm *swarm, struct replica_pack_reader *reader,
+                        const struct replica_id *from)
+{
+    size_t groups, items = 0;
+    replica_pack_read_array(reader, SWARM_ASK_MAX, &groups);
+    for (size_t i = 0; i < groups && !reader->failed; i++) {
         struct swarm_item item = {.code = 0};
+        struct news news;
         size_t fields = begin_fields(reader, 3), n;
         replica_pack_read_id(reader, &item.volume);
         replica_pack_read_content_id(reader, &item.content);
@@ -233,11 +277,26 @@ static int on_ask(struct gossip_swarm *swarm, const struct gossip_principal *fro
             read_piece(reader, &item);
             swarm->items[items++] = item;
         }
-        skip_fields(reader, fields, 3);
+        if (fields >= 6) {
+            read_following(reader, &swarm->items[items - n], n);
+            read_news(reader, true, &item.content, &news);
+            if (from != NULL && news.n > 0)
+                take_news(swarm, from, &item.content, &news);
+        }
+        skip_fields(reader, fields, fields >= 6 ? 6 : 3);
     }
+    return items;
+}
+
+/* The message is read twice, because its news are too large to keep until all of it has been checked. */
+static int on_ask(struct gossip_swarm *swarm, const struct gossip_principal *from,
+                  struct replica_pack_reader *reader, struct gossip_update *update)
+{
+    struct replica_pack_reader again = *reader;
+    read_asks(swarm, reader, NULL);
     if (replica_pack_reader_finish(reader) != 0)
         return REPLICA_E_MALFORMED;
-    swarm_serve_asks(swarm, from, swarm->items, items, update);
+    swarm_serve_asks(swarm, from, swarm->items, read_asks(swarm, &again, &from->store), update);
     return 0;
 }
 
@@ -296,14 +355,18 @@ static int on_wish(struct gossip_swarm *swarm, const struct gossip_principal *fr
 {
     struct replica_id volume;
     struct replica_content_id content;
+    struct news news;
     uint64_t chunks;
     size_t fields = begin_fields(reader, 3);
     replica_pack_read_id(reader, &volume);
     replica_pack_read_content_id(reader, &content);
-    replica_pack_read_uint(reader, UINT32_MAX, &chunks);
-    skip_fields(reader, fields, 3);
+    replica_pack_read_uint(reader, GOSSIP_RUN_MAX, &chunks);
+    read_news(reader, fields > 3, &content, &news);
+    skip_fields(reader, fields, 4);
     if (replica_pack_reader_finish(reader) != 0)
         return REPLICA_E_MALFORMED;
+    if (news.n > 0)
+        take_news(swarm, &from->store, &content, &news);
     swarm_turn_on_wish(swarm, from, &volume, &content, (uint32_t)chunks, update);
     return 0;
 }
@@ -311,18 +374,22 @@ static int on_wish(struct gossip_swarm *swarm, const struct gossip_principal *fr
 static int on_turn(struct gossip_swarm *swarm, const struct gossip_principal *from,
                    struct replica_pack_reader *reader, struct gossip_update *update)
 {
-    struct replica_content_id content;
-    uint64_t chunks, first, usual_ms;
+    struct swarm_turn turn;
+    struct news news;
     size_t fields = begin_fields(reader, 3);
-    replica_pack_read_content_id(reader, &content);
-    replica_pack_read_uint(reader, UINT32_MAX, &chunks);
-    replica_pack_read_uint(reader, UINT32_MAX, &first);
-    usual_ms = read_later_field(reader, fields, 3, UINT32_MAX);
-    skip_fields(reader, fields, 4);
-    if (replica_pack_reader_finish(reader) != 0)
+    replica_pack_read_content_id(reader, &turn.content);
+    turn.runs = (uint32_t)read_later_field(reader, fields, 1, UINT32_MAX);
+    turn.first = (uint32_t)read_later_field(reader, fields, 2, UINT32_MAX);
+    turn.usual_ms = (uint32_t)read_later_field(reader, fields, 3, UINT32_MAX);
+    turn.run = fields > 4 ? (uint32_t)read_later_field(reader, fields, 4, GOSSIP_RUN_MAX) : 1;
+    read_news(reader, fields > 5, &turn.content, &news);
+    skip_fields(reader, fields, 6);
+    if (replica_pack_reader_finish(reader) != 0 || __builtin_popcount(turn.run) != 1)
         return REPLICA_E_MALFORMED;
     swarm_peer_heard(swarm, &from->store);
-    swarm_turn(swarm, &from->store, &content, (uint32_t)chunks, (uint32_t)first, (uint32_t)usual_ms, update);
+    if (news.n > 0)
+        take_news(swarm, &from->store, &turn.content, &news);
+    swarm_turn(swarm, &from->store, &turn, update);
     return 0;
 }
 

@@ -145,14 +145,16 @@ static bool let_one_go(struct gossip_swarm *swarm, const struct swarm_fetch *fet
 static uint64_t asked_bytes(const struct swarm_fetch *fetch)
 {
     uint64_t bytes = 0;
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next)
-        if (SWARM_ITEM(link, struct swarm_request, in_fetch)->kind == REPLICA_PIECE_CHUNK)
-            bytes += REPLICA_CHUNK_SIZE;
+    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
+        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+        if (request->kind == REPLICA_PIECE_CHUNK)
+            bytes += swarm_bit_count(&request->missing, 64) * REPLICA_CHUNK_SIZE;
+    }
     return bytes;
 }
 
 /* While something is on its way, what is fresh stays: its readers are given the time that this takes. */
-bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunks)
 {
     struct swarm_narrow *narrow = fetch->large->narrow;
     const uint64_t asked = narrow == NULL ? 0 : asked_bytes(fetch);
@@ -161,7 +163,7 @@ bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch
         return true;
     do {
         replica_contents_room(swarm->contents, &fetch->content, &space, &taken);
-        narrow->full = space > 0 && taken + asked + REPLICA_CHUNK_SIZE >
+        narrow->full = space > 0 && taken + asked + chunks * REPLICA_CHUNK_SIZE >
                                         space; /* 0: it was removed, as who asks will find out */
     } while (narrow->full && let_one_go(swarm, fetch, asked == 0 ? 2 : 1));
     return !narrow->full;

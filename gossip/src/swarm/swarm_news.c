@@ -24,6 +24,12 @@ static uint64_t round_ms(const struct gossip_swarm *swarm)
     return wait_ms > SWARM_HAVE_MS ? wait_ms : SWARM_HAVE_MS;
 }
 
+/* Another run might not fit into the message. */
+static bool is_full(const struct swarm_large *large)
+{
+    return large->news_n > SWARM_HAVE_MAX - GOSSIP_RUN_MAX;
+}
+
 static bool hears_news(const struct swarm_holder *holder)
 {
     return !holder->peer->dead && (holder->state == SWARM_PARTIAL || holder->connecting);
@@ -66,7 +72,7 @@ static bool lacks_more(const struct swarm_holder *holder, uint32_t n)
     const struct swarm_large *large = holder->fetch->large;
     const size_t page_words = REPLICA_PAGE_CHUNKS / 64, low = large->page_low * page_words;
     for (size_t word = low;
-         word < low + SWARM_WINDOW_PAGES * page_words && word < swarm_bit_words(large->chunks); word++)
+         word < swarm_pages_end(large) * page_words && word < swarm_bit_words(large->chunks); word++)
         for (uint64_t lacked = large->have[word] & ~holder->bits[word]; lacked != 0; lacked &= lacked - 1)
             if (n-- == 0)
                 return true;
@@ -83,11 +89,11 @@ static bool can_wait(const struct gossip_swarm *swarm, const struct swarm_holder
     if (!holder->turns || holder->far || holder->state != SWARM_PARTIAL || holder->bits == NULL ||
         swarm_fetch_is_read(swarm, fetch))
         return false;
-    if (holder->ids_told < fetch->large->ids_low || fetch->large->news_n == SWARM_HAVE_MAX ||
+    if (holder->ids_told < fetch->large->ids_low || is_full(fetch->large) ||
         swarm->now_ms >= holder->news_ms + (uint64_t)IDLE_NEWS_CHUNKS * swarm->taking[0].ms)
         return false;
     untold = count_untold(holder);
-    return untold == 0 || lacks_more(holder, untold);
+    return untold == 0 || swarm_turn_is_wished(holder->peer, &fetch->content) || lacks_more(holder, untold);
 }
 
 static void drop_news(struct swarm_large *large, uint32_t first, uint32_t n)
@@ -140,14 +146,14 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
 
 static void tell_soon(struct gossip_swarm *swarm, struct swarm_large *large, struct gossip_update *update)
 {
-    if (large->news_n == SWARM_HAVE_MAX || swarm->now_ms >= large->told_ms + round_ms(swarm))
+    if (is_full(large) || swarm->now_ms >= large->told_ms + round_ms(swarm))
         tell_round(swarm, large, update);
     else
         tell_later(swarm, large);
 }
 
-void swarm_news_of_chunk(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
-                         struct gossip_update *update)
+void swarm_news_of_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t first,
+                          uint64_t chunks, struct gossip_update *update)
 {
     struct swarm_large *large = fetch->large;
     if (large->news == NULL)
@@ -156,8 +162,10 @@ void swarm_news_of_chunk(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
         swarm->no_memory = true;
         return;
     }
-    assert(large->news_n < SWARM_HAVE_MAX);
-    large->news[large->news_n++] = chunk;
+    assert(!is_full(large));
+    swarm_turn_offer(swarm, fetch, first + (uint32_t)__builtin_ctzll(chunks));
+    for (; chunks != 0; chunks &= chunks - 1)
+        large->news[large->news_n++] = first + (uint32_t)__builtin_ctzll(chunks);
     tell_soon(swarm, large, update);
 }
 
@@ -198,14 +206,20 @@ void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *
             tell(swarm, holder, update);
 }
 
-void swarm_news_before_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish,
-                            struct gossip_update *update)
+void swarm_news_pack(struct gossip_swarm *swarm, const struct replica_id *store,
+                     const struct replica_content_id *content)
 {
-    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &wish->content);
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     struct swarm_holder *holder =
-        fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, &wish->peer->store);
-    if (holder != NULL && hears_news(holder) && count_untold(holder) > 0)
-        tell(swarm, holder, update);
+        fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, store);
+    if (holder == NULL || !hears_news(holder)) {
+        replica_pack_array(&swarm->payload, 0);
+        return;
+    }
+    replica_pack_array(&swarm->payload, fetch->large->news_n - holder->news_told);
+    while (holder->news_told < fetch->large->news_n)
+        replica_pack_uint(&swarm->payload, fetch->large->news[holder->news_told++]);
+    holder->news_ms = swarm->now_ms;
 }
 
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update)

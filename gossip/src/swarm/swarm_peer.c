@@ -43,6 +43,8 @@ static struct swarm_peer *make_peer(struct gossip_swarm *swarm, const struct rep
     }
     peer->store = *store;
     peer->window = swarm->options.outstanding;
+    peer->run = 1;
+    peer->round_trip_ms = UINT32_MAX;
     swarm_link_init(&peer->unused);
     swarm_link_init(&peer->outgoing);
     swarm_link_init(&peer->requests);
@@ -126,34 +128,40 @@ void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store
 
 /* Requests */
 
-static void set_asked(struct swarm_fetch *fetch, uint8_t kind, uint32_t index, bool value)
+/* Marks the pieces index + i of the request, for each bit i of `pieces`. */
+static void set_asked(const struct swarm_request *request, uint64_t pieces, bool value)
 {
-    struct swarm_large *large = fetch->large;
-    if (large == NULL)
+    struct swarm_large *large = request->holder->fetch->large;
+    if (large == NULL || pieces == 0)
         return;
-    if (kind == REPLICA_PIECE_ROOT)
+    if (request->kind == REPLICA_PIECE_ROOT)
         large->root_asked = value;
-    else if (kind == REPLICA_PIECE_PAGE)
-        swarm_bit_set(large->pages_asked, index, value);
-    else if (kind == REPLICA_PIECE_CHUNK)
-        swarm_bit_set(large->asked, index, value);
+    else if (request->kind == REPLICA_PIECE_PAGE)
+        swarm_bit_set(large->pages_asked, request->index, value);
+    else
+        for (; pieces != 0; pieces &= pieces - 1)
+            swarm_bit_set(large->asked, request->index + (uint32_t)__builtin_ctzll(pieces), value);
 }
 
 struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct swarm_holder *holder,
-                                             uint8_t kind, uint32_t index, bool turn)
+                                             struct swarm_run run, bool turn)
 {
     struct swarm_request *request = calloc(1, sizeof *request);
     struct swarm_peer *peer = holder->peer;
-    assert(kind == SWARM_PIECE_CONNECT || holder->state != SWARM_BAD);
+    assert(run.following < GOSSIP_RUN_MAX);
+    assert(run.kind == SWARM_PIECE_CONNECT || holder->state != SWARM_BAD);
     if (request == NULL) {
         swarm->no_memory = true;
         return NULL;
     }
     request->holder = holder;
-    request->kind = kind;
-    request->index = index;
+    request->kind = run.kind;
+    request->index = run.index;
+    request->following = run.following;
+    request->missing = swarm_bit_mask(run.following + 1);
     request->turn = turn;
-    request->bytes = swarm_piece_size(&holder->fetch->content, kind, index);
+    request->bytes =
+        turn || run.following > 0 ? 0 : swarm_piece_size(&holder->fetch->content, run.kind, run.index);
     request->asked_ms = swarm->now_ms;
     swarm_link_append(&peer->outgoing, &request->in_peer);
     swarm_link_append(&holder->fetch->requests, &request->in_fetch);
@@ -161,12 +169,13 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
         swarm_link_append(&swarm->active, &peer->active);
     holder->fetch->requests_n++;
     peer->asked++;
-    if (kind == SWARM_PIECE_CONNECT)
+    if (run.kind == SWARM_PIECE_CONNECT)
         return request;
     peer->asked_bytes += request->bytes;
     swarm->credit_used += request->bytes;
-    set_asked(holder->fetch, kind, index, true);
+    set_asked(request, request->missing, true);
     request->far = turn && holder->far;
+    request->delivered = swarm->taking[request->far].delivered;
     swarm->taking[request->far].n += turn;
     if (holder->fetch->large != NULL)
         holder->fetch->large->dry_rounds = 0;
@@ -178,11 +187,25 @@ struct swarm_request *swarm_peer_request_find(const struct swarm_fetch *fetch, c
 {
     for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        if (request->kind == kind && request->index == index &&
+        if (request->kind == kind && index - request->index <= request->following &&
             replica_id_equal(&request->holder->peer->store, store))
             return request;
     }
     return NULL;
+}
+
+bool swarm_peer_request_fill(struct swarm_request *request, struct swarm_run run)
+{
+    uint64_t pieces = swarm_bit_mask(run.following + 1);
+    if (run.kind != request->kind)
+        return false;
+    if (run.index >= request->index)
+        pieces = run.index - request->index < 64 ? pieces << (run.index - request->index) : 0;
+    else
+        pieces = request->index - run.index < 64 ? pieces >> (request->index - run.index) : 0;
+    set_asked(request, request->missing & pieces, false);
+    request->missing &= ~pieces;
+    return request->missing == 0;
 }
 
 void swarm_peer_request_release(struct gossip_swarm *swarm, struct swarm_request *request, bool cancel)
@@ -205,7 +228,7 @@ void swarm_peer_request_release(struct gossip_swarm *swarm, struct swarm_request
     }
     peer->asked_bytes -= request->bytes;
     swarm->credit_used -= request->bytes;
-    set_asked(holder->fetch, request->kind, request->index, false);
+    set_asked(request, request->missing, false);
     swarm->taking[request->far].n -= request->turn && !request->slow;
     if (cancel && request->sent && !peer->dead)
         swarm_send_cancel_later(peer, request);

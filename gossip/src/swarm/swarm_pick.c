@@ -38,13 +38,17 @@ uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind
 #define COUNT_BITS 5 /* of a number of receivers: GOSSIP_SWARM_SOURCES_MAX at most */
 _Static_assert(GOSSIP_SWARM_SOURCES_MAX < 1 << COUNT_BITS, "receivers can be counted");
 
-/* Those of the word's chunks that fewest of the other receivers have, and how many that is. */
-static uint64_t rarest(const struct swarm_fetch *fetch, size_t word, uint64_t chunks, uint32_t *ret_copies)
+/* Those of the word's chunks that fewest of the other receivers have, and how many that is. Copies in other zones do
+ * not count for a source in this zone. */
+static uint64_t rarest(const struct swarm_holder *source, size_t word, uint64_t chunks, uint32_t *ret_copies)
 {
     uint64_t counts[COUNT_BITS] = {0}; /* bit i of each chunk's number */
     *ret_copies = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
-        uint64_t carry = holder->state == SWARM_PARTIAL && holder->bits != NULL ? holder->bits[word] : 0;
+    for (const struct swarm_holder *holder = source->fetch->holders; holder != NULL; holder = holder->next) {
+        uint64_t carry =
+            holder->state == SWARM_PARTIAL && holder->bits != NULL && (source->far || !holder->far)
+                ? holder->bits[word]
+                : 0;
         for (size_t i = 0; i < COUNT_BITS && carry != 0; i++) {
             uint64_t both = counts[i] & carry;
             counts[i] ^= carry;
@@ -114,13 +118,10 @@ static bool pick_rarest(const struct gossip_swarm *swarm, const struct swarm_hol
             chunks &= ~before;
         else if (i == words)
             chunks &= before;
-        if (word == first)
-            chunks &= ~(((uint64_t)1 << low % 64) - 1);
-        if (word == end / 64)
-            chunks &= ((uint64_t)1 << end % 64) - 1;
+        chunks &= swarm_bit_range(word, low, end);
         if (chunks == 0)
             continue;
-        chunks = rarest(holder->fetch, word, chunks, &copies);
+        chunks = rarest(holder, word, chunks, &copies);
         if (copies >= best)
             continue;
         best = copies;
@@ -153,11 +154,11 @@ static bool has_any(const struct swarm_holder *holder)
     return false;
 }
 
-static bool pick_page(const struct swarm_holder *holder, uint32_t page, struct replica_piece *ret_piece)
+static bool pick_page(const struct swarm_holder *holder, uint32_t page, struct swarm_run *ret_run)
 {
     if (swarm_bit(holder->fetch->large->pages_asked, page) || !has_page(holder, page))
         return false;
-    *ret_piece = (struct replica_piece){REPLICA_PIECE_PAGE, page};
+    *ret_run = (struct swarm_run){REPLICA_PIECE_PAGE, page, 0};
     return true;
 }
 
@@ -206,6 +207,33 @@ static bool pick_first(const struct gossip_swarm *swarm, const struct swarm_hold
     return false;
 }
 
+/* An importer that has its own share helps with the other importer's. It begins at the end of [low, end), because the
+ * other importer may have requested the beginning. */
+static bool pick_for_other(const struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t low,
+                           uint32_t end, uint32_t *ret_chunk)
+{
+    const struct swarm_large *large = holder->fetch->large;
+    if (!holder->far || !large->share_done || large->hurried)
+        return false;
+    for (size_t word = swarm_bit_words(end); word-- > low / 64;) {
+        const uint64_t chunks = useful(swarm, holder, word) & swarm_bit_range(word, low, end);
+        if (chunks != 0) {
+            *ret_chunk = (uint32_t)(word * 64 + 63) - (uint32_t)__builtin_clzll(chunks);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The holder named a chunk that this node has or expects, as it does if other complete holders give the same content. All
+ * receivers would go on to the same chunk, so each draws its own instead. */
+static bool is_named_in_vain(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
+                             uint32_t named)
+{
+    return !holder->far && named < holder->fetch->large->chunks &&
+           (useful(swarm, holder, named / 64) >> named % 64 & 1) == 0;
+}
+
 /* A complete holder names the chunks at the front, which are of no use to readers behind it; and a receiver that is far
  * ahead names none. Importers, who ask other zones, have shares of their own. */
 static bool leaves_the_choice(const struct swarm_holder *holder, uint32_t low, uint32_t end, uint32_t named)
@@ -214,7 +242,7 @@ static bool leaves_the_choice(const struct swarm_holder *holder, uint32_t low, u
         return false;
     if (holder->state == SWARM_WHOLE)
         return named != SWARM_FROM_ANY && (named < low || named >= end);
-    return holder->present >= holder->fetch->large->present + SWARM_LEAD_CHUNKS;
+    return holder->present >= holder->fetch->large->present + swarm_lead(holder->fetch->large);
 }
 
 /* Readers who came later than others catch up with each other, and go on together behind those. If each asked for the chunk
@@ -222,62 +250,90 @@ static bool leaves_the_choice(const struct swarm_holder *holder, uint32_t low, u
  * rarest, among so many chunks. 0: he is alone, or waits for his very first. */
 static uint32_t count_spread(const struct swarm_fetch *fetch, uint32_t most)
 {
-    const uint32_t present = fetch->large->present;
+    const uint32_t present = fetch->large->present, lead = swarm_lead(fetch->large);
     uint32_t n = 0;
     for (const struct swarm_holder *other = fetch->holders; other != NULL && present > 0; other = other->next)
-        if (swarm_holder_is_neighbour(other) && other->present < present + SWARM_LEAD_CHUNKS &&
-            present < other->present + SWARM_LEAD_CHUNKS)
-            n += SPREAD_CHUNKS;
+        if (swarm_holder_is_neighbour(other) && other->present < present + lead &&
+            present < other->present + lead)
+            n += SPREAD_CHUNKS * fetch->large->scale;
     return n < most ? n : most;
+}
+
+/* The longest run around that chunk which consists of `chunks` of its word, and lies in its aligned block. */
+static struct swarm_run run_around(uint32_t chunk, uint64_t chunks, uint32_t length)
+{
+    const uint32_t block = chunk - chunk % length;
+    uint32_t first = chunk, last = chunk;
+    while (first > block && (chunks >> (first - 1) % 64 & 1) != 0)
+        first--;
+    while (last + 1 < block + length && (chunks >> (last + 1) % 64 & 1) != 0)
+        last++;
+    return (struct swarm_run){REPLICA_PIECE_CHUNK, first, last - first};
+}
+
+static struct swarm_run useful_run(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
+                                   uint32_t chunk, uint32_t low, uint32_t end, uint32_t length)
+{
+    return run_around(chunk, useful(swarm, holder, chunk / 64) & swarm_bit_range(chunk / 64, low, end),
+                      length);
 }
 
 /* Who reads alone gets his chunks in order. Many who read the same get each chunk once from a complete holder, and
  * what that one does not give them now from each other: so the front moves on as fast as a link, and not as
  * slowly as a star. */
 static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t from,
-                            struct replica_piece *ret_piece)
+                            uint32_t length, struct swarm_run *ret_run)
 {
     const struct swarm_large *large = holder->fetch->large;
-    uint32_t low, end, among;
+    const uint32_t due = DUE_CHUNKS * large->scale;
+    uint32_t low, end, among, chunk;
+    uint64_t awaited;
     bool starved;
     if (!find_reader(swarm, holder->fetch, &low, &end, &starved))
         return false;
     for (uint32_t page = low / REPLICA_PAGE_CHUNKS; page * REPLICA_PAGE_CHUNKS < end; page++)
-        if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_piece))
+        if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_run))
             return true;
-    ret_piece->kind = REPLICA_PIECE_CHUNK;
-    ret_piece->index = low;
-    if (starved &&
-        ((holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64)) >> low % 64 & 1))
+    awaited = !starved ? 0 : holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64);
+    if ((awaited >> low % 64 & 1) != 0) {
+        *ret_run = run_around(low, awaited & swarm_bit_range(low / 64, low, end), length);
         return true;
+    }
     among = leaves_the_choice(holder, low, end, from) ? count_spread(holder->fetch, end - low) : 0;
     if (among > 0)
         from = low + (uint32_t)gossip_random_below(&swarm->random, among);
-    else if (holder->state == SWARM_PARTIAL &&
-             pick_first(swarm, holder, low, end - low > DUE_CHUNKS ? low + DUE_CHUNKS : end,
-                        &ret_piece->index))
-        return true;
-    return pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &ret_piece->index);
+    if (!(pick_for_other(swarm, holder, low, end, &chunk)) &&
+        !(among == 0 && holder->state == SWARM_PARTIAL &&
+          pick_first(swarm, holder, low, end - low > due ? low + due : end, &chunk)) &&
+        !pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &chunk))
+        return false;
+    *ret_run = useful_run(swarm, holder, chunk, low, end, length);
+    return true;
 }
 
 static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from,
-                       struct replica_piece *ret_piece)
+                       uint32_t length, struct swarm_run *ret_run)
 {
     const struct swarm_large *large = holder->fetch->large;
-    uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS,
-             end = low + SWARM_WINDOW_PAGES * REPLICA_PAGE_CHUNKS;
-    for (uint32_t page = large->page_low; page < large->pages && page < large->page_low + SWARM_WINDOW_PAGES;
-         page++)
-        if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_piece))
+    uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS, end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS,
+             chunk;
+    for (uint32_t page = large->page_low; page < large->pages && page < swarm_pages_end(large); page++)
+        if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_run))
             return true;
     if (end > large->chunks)
         end = large->chunks;
     if (low >= end)
         return false;
-    if (from == SWARM_FROM_ANY)
+    if (from == SWARM_FROM_ANY || is_named_in_vain(swarm, holder, from)) {
+        if (!pick_first(swarm, holder, low, end, &low))
+            return false;
         from = low + (uint32_t)gossip_random_below(&swarm->random, end - low);
-    ret_piece->kind = REPLICA_PIECE_CHUNK;
-    return pick_rarest(swarm, holder, low, end, from, &ret_piece->index);
+    }
+    if (!pick_for_other(swarm, holder, low, end, &chunk) &&
+        !pick_rarest(swarm, holder, low, end, from, &chunk))
+        return false;
+    *ret_run = useful_run(swarm, holder, chunk, low, end, length);
+    return true;
 }
 
 bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
@@ -286,26 +342,26 @@ bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_f
     uint32_t low, end;
     bool starved;
     return large != NULL && large->ids_low < large->pages &&
-           (large->ids_low < large->page_low + SWARM_WINDOW_PAGES ||
-            find_reader(swarm, fetch, &low, &end, &starved));
+           (large->ids_low < swarm_pages_end(large) || find_reader(swarm, fetch, &low, &end, &starved));
 }
 
-bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from,
-                struct replica_piece *ret_piece)
+bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from, uint32_t length,
+                struct swarm_run *ret_run)
 {
     struct swarm_fetch *fetch = holder->fetch;
     struct swarm_large *large = fetch->large;
     if (large == NULL) {
-        *ret_piece = (struct replica_piece){REPLICA_PIECE_CHUNK, 0};
+        *ret_run = (struct swarm_run){REPLICA_PIECE_CHUNK, 0, 0};
         return fetch->current == holder && swarm_link_alone(&fetch->requests);
     }
     if (!large->root) {
-        *ret_piece = (struct replica_piece){REPLICA_PIECE_ROOT, 0};
+        *ret_run = (struct swarm_run){REPLICA_PIECE_ROOT, 0, 0};
         return !large->root_asked && has_any(holder);
     }
     if (holder->far)
         swarm_zone_share(swarm, fetch);
-    return (pick_for_reader(swarm, holder, from, ret_piece) ||
-            (swarm_fetch_whole(fetch) && pick_whole(swarm, holder, from, ret_piece))) &&
-           (ret_piece->kind != REPLICA_PIECE_CHUNK || swarm_narrow_has_place(swarm, fetch));
+    return (pick_for_reader(swarm, holder, from, length, ret_run) ||
+            (swarm_fetch_whole(fetch) && pick_whole(swarm, holder, from, length, ret_run))) &&
+           (ret_run->kind != REPLICA_PIECE_CHUNK ||
+            swarm_narrow_has_place(swarm, fetch, ret_run->following + 1));
 }

@@ -104,9 +104,12 @@ static void tally_piece(struct gossip_swarm *swarm, const struct gossip_swarm_ev
     feed = take_feed(tally, &event->source, swarm->now_ms);
     feed->bytes += event->bytes;
     count(&feed->rate, event->bytes, swarm->now_ms);
-    if (event->piece.kind == REPLICA_PIECE_CHUNK && event->piece.index < fetch->large->chunks &&
-        swarm_bit(fetch->large->have, event->piece.index))
-        tally->duplicate_bytes += event->bytes;
+    for (uint32_t chunk = event->piece.index;
+         event->piece.kind == REPLICA_PIECE_CHUNK && chunk <= event->piece.index + event->following &&
+         chunk < fetch->large->chunks;
+         chunk++)
+        if (swarm_bit(fetch->large->have, chunk))
+            tally->duplicate_bytes += replica_merkle_chunk_size(event->content.length, chunk);
 }
 
 void swarm_report_event(struct gossip_swarm *swarm, const struct gossip_swarm_event *event)

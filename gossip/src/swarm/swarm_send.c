@@ -117,27 +117,31 @@ void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, co
                      const struct replica_content_id *content, uint32_t chunks, struct gossip_update *update)
 {
     replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 3);
+    replica_pack_array(&swarm->payload, 4);
     replica_pack_id(&swarm->payload, volume);
     replica_pack_content_id(&swarm->payload, content);
     replica_pack_uint(&swarm->payload, chunks);
+    swarm_news_pack(swarm, to, content);
     send(swarm, to, SWARM_WISH, update);
 }
 
-void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, struct gossip_update *update)
+void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
+                     struct gossip_update *update)
 {
     assert(wish->given > 0);
     replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 4);
+    replica_pack_array(&swarm->payload, 6);
     replica_pack_content_id(&swarm->payload, &wish->content);
     replica_pack_uint(&swarm->payload, wish->given);
     replica_pack_uint(&swarm->payload, wish->first);
-    replica_pack_uint(&swarm->payload, swarm->giving[wish->far].ms);
+    replica_pack_uint(&swarm->payload, swarm->giving[wish->far].chunk_ms);
+    replica_pack_uint(&swarm->payload, run);
+    swarm_news_pack(swarm, &wish->peer->store, &wish->content);
     send(swarm, &wish->peer->store, SWARM_TURN, update);
 }
 
-/* Runs of requests of one holder share its volume and content. */
-static size_t run_of(const struct swarm_peer *peer, const struct swarm_link *link, size_t max)
+/* The requests of one holder form a group, which shares its volume and content. */
+static size_t group_of(const struct swarm_peer *peer, const struct swarm_link *link, size_t max)
 {
     const struct swarm_holder *holder = SWARM_ITEM(link, struct swarm_request, in_peer)->holder;
     size_t n = 0;
@@ -163,40 +167,47 @@ static void move_connects(struct swarm_peer *peer)
     }
 }
 
-static void pack_run(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t n)
+static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t n)
 {
     const struct swarm_holder *holder =
         SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer)->holder;
+    uint8_t following[SWARM_ASK_MAX];
     assert(n > 0); /* or send_ask would never end */
-    replica_pack_array(&swarm->payload, 3);
+    replica_pack_array(&swarm->payload, holder->turns ? 6 : 3);
     replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
     replica_pack_content_id(&swarm->payload, &holder->fetch->content);
     replica_pack_array(&swarm->payload, n);
-    while (n-- > 0) {
+    for (size_t i = 0; i < n; i++) {
         struct swarm_request *request = SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer);
         replica_pack_uint(&swarm->payload, piece_number(request->kind, request->index));
+        following[i] = (uint8_t)request->following;
         request->sent = true;
         swarm_link_remove(&request->in_peer);
         swarm_link_append(&peer->requests, &request->in_peer);
     }
+    if (!holder->turns)
+        return;
+    replica_pack_bin(&swarm->payload, following, n);
+    replica_pack_uint(&swarm->payload, holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0);
+    swarm_news_pack(swarm, &peer->store, &holder->fetch->content);
 }
 
-/* One message of at most SWARM_ASK_MAX pieces: first how many runs it has, then the runs. */
+/* One message of at most SWARM_ASK_MAX pieces: first how many groups it has, then the groups. */
 static void send_ask(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
 {
-    size_t runs = 0, pieces = 0;
+    size_t groups = 0, pieces = 0;
     for (struct swarm_link *link = peer->outgoing.next; link != &peer->outgoing && pieces < SWARM_ASK_MAX;
-         runs++) {
-        size_t n = run_of(peer, link, SWARM_ASK_MAX - pieces);
+         groups++) {
+        size_t n = group_of(peer, link, SWARM_ASK_MAX - pieces);
         pieces += n;
         while (n-- > 0)
             link = link->next;
     }
     replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, runs);
+    replica_pack_array(&swarm->payload, groups);
     for (size_t left = pieces; left > 0;) {
-        size_t n = run_of(peer, peer->outgoing.next, left);
-        pack_run(swarm, peer, n);
+        size_t n = group_of(peer, peer->outgoing.next, left);
+        pack_group(swarm, peer, n);
         left -= n;
     }
     send(swarm, &peer->store, SWARM_ASK, update);

@@ -87,19 +87,19 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
 
 static void free_upload(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
-    assert(!upload->turn || upload->slow || swarm->giving[upload->far].n > 0);
-    assert(!upload->far || swarm->giving_far_n > 0);
-    swarm->giving[upload->far].n -= upload->turn && !upload->slow;
-    swarm->giving_far_n -= upload->far;
     swarm_first_on_given(swarm, upload);
     swarm_link_remove(&upload->link);
     swarm_peer_drop(swarm, upload->peer);
     free(upload);
 }
 
-static uint32_t upload_size(const struct swarm_upload *upload)
+/* What the upload counts for in the queues. Turns are limited by the pace instead. */
+static uint64_t upload_size(const struct swarm_upload *upload)
 {
-    return swarm_piece_size(&upload->content, (uint8_t)upload->piece.kind, upload->piece.index);
+    return upload->turn
+               ? 0
+               : swarm_piece_size(&upload->content, (uint8_t)upload->piece.kind, upload->piece.index) +
+                     upload->following * REPLICA_CHUNK_SIZE;
 }
 
 /* It leaves its receiver's queue, to be sent or freed. */
@@ -114,13 +114,22 @@ static void unqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
         swarm_link_remove(&upload->peer->turn);
 }
 
+/* Uploads of turns are at the front of a receiver's queue. */
+static struct swarm_link *first_without_turn(struct swarm_peer *peer)
+{
+    struct swarm_link *link = peer->queue.next;
+    while (link != &peer->queue && SWARM_ITEM(link, struct swarm_upload, link)->turn)
+        link = link->next;
+    return link;
+}
+
 /* Errors: BUSY. */
 static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item)
 {
     bool far = swarm_zone_is_far(swarm, &peer->store);
     struct swarm_upload *upload;
     if (peer->queue_n >= SWARM_QUEUE_MAX || swarm->queued_n >= SWARM_QUEUES_MAX ||
-        (peer->queue_n > 0 && swarm->queued_bytes >= SWARM_QUEUES_BYTES_MAX))
+        (!item->turn && peer->queue_n > 0 && swarm->queued_bytes >= SWARM_QUEUES_BYTES_MAX))
         return REPLICA_E_BUSY;
     upload = calloc(1, sizeof *upload);
     if (upload == NULL) {
@@ -132,11 +141,10 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     upload->piece = (struct replica_piece){(enum replica_piece_kind)item->kind, item->index};
     upload->turn = item->turn;
     upload->far = item->turn && far;
-    swarm->giving[upload->far].n += upload->turn;
-    swarm->giving_far_n += upload->far;
+    upload->following = item->following;
     swarm_first_on_asked(swarm, upload);
     swarm_peer_hold(peer);
-    swarm_link_append(&peer->queue, &upload->link);
+    swarm_link_append(upload->turn ? first_without_turn(peer) : &peer->queue, &upload->link);
     if (peer->queue_n++ == 0)
         swarm_link_append(&swarm->turns, &peer->turn);
     swarm->queued_n++;
@@ -147,7 +155,12 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
 static bool has_piece(const struct gossip_swarm *swarm, const struct swarm_item *item)
 {
     const struct replica_piece piece = {(enum replica_piece_kind)item->kind, item->index};
-    if (replica_contents_has(swarm->contents, &item->content, piece))
+    uint32_t present = 0;
+    while (present <= item->following &&
+           replica_contents_has(swarm->contents, &item->content,
+                                (struct replica_piece){piece.kind, piece.index + present}))
+        present++;
+    if (present > item->following)
         return true;
     if (!swarm_serve_derives(swarm, &item->volume, &item->content))
         return false;
@@ -195,15 +208,15 @@ void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal 
 {
     struct swarm_peer *peer = swarm_peer_take(swarm, &from->store);
     bool far = swarm_zone_is_far(swarm, &from->store);
-    uint32_t given = 0; /* chunks that it may ask for in its turn; others wait like all else in its queue */
+    uint32_t given = 0; /* runs that it may ask for in its turn; others wait like all else in its queue */
     size_t absent, busy;
     for (size_t i = 0; peer != NULL && i < n; i++) {
         if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content))
-            given = swarm_turn_taken(swarm, peer, &items[i].content);
+            given = swarm_turn_taken(swarm, peer, &items[i]);
         items[i].turn = items[i].kind == REPLICA_PIECE_CHUNK && given > 0;
         given -= items[i].turn;
         if (items[i].kind == REPLICA_PIECE_CHUNK)
-            swarm_ledger_note(swarm, &items[i].content, far, items[i].index, 1, true);
+            swarm_ledger_note(swarm, &items[i].content, far, items[i].index, items[i].following + 1, true);
     }
     queue_items(swarm, from, peer, items, n, update);
     absent = gather(items, 0, n, REPLICA_E_ABSENT);
@@ -257,6 +270,10 @@ void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upl
 {
     if (!upload->left)
         leave_slot(swarm, upload);
+    assert(!upload->turn || upload->slow || swarm->giving[upload->far].n > 0);
+    assert(!upload->far || swarm->giving_far_n > 0);
+    swarm->giving[upload->far].n -= upload->turn && !upload->slow;
+    swarm->giving_far_n -= upload->far;
     free_upload(swarm, upload);
 }
 
@@ -271,11 +288,19 @@ static void free_forgotten(struct gossip_swarm *swarm)
     }
 }
 
+uint32_t swarm_serve_slots(const struct gossip_swarm *swarm)
+{
+    const uint32_t slots = swarm->options.upload_slots + 2 * (swarm_pace_streams(&swarm->giving[0]) +
+                                                              swarm_pace_streams(&swarm->giving[1]));
+    return slots < GOSSIP_UPLOADS_MAX ? slots : GOSSIP_UPLOADS_MAX;
+}
+
 /* Whose turn it is. Nobody has more slots than are free: whoever reads nothing of what he asks for would else have all of
  * them for UPLOAD_MS_MAX, and nobody else would get anything. NULL: nobody. */
 static struct swarm_peer *next_receiver(const struct gossip_swarm *swarm)
 {
-    const size_t free_n = swarm->options.upload_slots - swarm->uploading_n;
+    const size_t slots = swarm_serve_slots(swarm),
+                 free_n = slots > swarm->uploading_n ? slots - swarm->uploading_n : 0;
     for (struct swarm_link *link = swarm->turns.next; link != &swarm->turns; link = link->next) {
         struct swarm_peer *peer = SWARM_ITEM(link, struct swarm_peer, turn);
         if (peer->uploading_n < free_n)
@@ -296,10 +321,13 @@ void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *u
             swarm_link_append(&swarm->turns, &peer->turn);
         }
         upload->began_ms = swarm->now_ms;
+        upload->delivered = swarm->giving[upload->far].delivered;
+        swarm->giving[upload->far].n += upload->turn;
+        swarm->giving_far_n += upload->far;
         swarm_link_append(&swarm->uploading, &upload->link);
         swarm->uploading_n++;
         peer->uploading_n++;
-        gossip_update_upload(update, &peer->store, &upload->content, upload->piece);
+        gossip_update_upload(update, &peer->store, &upload->content, upload->piece, upload->following);
     }
 }
 
@@ -324,14 +352,16 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         return;
     if (event->code == 0) {
         swarm->sent_bytes += event->bytes;
-        /* Where bytes lie in long queues once they have left, only the receiver knows when they are through. */
-        if (upload->turn && upload->peer->wishes_n > 0 && !upload->slow && !upload->heard) {
+        /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
+        if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
             upload->left = true;
             leave_slot(swarm, upload);
             swarm_link_remove(&upload->link);
             swarm_link_append(&swarm->unheard, &upload->link);
             return;
         }
+        if (upload->turn && (upload->following > 0 || upload->heard))
+            swarm_pace_given(swarm, upload);
     } else { /* unreadable is as good as absent; a full queue passes */
         struct swarm_item item = {.content = upload->content,
                                   .kind = (uint8_t)upload->piece.kind,

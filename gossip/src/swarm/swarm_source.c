@@ -38,7 +38,8 @@ static struct swarm_holder *first_ready(const struct swarm_peer *peer)
 
 static void connect_to(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
-    struct swarm_request *request = swarm_peer_request_add(swarm, holder, SWARM_PIECE_CONNECT, 0, false);
+    struct swarm_request *request =
+        swarm_peer_request_add(swarm, holder, (struct swarm_run){.kind = SWARM_PIECE_CONNECT}, false);
     if (request == NULL)
         return;
     holder->connecting = holder->opened = true;
@@ -56,7 +57,7 @@ static bool awaits_turn(const struct gossip_swarm *swarm, const struct swarm_hol
 static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
     struct swarm_fetch *fetch = holder->fetch;
-    struct replica_piece piece;
+    struct swarm_run piece;
     swarm_link_remove(&holder->ready);
     if (!fetch->begun) /* nothing can be taken now */
         return;
@@ -67,7 +68,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
             swarm_holder_try_next(swarm, fetch, update);
         return;
     }
-    if (awaits_turn(swarm, holder) || !swarm_pick(swarm, holder, SWARM_FROM_ANY, &piece)) {
+    if (awaits_turn(swarm, holder) || !swarm_pick(swarm, holder, SWARM_FROM_ANY, 1, &piece)) {
         swarm_holder_look_later(swarm, fetch);
         return;
     }
@@ -80,7 +81,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
     if (holder->turns && piece.kind == REPLICA_PIECE_CHUNK) {
         /* It counts as asked in a turn, since it leaves at once. A WISH for further chunks must not overtake it. */
         if (swarm_first_needs_no_turn(swarm, holder)) {
-            swarm_peer_request_add(swarm, holder, REPLICA_PIECE_CHUNK, piece.index, true);
+            swarm_peer_request_add(swarm, holder, piece, true);
             swarm_holder_look_later(swarm, fetch);
             return;
         }
@@ -92,8 +93,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
         swarm_holder_look_later(swarm, fetch); /* somebody has to look whether its turn comes */
         return;
     }
-    if (swarm_peer_request_add(swarm, holder, (uint8_t)piece.kind, piece.index, false) != NULL &&
-        fetch->large != NULL)
+    if (swarm_peer_request_add(swarm, holder, piece, false) != NULL && fetch->large != NULL)
         swarm_holder_ready(swarm, holder);
 }
 
@@ -157,17 +157,18 @@ void swarm_source_measure(struct gossip_swarm *swarm, struct swarm_peer *peer, u
         peer->deviation_ms = (3 * peer->deviation_ms + error) / 4;
         peer->srtt_ms = (uint32_t)(((uint64_t)7 * peer->srtt_ms + took) / 8);
     }
+    swarm_pace_answered(peer, took);
     peer->backoff = 0;
     if (peer->window < swarm->options.outstanding)
         peer->window++;
 }
 
-/* It has not got the piece after all. */
-static void lacks(struct swarm_holder *holder, uint8_t kind, uint32_t index)
+/* It has not got the pieces after all. */
+static void lacks(struct swarm_holder *holder, struct swarm_run run)
 {
-    bool chunk = kind == REPLICA_PIECE_CHUNK;
-    if (holder->state == SWARM_PARTIAL && chunk && holder->bits != NULL)
-        swarm_holder_set_chunk(holder, index, false);
+    if (holder->state == SWARM_PARTIAL && run.kind == REPLICA_PIECE_CHUNK && holder->bits != NULL)
+        for (uint32_t i = 0; i <= run.following; i++)
+            swarm_holder_set_chunk(holder, run.index + i, false);
     else if (holder->state != SWARM_BAD)
         holder->state = SWARM_LACKS;
 }
@@ -189,7 +190,7 @@ static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         return;
     if (rotten) {
         holder->rotten = true;
-        lacks(holder, REPLICA_PIECE_CHUNK, event->piece.index);
+        lacks(holder, (struct swarm_run){REPLICA_PIECE_CHUNK, event->piece.index, 0});
     } else {
         holder->state = SWARM_BAD;
         holder->peer->bad++;
@@ -223,13 +224,30 @@ static void failed(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
 }
 
+/* All pieces of the request have come from its holder. */
+static void complete(struct gossip_swarm *swarm, struct swarm_request *request, bool is_buffered,
+                     struct gossip_update *update)
+{
+    struct swarm_holder *holder = request->holder;
+    if (!request->here)
+        swarm_source_measure(swarm, holder->peer, request->asked_ms);
+    if (request->turn) {
+        swarm_pace_taken(swarm, request, is_buffered);
+        swarm_zone_compare(swarm, request);
+    }
+    /* A single chunk can hide in buffers, so its holder waits for this acknowledgement before it gives another turn. */
+    if (request->turn && request->following == 0)
+        swarm_send_have(swarm, holder, false, &request->index, 1, update);
+    holder->gave_ids = holder->gave_ids || request->kind == REPLICA_PIECE_PAGE;
+    swarm_peer_request_release(swarm, request, false);
+}
+
 void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                            struct gossip_update *update)
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
-    uint8_t kind = (uint8_t)event->piece.kind;
-    struct swarm_request *request = NULL;
-    bool asked;
+    const struct swarm_run run = {(uint8_t)event->piece.kind, event->piece.index, event->following};
+    struct swarm_request *request;
     /* Pieces may go on arriving for seconds after their sender has gone. */
     if (swarm_holder_is_alive(swarm, &event->source))
         swarm_peer_heard(swarm, &event->source);
@@ -242,34 +260,23 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     }
     if (fetch == NULL)
         return;
-    request = swarm_peer_request_find(fetch, &event->source, kind, event->piece.index);
-    asked = request != NULL;
-    if (asked && !request->here && (event->code == 0 || event->code == REPLICA_E_AGAIN))
-        swarm_source_measure(swarm, request->holder->peer, request->asked_ms);
-    if (event->code == REPLICA_E_AGAIN) {
-        if (asked)
-            request->here = true;
-        return;
-    }
-    if (!asked && event->code != 0 && event->code != REPLICA_E_MISMATCH)
-        return; /* not asked for, and of no use */
-    if (request != NULL) {
-        if (event->code == 0 && request->turn) {
-            swarm_pace_note(&swarm->taking_pace, &fetch->content, swarm->now_ms);
-            swarm_zone_compare(swarm, swarm->now_ms - request->asked_ms, request->usual_ms);
-            swarm->taking[request->far].ms =
-                swarm_smooth(swarm->taking[request->far].ms, swarm->now_ms - request->asked_ms);
-            /* Its giver waits for this word, before it gives another turn. */
-            swarm_send_have(swarm, request->holder, false, &request->index, 1, update);
-        }
-        request->holder->gave_ids =
-            request->holder->gave_ids || (event->code == 0 && kind == REPLICA_PIECE_PAGE);
+    request = swarm_peer_request_find(fetch, &event->source, run.kind, run.index);
+    if (event->code == 0) {
+        if (request != NULL && swarm_peer_request_fill(request, run))
+            complete(swarm, request, event->is_buffered, update);
+        swarm_arrival_of_run(swarm, fetch, run, event->bytes, update);
+    } else if (request == NULL) {
+        if (event->code ==
+            REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */
+            failed(swarm, fetch, event, false, update);
+    } else if (event->code == REPLICA_E_AGAIN) {
+        if (!request->here)
+            swarm_source_measure(swarm, request->holder->peer, request->asked_ms);
+        request->here = true;
+    } else {
         swarm_peer_request_release(swarm, request, false);
+        failed(swarm, fetch, event, true, update);
     }
-    if (event->code == 0)
-        swarm_arrival_of_piece(swarm, fetch, kind, event->piece.index, event->bytes, update);
-    else
-        failed(swarm, fetch, event, asked, update);
 }
 
 void swarm_source_on_refused(struct gossip_swarm *swarm, const struct replica_id *from,
@@ -282,10 +289,10 @@ void swarm_source_on_refused(struct gossip_swarm *swarm, const struct replica_id
     if (request == NULL || item->kind == SWARM_PIECE_CONNECT)
         return;
     holder = request->holder;
-    swarm_peer_request_release(swarm, request, false);
     if (item->code == REPLICA_E_BUSY)
         holder->peer->paused_until_ms = swarm->now_ms + SWARM_PAUSE_MS;
     else
-        lacks(holder, item->kind, item->index);
+        lacks(holder, (struct swarm_run){request->kind, request->index, request->following});
+    swarm_peer_request_release(swarm, request, false);
     swarm_holder_try_next(swarm, fetch, update);
 }

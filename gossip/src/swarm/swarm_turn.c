@@ -28,7 +28,7 @@
 
 /* Receiving */
 
-uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_passing passing[2],
+uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_pace passing[2],
                                 bool far)
 {
     if (passing[far].ms > 0)
@@ -88,41 +88,53 @@ void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct 
         return;
     swarm_holder_set_wished(swarm, holder, true);
     holder->wished_ms = swarm->now_ms;
-    swarm_send_wish(swarm, &holder->peer->store, &swarm->volumes[holder->volume], &holder->fetch->content, 1,
-                    update);
+    swarm_send_wish(swarm, &holder->peer->store, &swarm->volumes[holder->volume], &holder->fetch->content,
+                    swarm_pace_run_to_take(swarm, holder), update);
 }
 
-void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from,
-                const struct replica_content_id *content, uint32_t chunks, uint32_t first, uint32_t usual_ms,
+/* Returns how many runs it requested. */
+static uint32_t take_turn(struct gossip_swarm *swarm, struct swarm_holder *holder,
+                          const struct swarm_turn *turn)
+{
+    const uint32_t share = swarm_pace_share(swarm, holder->fetch, holder->far);
+    const uint32_t wanted = swarm_pace_run_to_take(swarm, holder);
+    uint32_t from = holder->state == SWARM_WHOLE ? turn->first : SWARM_FROM_ANY;
+    struct swarm_run run;
+    uint32_t taken = 0;
+    holder->wished_ms = swarm->now_ms;
+    for (; taken < turn->runs && taken < share && swarm_pace_may_take(swarm, holder) &&
+           swarm_pick(swarm, holder, from, wanted < turn->run ? wanted : turn->run, &run);
+         taken++) {
+        struct swarm_request *request =
+            swarm_peer_request_add(swarm, holder, run, run.kind == REPLICA_PIECE_CHUNK);
+        if (request == NULL)
+            break;
+        request->usual_ms = turn->usual_ms;
+        if (run.kind == REPLICA_PIECE_CHUNK && from == run.index)
+            from += run.following + 1;
+    }
+    /* The ASK withdraws the wish if the next turn would be declined. A turn is worth waiting for at a complete holder,
+     * where many wait, and in another zone, where a new wish takes long. */
+    swarm_holder_set_wished(
+        swarm, holder,
+        taken > 0 && (holder->state == SWARM_WHOLE || holder->far ||
+                      (swarm_pace_may_take(swarm, holder) && swarm_pick(swarm, holder, from, 1, &run))));
+    swarm_peer_dirty(swarm, holder->peer);
+    return taken;
+}
+
+void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from, const struct swarm_turn *turn,
                 struct gossip_update *update)
 {
-    struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, &turn->content);
     struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, from);
-    uint32_t taken = 0;
-    if (holder != NULL && fetch->large != NULL && fetch->begun && !fetch->scanning &&
-        swarm_holder_usable(swarm, holder)) {
-        struct replica_piece piece;
-        uint32_t share = swarm_pace_share(swarm, fetch, holder->far);
-        holder->wished_ms = swarm->now_ms;
-        if (chunks > share)
-            chunks = share;
-        for (; taken < chunks && swarm_pace_may_take(swarm, holder) &&
-               swarm_pick(swarm, holder, holder->state == SWARM_WHOLE ? first : SWARM_FROM_ANY, &piece);
-             taken++) {
-            struct swarm_request *request = swarm_peer_request_add(
-                swarm, holder, (uint8_t)piece.kind, piece.index, piece.kind == REPLICA_PIECE_CHUNK);
-            if (request == NULL)
-                break;
-            request->usual_ms = usual_ms;
-        }
-        swarm_peer_dirty(swarm, holder->peer);
-    }
-    if (taken > 0)
+    if (holder != NULL && holder->turns && fetch->large != NULL && fetch->begun && !fetch->scanning &&
+        swarm_holder_usable(swarm, holder) && take_turn(swarm, holder, turn) > 0)
         return;
     if (holder != NULL)
         swarm_holder_set_wished(swarm, holder, false);
-    swarm_send_wish(swarm, from, fetch == NULL ? &swarm->self : &swarm->volumes[fetch->volume], content, 0,
-                    update);
+    swarm_send_wish(swarm, from, fetch == NULL ? &swarm->self : &swarm->volumes[fetch->volume],
+                    &turn->content, 0, update);
 }
 
 /* Giving */
@@ -142,11 +154,11 @@ static void take_back(struct gossip_swarm *swarm, struct swarm_wish *wish)
 {
     assert(swarm->giving[wish->far].n >= wish->given);
     assert(!wish->far || swarm->giving_far_n >= wish->given);
-    swarm_ledger_note(swarm, &wish->content, wish->far, wish->first, wish->given, false);
+    swarm_ledger_note(swarm, &wish->content, wish->far, wish->first, wish->named, false);
     swarm->giving[wish->far].n -= wish->given;
     if (wish->far)
         swarm->giving_far_n -= wish->given;
-    wish->given = 0;
+    wish->given = wish->named = 0;
 }
 
 static size_t *count_of(struct gossip_swarm *swarm, const struct swarm_wish *wish)
@@ -199,7 +211,7 @@ void swarm_turn_forget_wishes(struct gossip_swarm *swarm, struct swarm_peer *pee
 }
 
 static void add_wish(struct gossip_swarm *swarm, struct swarm_peer *peer,
-                     const struct replica_content_id *content)
+                     const struct replica_content_id *content, uint32_t run)
 {
     struct swarm_wish *wish;
     if (peer->wishes_n >= WISHES_MAX ||
@@ -212,6 +224,7 @@ static void add_wish(struct gossip_swarm *swarm, struct swarm_peer *peer,
     }
     wish->peer = peer;
     wish->content = *content;
+    wish->run = run;
     wish->far = swarm_zone_is_far(swarm, &peer->store);
     swarm_peer_hold(peer);
     swarm_link_append(&peer->wishes, &wish->in_peer);
@@ -236,8 +249,28 @@ void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principa
         free_wish(swarm, wish);
     else if (chunks > 0 && wish == NULL && content->length > REPLICA_CHUNK_SIZE &&
              swarm_serve_is_allowed(swarm, from, volume, content, update))
-        add_wish(swarm, peer, content);
+        add_wish(swarm, peer, content, chunks);
     swarm_peer_drop(swarm, peer);
+}
+
+bool swarm_turn_is_wished(const struct swarm_peer *peer, const struct replica_content_id *content)
+{
+    return find_wish(peer, content) != NULL;
+}
+
+/* This saves a HAVE and a WISH on the first hop. Later hops offer nothing, because their neighbours have mostly
+ * requested the chunk already. */
+void swarm_turn_offer(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunk)
+{
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        if (swarm_holder_is_neighbour(holder) && swarm_holder_has(holder, chunk))
+            return;
+    for (const struct swarm_holder *holder = fetch->holders;
+         holder != NULL && swarm->giving[0].n + swarm->wishes_n[0] < swarm_pace_at_once(&swarm->giving[0]);
+         holder = holder->next)
+        if (swarm_holder_is_neighbour(holder) && holder->turns && holder->fetches && !holder->peer->silent &&
+            !swarm_holder_has(holder, chunk) && find_wish(holder->peer, &fetch->content) == NULL)
+            add_wish(swarm, holder->peer, &fetch->content, GOSSIP_RUN_MAX);
 }
 
 static void end_turn(struct gossip_swarm *swarm, struct swarm_wish *wish)
@@ -246,15 +279,23 @@ static void end_turn(struct gossip_swarm *swarm, struct swarm_wish *wish)
     line_up(swarm, wish);
 }
 
-uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer,
-                          const struct replica_content_id *content)
+uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item)
 {
-    struct swarm_wish *wish = find_wish(peer, content);
-    uint32_t given = wish == NULL ? 0 : wish->given;
-    if (wish != NULL)
-        hear_of(swarm, peer);
-    if (given > 0)
+    struct swarm_wish *wish = find_wish(peer, &item->content);
+    uint32_t given;
+    if (wish == NULL)
+        return 0;
+    given = wish->given;
+    if (item->run > 0)
+        wish->run = item->run;
+    hear_of(swarm, peer);
+    if (given > 0) {
+        if (item->kind == REPLICA_PIECE_CHUNK) /* A request for ids may have crossed the TURN. */
+            swarm_pace_answered(peer, swarm->now_ms - wish->given_ms);
         end_turn(swarm, wish);
+        if (item->is_last)
+            free_wish(swarm, wish);
+    }
     return given;
 }
 
@@ -274,7 +315,7 @@ static struct swarm_upload *find_given(const struct swarm_link *list, const stru
 static void learn_late(struct gossip_swarm *swarm, const struct replica_id *store)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, store);
-    struct swarm_passing *giving = &swarm->giving[swarm_zone_is_far(swarm, store)];
+    struct swarm_pace *giving = &swarm->giving[swarm_zone_is_far(swarm, store)];
     if (peer == NULL || peer->passed_by_ms == 0)
         return;
     giving->ms = swarm_smooth(giving->ms, peer->passed_by_ms);
@@ -293,10 +334,14 @@ void swarm_turn_heard_of(struct gossip_swarm *swarm, const struct replica_id *st
             learn_late(swarm, store);
         return;
     }
-    swarm_pace_note(&swarm->giving_pace, content, swarm->now_ms);
-    swarm->giving[upload->far].ms =
-        swarm_smooth(swarm->giving[upload->far].ms, swarm->now_ms - upload->began_ms);
+    swarm_pace_given(swarm, upload);
     swarm_serve_upload_end(swarm, upload);
+}
+
+/* The receiver has all the upload slots that it may have, so another turn would only wait. */
+static bool has_turn_queued(const struct swarm_peer *peer)
+{
+    return peer->queue_n > 0 && SWARM_ITEM(peer->queue.next, struct swarm_upload, link)->turn;
 }
 
 /* A few receivers share what may be given at once, so that they need not be asked for each chunk. False: all of that
@@ -305,11 +350,15 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
                       struct gossip_update *update)
 {
     size_t waiting = swarm->wishes_n[wish->far], n = waiting > 0 ? places / waiting : 1;
+    const uint32_t run = swarm_pace_run_to_give(&swarm->giving[wish->far], wish->run);
     assert(wish->given == 0);
     if (n == 0)
         n = 1;
     swarm_link_remove(&wish->in_turns);
-    wish->given = swarm_ledger_next(swarm, &wish->content, wish->far, (uint32_t)n, &wish->first);
+    if (!has_turn_queued(wish->peer))
+        wish->named = swarm_ledger_next(swarm, &wish->content, wish->far, (uint32_t)n, run, &wish->first);
+    /* The named chunks end at the first one that was given. For importers, that is the end of a block. */
+    wish->given = wish->named > 0 && wish->far ? (uint32_t)n : (wish->named + run - 1) / run;
     if (wish->given == 0) {
         line_up(swarm, wish);
         return false;
@@ -321,8 +370,7 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
     if (wish->far)
         swarm->giving_far_n += wish->given;
     swarm_link_append(&swarm->turns_given, &wish->in_turns);
-    swarm_news_before_turn(swarm, wish, update);
-    swarm_send_turn(swarm, wish, update);
+    swarm_send_turn(swarm, wish, run, update);
     return true;
 }
 
@@ -345,7 +393,7 @@ static void end_unanswered(struct gossip_swarm *swarm)
 }
 
 /* Before others, or they would never have one; so not often. */
-static void give_silent(struct gossip_swarm *swarm, size_t max, struct gossip_update *update)
+static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update)
 {
     bool alone = swarm_link_alone(&swarm->wishes[0]) && swarm_link_alone(&swarm->wishes[1]);
     for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(&swarm->silent) &&
@@ -353,7 +401,7 @@ static void give_silent(struct gossip_swarm *swarm, size_t max, struct gossip_up
          tries++) {
         struct swarm_wish *wish = SWARM_ITEM(swarm->silent.next, struct swarm_wish, in_turns);
         size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n;
-        if (under_way >= max)
+        if (under_way >= swarm_pace_at_once(&swarm->giving[wish->far]))
             return;
         give_turn(swarm, wish, 1, update);
     }
@@ -365,7 +413,7 @@ static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct g
 {
     const struct swarm_link *ring = &swarm->wishes[far];
     for (size_t tries = 0;
-         tries < TRIES_MAX && swarm->uploading_n < 2 * SWARM_PACE_MAX && !swarm_link_alone(ring);) {
+         tries < TRIES_MAX && swarm->uploading_n < GOSSIP_UPLOADS_MAX && !swarm_link_alone(ring);) {
         struct swarm_wish *wish = SWARM_ITEM(ring->next, struct swarm_wish, in_turns);
         size_t under_way = far ? swarm->giving_far_n : swarm->giving[0].n;
         if (under_way >= max)
@@ -381,14 +429,16 @@ static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct g
  * themselves what they get: one chunk at a time is enough for them while anybody of this zone waits. */
 void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    size_t max = swarm_pace_at_once(&swarm->giving_pace);
     end_unanswered(swarm);
     if (swarm->now_ms < swarm->welcome.until_ms) {
         gossip_update_wake(update, swarm->welcome.until_ms);
     } else {
-        give_silent(swarm, max, update);
-        give_some(swarm, false, max, update);
-        give_some(swarm, true, swarm->wishes_n[0] > 0 ? FAR_AT_ONCE : max, update);
+        give_silent(swarm, update);
+        give_some(swarm, false, swarm_pace_at_once(&swarm->giving[0]), update);
+        give_some(swarm, true,
+                  swarm->wishes_n[0] > 0 ? FAR_AT_ONCE + swarm_pace_streams(&swarm->giving[1])
+                                         : swarm_pace_at_once(&swarm->giving[1]),
+                  update);
     }
     for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
          link = link->next)

@@ -21,6 +21,10 @@
 #define LATE_MAX    SWARM_PACE_MIN
 #define LATE_MS_MIN 100 /* a disk that hesitates on a fast link is no slow link */
 
+/* Importers and zones share a content in blocks. Small contents have smaller blocks, so that the shares stay even. */
+#define BLOCK_CHUNKS_MAX 16
+#define BLOCKS_MIN       256
+
 uint64_t swarm_zone_of(const struct gossip_swarm *swarm, const struct replica_id *store)
 {
     return swarm->directory.zone == NULL ? 0 : swarm->directory.zone(swarm->directory.context, store);
@@ -66,12 +70,15 @@ static bool is_hurried(const struct gossip_swarm *swarm, const struct swarm_fetc
 }
 
 /* A chunk from a holder that is as slow as this node comes in time, and says nothing. */
-void swarm_zone_compare(struct gossip_swarm *swarm, uint64_t took_ms, uint32_t usual_ms)
+void swarm_zone_compare(struct gossip_swarm *swarm, const struct swarm_request *request)
 {
+    const uint64_t run_ms = swarm->now_ms - request->asked_ms, took_ms = run_ms / (request->following + 1);
+    const uint32_t usual_ms = request->usual_ms;
     struct swarm_lag *lag = &swarm->lag;
     if (usual_ms == 0)
         return;
-    if (took_ms >= LATE_MS_MIN && took_ms > (uint64_t)SWARM_PATIENCE * usual_ms) {
+    if (run_ms >= LATE_MS_MIN + request->holder->peer->round_trip_ms &&
+        took_ms > (uint64_t)SWARM_PATIENCE * usual_ms) {
         if (lag->late_n == 0 || usual_ms < lag->usual_ms)
             lag->usual_ms = usual_ms;
         lag->late_n += lag->late_n < LATE_MAX;
@@ -220,15 +227,18 @@ static void draw(const struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     uint64_t self = swarm_zone_rank(&fetch->content, &swarm->self);
     uint64_t other = other_importer == NULL ? 0 : swarm_zone_rank(&fetch->content, other_importer);
     uint64_t zone = gossip_mix(swarm_zone_of(swarm, &swarm->self));
+    uint32_t length = 1; /* of a block, which is shared as a whole so that it can be requested as a run */
+    while (length < BLOCK_CHUNKS_MAX && large->chunks / length >= 2 * BLOCKS_MIN)
+        length *= 2;
     for (uint32_t chunk = 0; chunk < REPLICA_PAGE_CHUNKS; chunk++) {
-        uint64_t first = gossip_mix(zone + chunk);
+        const uint32_t block = chunk / length;
+        uint64_t first = gossip_mix(zone + block);
         bool is_first = true;
         for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
             if (is_other_zone(holder))
-                is_first = is_first && gossip_mix(gossip_mix(holder->zone) + chunk) <= first;
+                is_first = is_first && gossip_mix(gossip_mix(holder->zone) + block) <= first;
         swarm_bit_set(large->firsts, chunk, is_first);
-        swarm_bit_set(large->share, chunk,
-                      other_importer == NULL || gossip_mix(other + chunk) <= gossip_mix(self + chunk));
+        swarm_bit_set(large->share, chunk, other_importer == NULL || block % 2 == (self > other));
     }
 }
 
@@ -255,8 +265,7 @@ static uint64_t lacking(const struct swarm_fetch *fetch, size_t word)
 static bool share_is_done(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS,
-             end = low + SWARM_WINDOW_PAGES * REPLICA_PAGE_CHUNKS;
+    uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS, end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     if (!swarm_fetch_whole(fetch)) {
         low = large->read_at;
         end = swarm_fetch_ahead_to(swarm, fetch);
@@ -345,7 +354,7 @@ static uint32_t count_zones(const struct gossip_swarm *swarm, const struct swarm
 bool swarm_zone_has_place(const struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t max)
 {
     const struct swarm_fetch *fetch = holder->fetch;
-    uint32_t zones = count_zones(swarm, fetch), sharers = 1, taking = 0;
+    uint32_t zones = count_zones(swarm, fetch), sharers = 1, taking = 0, streams;
     assert(holder->far);
     for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
         const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
@@ -355,7 +364,9 @@ bool swarm_zone_has_place(const struct gossip_swarm *swarm, const struct swarm_h
         sharers += may_import(swarm, fetch, &fetch->large->importers[i]);
     if (sharers > SWARM_IMPORTERS)
         sharers = SWARM_IMPORTERS;
-    max /= sharers * (zones > 0 ? zones : 1);
+    /* The importers divide the base number of places. The part that follows the rate is measured by each of them. */
+    streams = swarm_pace_streams(&swarm->taking[1]);
+    max = ((max > streams ? max - streams : 0) / sharers + streams) / (zones > 0 ? zones : 1);
     return taking < (max > 0 ? max : 1);
 }
 

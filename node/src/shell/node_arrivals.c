@@ -26,6 +26,7 @@ struct arrival {
     uint32_t following;
     uint64_t size;
     int code;
+    bool is_copied;
     bool filled;                 /* The content is complete and can be synced. */
     struct node_turn *turn;      /* bulk channel */
     struct node_limited limited; /* data channel */
@@ -66,6 +67,7 @@ static void tell_peer(void *context)
                                       .content = arrival->content,
                                       .piece = arrival->piece,
                                       .following = arrival->following,
+                                      .is_buffered = arrival->is_copied,
                                       .bytes = arrival->size,
                                       .code = arrival->code};
     if (arrival->filled) /* A sync for each piece would keep the disk flushing. */
@@ -119,6 +121,7 @@ static struct arrival *copy_piece(struct node *node, const struct gossip_princip
         return NULL;
     }
     arrival->size = n;
+    arrival->is_copied = true;
     memcpy(arrival->bytes, bytes, n);
     return arrival;
 }

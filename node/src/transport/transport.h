@@ -55,7 +55,7 @@ bool node_run_extend(struct node_run *run, const uint8_t head[NODE_PIECE_HEAD_SI
 /* Removes the first chunk. Returns false, and changes nothing, if no chunk follows. */
 bool node_run_advance(struct node_run *run);
 /* Written chunks are reported after this time even if their run has not ended. */
-#define NODE_RUN_REPORT_MS 100
+#define NODE_RUN_REPORT_MS GOSSIP_RUN_REPORT_MS
 
 /* Permission to have one more report of a bulk connection outstanding. The handler returns it, on any thread, once
  * it has processed the report. A connection has few turns and is not read while all are out, so a peer that floods

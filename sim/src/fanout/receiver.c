@@ -2,8 +2,6 @@
  * gets one PIECE event per run, or one for the part written so far if the run is slow. */
 #include "fanout/inside.h"
 
-#define REPORT_MS 100
-
 void receiver_read(struct fan *fan, struct connection *connection)
 {
     struct segment *segment;
@@ -77,7 +75,7 @@ static void add_to_report(struct fan *fan, struct connection *connection, uint32
         connection->unreported.following++;
     connection->unreported.size += size;
     if (code != 0 || segment->ends_run ||
-        fan->now_ns >= connection->reported_ns + (uint64_t)REPORT_MS * NS_PER_MS)
+        fan->now_ns >= connection->reported_ns + (uint64_t)GOSSIP_RUN_REPORT_MS * NS_PER_MS)
         receiver_report(fan, connection);
     if (segment->ends_run)
         connection->reported_ns = 0;

@@ -203,6 +203,7 @@ void network_send(struct world *world, size_t from, const struct gossip_send *se
 }
 
 /* Reads the piece now, carries its bytes to the receiver, and tells the sender that they left. */
+/* The chunks of a run travel one by one, so that each of them can be lost or overtaken. */
 void network_upload(struct world *world, size_t from, const struct gossip_upload *upload)
 {
     struct node *node = &world->nodes[from];
@@ -212,17 +213,20 @@ void network_upload(struct world *world, size_t from, const struct gossip_upload
         queue_event_new(EVENT_UPLOADED, world->now_ms + draw_between(&random, 0, 2), from, node->life, 0);
     struct replica_buffer bytes;
     replica_buffer_init(&bytes);
-    left->code = replica_contents_read_piece(node->disk.contents, &upload->content, upload->piece, &bytes);
     left->content = upload->content;
     left->piece = upload->piece;
-    left->batch = bytes.size;
     left->from = (uint32_t)(to == WORLD_NODE_NONE ? from : to);
-    if (left->code == 0 && to != WORLD_NODE_NONE) {
-        struct event *event = address(world, EVENT_PIECE, from, to, bytes.data, bytes.size);
-        event->content = upload->content;
-        event->piece = upload->piece;
-        world->fates.sent += to != from;
-        network_push(world, event);
+    for (uint32_t i = 0; i <= upload->following && left->code == 0; i++) {
+        const struct replica_piece piece = {upload->piece.kind, upload->piece.index + i};
+        left->code = replica_contents_read_piece(node->disk.contents, &upload->content, piece, &bytes);
+        left->batch += bytes.size;
+        if (left->code == 0 && to != WORLD_NODE_NONE) {
+            struct event *event = address(world, EVENT_PIECE, from, to, bytes.data, bytes.size);
+            event->content = upload->content;
+            event->piece = piece;
+            world->fates.sent += to != from;
+            network_push(world, event);
+        }
     }
     replica_buffer_close(&bytes);
     queue_push(&world->queue, left);

@@ -38,7 +38,7 @@ class Case(NamedTuple):
 
 CASES = [Case(1, 1024, 0), Case(2, 512, 0), Case(4, 256, 0), Case(4, 256, 2000), Case(4, 256, 1000), Case(8, 64, 300), Case(16, 64, 100)]
 # The costs come from other cases than those that are predicted. A byte is measured on busy cores. A message is measured on cores that are
-# partly idle, as those of a large machine are: there it costs twice as much, because each thread that handles it has to be woken up.
+# partly idle, as those of a large machine are: there it costs more, because each thread that handles it has to be woken up.
 BYTES_CASE, MESSAGES_CASE = Case(3, 384, 0), Case(3, 256, 1000)
 
 

@@ -239,11 +239,11 @@ static void a_fast_run_is_one_event_at_each_end(void **state)
     assert_int_equal(bench->fan.nodes[1].in_flight, 0);
 }
 
-/* A chunk takes 42 ms, so the third one is the first after 100 ms. */
+/* A chunk takes 0.4 of the time between reports, so every third chunk causes one. */
 static void a_slow_run_is_reported_in_parts(void **state)
 {
     struct bench *bench = *state;
-    bench->options.rate = GBIT / 5;
+    bench->options.rate = CHUNK * 2500 / GOSSIP_RUN_REPORT_MS;
     begin_bench(bench);
     upload(bench, 0, 1, 0, 0, 7);
     play(bench);

@@ -4,20 +4,20 @@
 #include <ctype.h>
 #include <string.h>
 
-/* From `tests/bench/fanout_predict.py --calibrate` on two virtual cores of an AMD EPYC with SHA extensions, with Linux 7.3
+/* From `tests/bench/fanout_predict.py --calibrate --runs 3` on two virtual cores of an AMD EPYC with SHA extensions, with Linux 7.3
  * and the stores on tmpfs. `send` and `receive` are the CPU times of the bulk threads while three readers saturate the cores.
  * `loop` and `transport` are the CPU times of those threads with three readers at 1 Gbit/s, divided by the number of events
  * that the simulator charges in the same case. All include the kernel's time.
  *
- * `locked` is pwrite's part of the receiving threads in a profile. `unlocked` is the difference between one thread's times for
- * writing a file through mappings and with pwrite. On ext4 with large folios, both are about a third lower. */
+ * `locked` is the CPU time of pwrite on ext4 with large folios, and `unlocked` the additional time for writing the same file
+ * through mappings. With pages of 4 KiB, they are 500 and 560. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
-    .send = 940,
-    .receive = 1500,
-    .locked = 500,
-    .unlocked = 560,
-    .loop = 18,
-    .transport = 66,
+    .send = 905,
+    .receive = 1458,
+    .locked = 350,
+    .unlocked = 450,
+    .loop = 42,
+    .transport = 106,
 };
 
 #define COST_MAX 1000000

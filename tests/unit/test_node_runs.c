@@ -237,11 +237,11 @@ static void a_run_may_be_plain(void **state)
     a_run_is_reported_once(state);
 }
 
-/* The limit lets the run take at least 0.4 s. */
+/* The limit lets the run take at least 1.4 report intervals. */
 static void a_slow_run_is_reported_in_parts(void **state)
 {
     (void)state;
-    target.end.options.download = node_bucket_new(2 * CHUNKS * MIB);
+    target.end.options.download = node_bucket_new(CHUNKS * MIB * 1000 / (NODE_RUN_REPORT_MS * 3 / 2));
     open_shells(NO_CHUNK);
     transfer_as_one_run();
     assert_true(target.events_n > 1);

@@ -25,6 +25,8 @@
 #define QUEUED_MAX ((size_t)4 << 20)
 #define CHECK_MS   4
 #define STALL_MS   10000
+/* An upload to this node yields its mover after this time, because arriving pieces need the movers too. */
+#define COPY_MS 100
 
 _Static_assert(REPLICA_CONTENTS_PACKED_MAX == REPLICA_LEAF_SIZE,
                "only larger contents go out unverified: swarm_source.c counts on it");
@@ -193,13 +195,13 @@ static void fetch_or_finish(struct upload *upload)
 
 /* To this node */
 
-/* Copies chunks until the run ends, an error occurs or a report is due. */
+/* Copies chunks until the run ends, an error occurs or COPY_MS have passed. */
 static void copy_chunks(struct upload *upload, uint8_t *bytes)
 {
     struct node *node = upload->node;
     struct node_parcel *parcel = &upload->parcel;
     const struct gossip_principal self = {.store = upload->order.to};
-    const uint64_t due_ms = node_now_ms() + NODE_RUN_REPORT_MS;
+    const uint64_t due_ms = node_now_ms() + COPY_MS;
     struct node_run last = parcel->run, written = parcel->run;
     uint64_t written_bytes = 0;
     uint32_t written_n = 0;

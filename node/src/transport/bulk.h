@@ -24,8 +24,9 @@
 
 #include <semaphore.h>
 
-/* Connections to or from one peer. One connection is limited by one core at each end, and by the TCP window. */
-#define NODE_BULK_PEER_STREAMS_MAX 16
+/* Connections to or from one peer. One connection is limited by one core at each end, and by the TCP window.
+ * 100 Gbit/s keeps about 24 cores of a receiver busy, and 10 Gbit/s over 50 ms fills 20 default windows. */
+#define NODE_BULK_PEER_STREAMS_MAX 32
 /* A peer without NODE_FEATURE_RUNS accepts no more than this. */
 #define NODE_BULK_PEER_STREAMS_MIN 4
 /* Connections in each direction, beyond node_bulk.shared_max, that only a peer's first connection may use. So

@@ -42,7 +42,7 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 #define NODE_FEATURE_DATA_PLAIN (UINT64_C(1) << 0)
 /* Set by the transport: its control listener replies to PING frames. */
 #define NODE_FEATURE_HEARTBEAT (UINT64_C(1) << 1)
-/* Set by the transport: its bulk port understands the continuation bit, and accepts 16 connections per peer. */
+/* Set by the transport: its bulk port understands the continuation bit, and accepts 32 connections per peer. */
 #define NODE_FEATURE_RUNS (UINT64_C(1) << 2)
 
 /* One piece, or consecutive chunks of one content. */

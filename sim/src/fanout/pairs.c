@@ -5,7 +5,7 @@
 
 /* The limits on connections are those of node/src/transport/bulk.c and bulk_send.c. */
 #define PEER_CONNECTIONS_MIN  4
-#define PEER_CONNECTIONS_MAX  16
+#define PEER_CONNECTIONS_MAX  32
 #define NODE_CONNECTIONS_MIN  32
 #define NODE_CONNECTIONS_MAX  256
 #define CONNECTIONS_PER_CORE  4

@@ -120,7 +120,7 @@ static void the_budget_follows_cpus_and_memory(void **state)
     assert_int_equal(large.connections, 256);
     assert_int_equal(large.queued_bytes, 256 * MIB);
     assert_int_equal(large.arriving_bytes, 96 * MIB);
-    assert_int_equal(node_resources_budget(2, 8192 * MIB).connections, 32);
+    assert_int_equal(node_resources_budget(2, 8192 * MIB).connections, 64);
 }
 
 static int make_directory(void **state)

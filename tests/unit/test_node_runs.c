@@ -355,20 +355,53 @@ static size_t connections(struct shell *shell)
     return n;
 }
 
-/* The target reads almost nothing, so every connection stays busy with its first run. */
-static void waiting_runs_get_more_connections(void **state)
+static void set_limits(struct shell *shell, size_t shared_max)
+{
+    struct node_bulk *bulk = shell->end.transport->bulk;
+    pthread_mutex_lock(&bulk->lock);
+    bulk->peer_max = NODE_BULK_PEER_STREAMS_MAX;
+    bulk->shared_max = shared_max;
+    pthread_mutex_unlock(&bulk->lock);
+}
+
+static bool was_declined(struct shell *shell)
+{
+    struct node_bulk *bulk = shell->end.transport->bulk;
+    bool declined;
+    pthread_mutex_lock(&bulk->lock);
+    declined = bulk->peers->retry_ms != 0;
+    pthread_mutex_unlock(&bulk->lock);
+    return declined;
+}
+
+/* The target reads almost nothing, so every connection stays busy with its first run. Returns the number of connections
+ * once the source has the maximum, or the target has declined one. */
+static size_t connect_until_limited(size_t target_shared_max)
 {
     const uint64_t deadline = node_now_ms() + DEADLINE_MS;
-    (void)state;
     target.end.options.download = node_bucket_new(MIB);
     open_shells(NO_CHUNK);
-    source.end.transport->bulk->peer_max = NODE_BULK_PEER_STREAMS_MAX;
-    for (int i = 0; i < 2 * NODE_BULK_PEER_STREAMS_MAX; i++)
+    set_limits(&source, 256);
+    set_limits(&target, target_shared_max);
+    for (int i = 0; i < GOSSIP_UPLOADS_MAX; i++)
         upload(&target, 0, CHUNKS);
-    while (connections(&target) < NODE_BULK_PEER_STREAMS_MAX && node_now_ms() < deadline)
+    while (connections(&target) < NODE_BULK_PEER_STREAMS_MAX && !was_declined(&source) &&
+           node_now_ms() < deadline)
         usleep(500);
-    assert_int_equal(connections(&target), NODE_BULK_PEER_STREAMS_MAX);
     assert_int_equal(stats(&target.end).refused, 0);
+    return connections(&target);
+}
+
+static void waiting_runs_get_more_connections(void **state)
+{
+    (void)state;
+    assert_int_equal(connect_until_limited(256), NODE_BULK_PEER_STREAMS_MAX);
+}
+
+static void one_peer_gets_half_of_the_connections(void **state)
+{
+    (void)state;
+    assert_int_equal(connect_until_limited(16), 8);
 }
 
 /* As if other peers had taken every connection but the reserved ones. */
@@ -376,9 +409,8 @@ static void a_first_connection_is_reserved(void **state)
 {
     (void)state;
     open_shells(NO_CHUNK);
-    pthread_mutex_lock(&target.end.transport->bulk->lock);
-    source.end.transport->bulk->shared_max = target.end.transport->bulk->shared_max = 0;
-    pthread_mutex_unlock(&target.end.transport->bulk->lock);
+    set_limits(&source, 0);
+    set_limits(&target, 0);
     for (uint32_t first = 0; first < CHUNKS; first += CHUNKS / 4)
         upload(&target, first, CHUNKS / 4);
     wait_for_chunks(&target, CHUNKS);
@@ -401,6 +433,7 @@ int main(void)
         SHELLS(a_node_sends_a_run_to_itself),
         SHELLS(an_error_is_an_event_of_its_own),
         SHELLS(waiting_runs_get_more_connections),
+        SHELLS(one_peer_gets_half_of_the_connections),
         SHELLS(a_first_connection_is_reserved),
     };
     return cmocka_run_group_tests(tests, make_directory, remove_directory);

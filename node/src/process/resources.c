@@ -151,7 +151,7 @@ uint64_t node_resources_memory(void)
  * full speed. */
 struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)
 {
-    const uint64_t share = memory / 16, for_cpus = node_resources_clamp(4 * (uint64_t)cpus, 32, 256);
+    const uint64_t share = memory / 16, for_cpus = node_resources_clamp(4 * (uint64_t)cpus, 64, 256);
     return (struct node_budget){.connections = node_resources_clamp(share / (2 * MIB), 16, for_cpus),
                                 .queued_bytes = node_resources_clamp(share, 16 * MIB, 256 * MIB),
                                 .arriving_bytes = node_resources_clamp(share, 32 * MIB, 96 * MIB)};

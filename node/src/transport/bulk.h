@@ -159,9 +159,10 @@ int node_bulk_ticket_redeem(struct node_bulk *bulk, const uint8_t name[NODE_BULK
                             struct node_bulk_ticket *ret_ticket);
 
 /* bulk_stream.c: what both kinds of streams share */
-/* The lock is held. Starts a thread that calls run(stream), and frees it in the end. is_first: its peer has no other
- * stream in this direction. Errors: NOMEM, LIMIT. */
-int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream, bool is_first,
+/* The lock is held. Starts a thread that calls run(stream), and frees it in the end. others: how many streams its peer already has
+ * in this direction. A peer gets an additional stream only while it has fewer than are free, so no peer can take all.
+ * Errors: NOMEM, LIMIT. */
+int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream, size_t others,
                            void *(*run)(void *stream));
 /* The last that a thread does with its stream. */
 void node_bulk_stream_end(struct node_bulk_stream *stream);

@@ -161,7 +161,7 @@ static int start(struct node_bulk *bulk, struct node_bulk_stream *stream)
     pthread_mutex_lock(&bulk->lock);
     others = count_of(bulk, stream->key);
     code = others >= NODE_BULK_PEER_STREAMS_MAX ? REPLICA_E_LIMIT
-                                                : node_bulk_stream_start(bulk, stream, others == 0, run);
+                                                : node_bulk_stream_start(bulk, stream, others, run);
     pthread_mutex_unlock(&bulk->lock);
     return code;
 }

@@ -275,7 +275,7 @@ static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer)
     peer->opening = true;
     peer->has_ticket = false;
     peer->streams_n++;
-    if (node_bulk_stream_start(bulk, stream, peer->streams_n == 1, run) == 0)
+    if (node_bulk_stream_start(bulk, stream, peer->streams_n - 1, run) == 0)
         return;
     peer->opening = false;
     peer->streams_n--;

@@ -6,7 +6,7 @@
 /* The limits on connections are those of node/src/transport/bulk.c and bulk_send.c. */
 #define PEER_CONNECTIONS_MIN  4
 #define PEER_CONNECTIONS_MAX  32
-#define NODE_CONNECTIONS_MIN  32
+#define NODE_CONNECTIONS_MIN  64
 #define NODE_CONNECTIONS_MAX  256
 #define CONNECTIONS_PER_CORE  4
 #define FAST_NS_PER_BYTE      (1000.0 / 64)
@@ -45,7 +45,8 @@ bool pairs_may_connect(const struct fan *fan, const struct pair *pair)
         clamp_cores(options, CONNECTIONS_PER_CORE, NODE_CONNECTIONS_MIN, NODE_CONNECTIONS_MAX);
     if (pair->connections_n == 0)
         return true;
-    if (fan->nodes[pair->from].outbound_n >= node_max || fan->nodes[pair->to].inbound_n >= node_max ||
+    if (fan->nodes[pair->from].outbound_n + pair->connections_n >= node_max ||
+        fan->nodes[pair->to].inbound_n + pair->connections_n >= node_max ||
         (!pair->fast && pair->waiting->following == 0))
         return false;
     if (options->connections > 0)

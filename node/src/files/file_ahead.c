@@ -11,6 +11,10 @@
 #define AHEAD_CHUNKS    16u                      /* what a reader in order is given beforehand */
 #define IN_ORDER_WITHIN (4 * REPLICA_CHUNK_SIZE) /* a kernel's read-ahead is asked for in any order */
 
+/* Reads are reported after this many chunks, an eighth of the swarm's prefetch window, or after this time. */
+#define REPORT_CHUNKS 16u
+#define REPORT_MS     10
+
 /* Telling the swarm of a read that found its bytes here */
 
 struct follow {
@@ -36,9 +40,10 @@ static void follow_on_loop(void *context)
     free(follow);
 }
 
-void file_ahead_follow(struct node_file *file, const struct replica_content_id *content, uint32_t chunk)
+static void report(struct node_file *file, const struct replica_content_id *content,
+                   struct file_chunks chunks)
 {
-    struct follow *follow = malloc(sizeof *follow);
+    struct follow *follow = chunks.count == 0 ? NULL : malloc(sizeof *follow);
     if (follow == NULL)
         return; /* what follows is asked for when somebody waits for it */
     node_files_keep(file);
@@ -47,8 +52,43 @@ void file_ahead_follow(struct node_file *file, const struct replica_content_id *
                               .request = {.kind = GOSSIP_PEER_WAS_READ,
                                           .volume = file->origin.volume,
                                           .content = *content,
-                                          .first = chunk}};
+                                          .first = chunks.first,
+                                          .count = chunks.count}};
     node_loop_post(file->files->loop, &follow->post);
+}
+
+/* A content that is larger than the cache has a smaller prefetch window, which a batch must not use up. */
+static uint32_t batch_chunks(const struct node_file *file, const struct replica_content_id *content)
+{
+    uint64_t space, taken;
+    uint32_t chunks;
+    replica_contents_room(file->files->contents, content, &space, &taken);
+    chunks = gossip_swarm_narrow_chunks(space) / 8;
+    return space == 0 || chunks > REPORT_CHUNKS ? REPORT_CHUNKS : chunks;
+}
+
+/* The last batch of a reader that stops is not reported. The swarm then prefetches a little less. */
+void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
+                       struct file_chunks chunks)
+{
+    const uint32_t batch = batch_chunks(file, content);
+    const uint64_t now_ms = node_now_ms();
+    struct file_chunks before_jump = {0}, due = {0}, *unreported = &file->unreported;
+    pthread_mutex_lock(&file->lock);
+    if (chunks.first == unreported->first + unreported->count)
+        unreported->count += chunks.count;
+    else {
+        before_jump = *unreported;
+        *unreported = chunks;
+    }
+    if (unreported->count >= batch || now_ms >= file->reported_ms + REPORT_MS) {
+        due = *unreported;
+        *unreported = (struct file_chunks){0};
+        file->reported_ms = now_ms;
+    }
+    pthread_mutex_unlock(&file->lock);
+    report(file, content, before_jump);
+    report(file, content, due);
 }
 
 /* Fetching what comes next */

@@ -34,10 +34,10 @@ static int read_content(const struct file_version *version, bool verified, void 
 static void tell_read(struct node_file *file, const struct file_version *version, uint64_t offset, size_t n)
 {
     const struct replica_content_id *content = replica_contents_reader_id(version->reader);
-    uint64_t chunk = offset / REPLICA_CHUNK_SIZE;
-    if ((offset + n) / REPLICA_CHUNK_SIZE > chunk &&
-        replica_contents_state(version->files->contents, content) == REPLICA_CONTENTS_PARTIAL)
-        file_ahead_follow(file, content, (uint32_t)chunk);
+    const uint32_t first = (uint32_t)(offset / REPLICA_CHUNK_SIZE),
+                   end = (uint32_t)((offset + n) / REPLICA_CHUNK_SIZE);
+    if (end > first && replica_contents_state(version->files->contents, content) == REPLICA_CONTENTS_PARTIAL)
+        file_ahead_follow(file, content, (struct file_chunks){first, end - first});
 }
 
 static int read_file(struct node_file *file, bool verified, void *data, size_t n, uint64_t offset,

@@ -65,12 +65,18 @@ struct file_version {
     atomic_bool unnamed; /* no view names the draft: it goes with this */
 };
 
+struct file_chunks {
+    uint32_t first, count;
+};
+
 struct node_file {
     struct node_files *files;
     struct node_file_origin origin;
     atomic_uint references;
     pthread_mutex_t lock; /* version; only the loop exchanges it */
     struct file_version *version;
+    struct file_chunks unreported; /* under the lock: they were read, and the swarm does not know yet */
+    uint64_t reported_ms;          /* under the lock */
     /* Its draft takes writes from here. Set on the loop, or before anybody has the file */
     atomic_bool writing;
     struct file_group
@@ -92,8 +98,10 @@ struct file_version *files_version_of_draft(struct node_files *files, struct rep
                                             bool unnamed);
 
 /* file_ahead.c */
-/* Any thread. A chunk of the content was read, and it was here: the swarm follows its reader. */
-void file_ahead_follow(struct node_file *file, const struct replica_content_id *content, uint32_t chunk);
+/* Any thread. Tells the swarm that chunks of a partial content were read to their ends. A fast sequential reader is
+ * reported in batches. */
+void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
+                       struct file_chunks chunks);
 /* Loop only. Somebody waits for [offset, end): if he reads in order, what is behind it is fetched, too. */
 void file_ahead_fetch(struct node_file *file, uint64_t offset, uint64_t end);
 

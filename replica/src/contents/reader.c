@@ -227,15 +227,24 @@ static int read_damaged(struct replica_contents_reader *reader, void *data, size
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
 
+static bool is_borrowed(const struct files_bytes *bytes, uint32_t first, uint32_t last)
+{
+    for (uint32_t chunk = first; chunk <= last; chunk++)
+        if (files_read_fd(bytes, chunk) != bytes->fd)
+            return true;
+    return false;
+}
+
 /* Of a content that is still arriving: what has arrived was verified then. It may go again while it is
  * read. */
 static int read_arrived(const struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset)
 {
+    const uint32_t first = (uint32_t)(offset / REPLICA_CHUNK_SIZE),
+                   last = (uint32_t)((offset + n - 1) / REPLICA_CHUNK_SIZE);
     struct files_bytes bytes;
     size_t got;
-    int rv = files_read_open(reader->files, &reader->id, (uint32_t)(offset / REPLICA_CHUNK_SIZE),
-                             (uint32_t)((offset + n - 1) / REPLICA_CHUNK_SIZE), &bytes);
-    if (rv == 0 && bytes.lent != NULL) /* … but not what is borrowed */
+    int rv = files_read_open(reader->files, &reader->id, first, last, &bytes);
+    if (rv == 0 && is_borrowed(&bytes, first, last)) /* … but not what is borrowed */
         rv = replica_contents_read(&reader->files->base, &reader->id, offset, data, n, &got);
     else if (rv == 0)
         rv = files_read_all(bytes.fd, data, n, offset);

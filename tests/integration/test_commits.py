@@ -241,12 +241,12 @@ class Majority(unittest.TestCase):
 class Views(unittest.TestCase):
     def test_a_large_draft_says_how_far_it_is(self):
         """Hashing is the node's own work, before anybody is asked: the client's patience must hear of it."""
-        size, block, told = remora.scale(64, 4096), os.urandom(1 << 20), []
+        size, block, told = remora.scale(64, 4096), os.urandom((1 << 20) - 1), []
         with remora.Cluster(1) as cluster, cluster[1].api() as api:
             api.call("volume.create", name="drafts")
             view = api.view("drafts")
-            for i in range(size):
-                api.call("fs.write", view=view, path="/big", offset=i << 20, data=block, create=True)
+            for i in range(size):  # No chunk is filled, so none is hashed before the commit.
+                api.call("fs.write", view=view, path="/big", offset=(i << 20) + 1, data=block, create=True)
             msgid = api.send("view.commit", view=view)
             while not told or told[-1][0] != 1:
                 api._receive()

@@ -124,9 +124,9 @@ def empty_cache(cluster):
     shutil.rmtree(cache.data)
 
 
-def read_cold(bench, name, goal, read):
+def read_cold(bench, name, goal, read, *arguments):
     size = bench.scaled(GIB)
-    with remora.Cluster(1) as cluster, bench.work(name, goal, size=size) as work:
+    with remora.Cluster(1, arguments=arguments) as cluster, bench.work(name, goal, size=size) as work:
         source, top = os.path.join(cluster.directory, "source"), os.path.join(cluster.directory, "mounted")
         cluster[1].cli("volume", "create", "v")
         cluster[1].cli("put", "v", make_file(source, size), "/f")
@@ -156,6 +156,12 @@ def map_mounted_cold(bench):
     read_cold(bench, "cold mmap of a mounted file, random order", Speed(0.7), touch_tensors)
 
 
+def cold_mounted_limited(bench):
+    """both of these from a peer that sends at most 300 MiB/s, so that the link is the bottleneck instead of the CPUs"""
+    read_cold(bench, "cold read of a mounted file, limited link", Speed(0.85), read_blocks, "--upload-limit", "300M")
+    read_cold(bench, "cold mmap of a mounted file, limited link", Speed(0.7), touch_tensors, "--upload-limit", "300M")
+
+
 def create_mounted(bench):
     """10,000 files of 4 KiB"""
     count = bench.scaled(10_000)
@@ -181,5 +187,5 @@ def walk_mounted(bench):
 
 
 ROWS = {"read-mounted": read_mounted, "write-mounted": write_mounted, "commit-mounted": commit_mounted,
-        "read-mounted-cold": read_mounted_cold, "map-mounted-cold": map_mounted_cold, "create-mounted": create_mounted,
-        "walk-mounted": walk_mounted}
+        "read-mounted-cold": read_mounted_cold, "map-mounted-cold": map_mounted_cold, "cold-mounted-limited": cold_mounted_limited,
+        "create-mounted": create_mounted, "walk-mounted": walk_mounted}

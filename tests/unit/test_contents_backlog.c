@@ -3,6 +3,7 @@
 #include "draft_fixture.h"
 
 #include "replica/contents_backlog.h"
+#include "replica/contents_derived.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -317,6 +318,30 @@ static void a_write_that_reaches_into_the_base_discards_hashes_too(void **state)
     assert_int_equal(commit(&subject).chunks_hashed, 2);
 }
 
+static void a_draft_over_a_remote_content_uses_its_hashes(void **state)
+{
+    struct fixture *fixture = *state;
+    struct subject subject = start(fixture, MEMORY_MAX);
+    const struct replica_content_id base = ingest(fixture->source, fixture->bytes, 4 * MIB);
+    struct replica_derived_request request = {0};
+    struct replica_content_id id, expected;
+    size_t n;
+    replica_draft_close(&subject.draft);
+    assert_int_equal(replica_contents_begin(fixture->contents, &base), 0);
+    assert_int_equal(transfer(fixture->source, fixture->contents, &base, piece(REPLICA_PIECE_PAGE, 0)), 0);
+    begin_over(&subject, &base);
+    write_range(&subject, 0, 2 * MIB, MIB);
+    assert_int_equal(hash_all(&subject), 2);
+    write_range(&subject, 10, 16, 16);
+    replica_draft_freeze(subject.draft);
+    assert_int_equal(replica_draft_read(subject.draft, fixture->bytes, 2 * MIB, 0, &n), 0);
+    replica_merkle_content(fixture->bytes, 4 * MIB, &expected);
+    assert_int_equal(replica_derived_make(subject.draft, &request, &id), 0);
+    assert_true(replica_content_id_equal(&id, &expected));
+    assert_int_equal(replica_contents_files_hashed(fixture->contents), 1);
+    replica_draft_close(&subject.draft);
+}
+
 static void overwrite_start(struct subject *subject)
 {
     write_range(subject, 0, 16, 16);
@@ -582,6 +607,7 @@ int main(void)
         FILES(a_restart_or_a_failed_sync_discards_all_hashes),
         FILES(chunks_appended_to_a_committed_file_are_hashed_early),
         FILES(a_write_that_reaches_into_the_base_discards_hashes_too),
+        FILES(a_draft_over_a_remote_content_uses_its_hashes),
         FILES(a_change_during_hashing_discards_the_result),
         FILES(a_late_hasher_does_not_replace_a_newer_one),
         cmocka_unit_test(random_changes_give_the_id_of_the_bytes),

@@ -303,6 +303,26 @@ static void a_mount_prefetches_for_a_sequential_reader(void **state)
     assert_true(event(bench, HAPPENING_WANT_RANGE, 1)->following > 0);
 }
 
+/* The first 40 chunks are present, and take 3 ms to read. */
+static void a_fast_reader_is_reported_in_batches(void **state)
+{
+    struct bench *bench = *state;
+    bool known;
+    begin_bench(bench);
+    for (uint32_t i = 0; i < 40; i++)
+        store_take(&bench->fan.nodes[1].store, 0,
+                   (struct replica_piece){.kind = REPLICA_PIECE_CHUNK, .index = i}, &known);
+    reader_init(&bench->fan, 1);
+    reader_go_on(&bench->fan, 1);
+    play(bench);
+    assert_int_equal(bench->events_n, 2 /* WAS_READ */ + 1 /* WANT_RANGE */);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(event(bench, HAPPENING_WAS_READ, i)->piece.index, 16 * i);
+        assert_int_equal(event(bench, HAPPENING_WAS_READ, i)->following, 15);
+    }
+    assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->piece.index, 40);
+}
+
 static void each_reader_has_its_own_order_of_tensors(void **state)
 {
     struct bench *bench = *state;
@@ -401,6 +421,7 @@ int main(void)
         BENCH_TEST(a_chunk_that_fails_is_an_event_of_its_own),
         BENCH_TEST(a_crash_ends_a_run_and_reports_what_was_written),
         BENCH_TEST(a_mount_prefetches_for_a_sequential_reader),
+        BENCH_TEST(a_fast_reader_is_reported_in_batches),
         BENCH_TEST(each_reader_has_its_own_order_of_tensors),
         BENCH_TEST(files_arrive_whole_in_every_read_order),
         BENCH_TEST(single_threads_are_charged_and_delay_the_transfer),

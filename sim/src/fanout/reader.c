@@ -1,12 +1,14 @@
 /* An application that reads the files while they arrive, at the rate of its link. It reads them one after the other, or
  * their tensors in a random order. The swarm gets the events that node/src/files issues for such reads: WANT_RANGE for a
- * missing chunk, and WAS_READ for a chunk that was present.
+ * missing chunk, and WAS_READ for a batch of chunks that were present.
  * A mount also prefetches for a sequential reader, with a second WANT_RANGE. */
 #include "fanout/inside.h"
 
 /* As in node/src/files/file_ahead.c. */
 #define AHEAD_CHUNKS    16
 #define IN_ORDER_CHUNKS 4
+#define REPORT_CHUNKS   16
+#define REPORT_MS       10
 
 /* TOKEN_AHEAD is followed by one token per further file. */
 enum { TOKEN_MISSING = 1, TOKEN_PRESENT, TOKEN_AHEAD };
@@ -14,6 +16,8 @@ enum { TOKEN_MISSING = 1, TOKEN_PRESENT, TOKEN_AHEAD };
 struct reader_file {
     uint32_t read_to; /* The chunk after the last one that was read. */
     bool prefetching;
+    uint32_t unreported; /* Chunks before read_to that the swarm has not been told of. */
+    uint64_t reported_ms;
 };
 
 static void shuffle_extents(struct fan *fan, struct reader *reader)
@@ -85,6 +89,32 @@ static void prefetch(struct fan *fan, uint32_t node, uint16_t number)
     tell_swarm(fan, node, number, first, end - first, (uint64_t)TOKEN_AHEAD + number);
 }
 
+static void report_reads(struct fan *fan, uint32_t node, uint16_t number)
+{
+    struct reader_file *state = &fan->nodes[node].reader.files[number];
+    if (state->unreported > 0)
+        tell_swarm(fan, node, number, state->read_to - state->unreported, state->unreported, TOKEN_PRESENT);
+    state->unreported = 0;
+}
+
+/* A batch is reported when it is full or old, or when the reader jumps. */
+static void note_read(struct fan *fan, uint32_t node, uint16_t number)
+{
+    const struct store_file *file = &fan->nodes[node].store.files[number];
+    struct reader *reader = &fan->nodes[node].reader;
+    struct reader_file *state = &reader->files[number];
+    uint64_t now_ms = fan->now_ns / NS_PER_MS;
+    if (file->present == file->chunks)
+        return;
+    if (reader->cursor != state->read_to)
+        report_reads(fan, node, number);
+    state->read_to = reader->cursor + 1;
+    if (++state->unreported >= REPORT_CHUNKS || now_ms >= state->reported_ms + REPORT_MS) {
+        report_reads(fan, node, number);
+        state->reported_ms = now_ms;
+    }
+}
+
 static void read_chunk(struct fan *fan, uint32_t node)
 {
     struct fan_node *self = &fan->nodes[node];
@@ -100,10 +130,8 @@ static void read_chunk(struct fan *fan, uint32_t node)
             prefetch(fan, node, number);
         return;
     }
-    if (file->present < file->chunks)
-        tell_swarm(fan, node, number, reader->cursor, 1, TOKEN_PRESENT);
+    note_read(fan, node, number);
     reader->reading = reader->started = true;
-    reader->files[number].read_to = reader->cursor + 1;
     happenings_push(
         &fan->queue,
         &(struct happening){.kind = HAPPENING_READ, .at_ns = fan->now_ns + (uint64_t)ns, .node = node});

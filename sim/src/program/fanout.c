@@ -175,7 +175,7 @@ int verb_fanout(int argc, char **argv)
          .max = 1000000},
         {.name = "--connections",
          .value = "N",
-         .help = "to one peer at most; 0: as a node chooses, from 4 to 16",
+         .help = "to one peer at most; 0: as a node chooses",
          .number = &connections,
          .max = GOSSIP_UPLOADS_MAX},
         {.name = "--window",

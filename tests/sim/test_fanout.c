@@ -306,6 +306,58 @@ static void readers_in_order_seldom_stand_still(void **state)
     assert_true(run_and_forget(&options).stalled_max < 0.16);
 }
 
+/* Fast links, with the measured CPU costs. The long cases are in tests/bench/fanout_rows.py. */
+
+#define GBIT ((uint64_t)125000000)
+
+static void one_reader_fills_a_link_of_100_gbit(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    fanout_options_default(&options);
+    options.nodes = 1;
+    options.size = 16384 * MIB;
+    options.rate = 100 * GBIT;
+    assert_true(run_and_forget(&options).last < 1.10);
+}
+
+/* Whether they want it whole or read it in order. */
+static void readers_fill_links_of_25_gbit_with_few_messages(void **state)
+{
+    (void)state;
+    for (int sequential = 0; sequential <= 1; sequential++) {
+        struct fanout_options options;
+        struct fanout_result result;
+        struct fanout_summary summary;
+        begin(&options);
+        options.size = 4096 * MIB;
+        options.rate = 25 * GBIT;
+        options.sequential = sequential;
+        summary = run(&options, &result);
+        assert_true(summary.last < (sequential ? 1.35 : 1.15));
+        assert_true(summary.duplicate < 0.01);
+        assert_true(result.messages < 2 /* per chunk */ * options.nodes * (options.size / MIB));
+        fanout_result_close(&result);
+    }
+}
+
+static void a_long_link_between_zones_is_filled(void **state)
+{
+    struct fanout_options options;
+    struct fanout_summary summary;
+    (void)state;
+    fanout_options_default(&options);
+    options.nodes = 7;
+    options.size = 16384 * MIB;
+    options.rate = 25 * GBIT;
+    options.zones = 2;
+    options.zone_rate = 10 * GBIT;
+    options.zone_latency_us = 25000; /* one way */
+    summary = run_and_forget(&options);
+    assert_true(summary.last < 1.25);
+    assert_true(summary.zone < 1.1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +377,9 @@ int main(void)
         cmocka_unit_test(readers_share_the_links_between_zones),
         cmocka_unit_test(slow_receivers_hold_up_no_zone),
         cmocka_unit_test(readers_in_order_seldom_stand_still),
+        cmocka_unit_test(one_reader_fills_a_link_of_100_gbit),
+        cmocka_unit_test(readers_fill_links_of_25_gbit_with_few_messages),
+        cmocka_unit_test(a_long_link_between_zones_is_filled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,13 +21,15 @@
 uint32_t gossip_swarm_narrow_chunks(uint64_t space);
 
 struct gossip_swarm_options {
-    uint32_t upload_slots; /* pieces being sent at once; 10 */
+    uint32_t upload_slots; /* pieces or runs being sent at once, before a fast link adds more; 10 */
     uint32_t outstanding;  /* pieces asked of one source at once; 8 (one is 1.96 of the bound, eight 1.06) */
-    uint64_t credit_bytes; /* outstanding bytes over all fetches; 64 MiB: bounds the shell's buffers */
+    uint64_t
+        credit_bytes; /* outstanding bytes outside turns, over all fetches; 64 MiB: bounds the shell's buffers */
     uint32_t request_ms_min; /* least deadline of a request; 2000 */
     uint32_t stalled_ms;     /* without any progress: a visible state; 10000 */
     uint32_t search_ms;      /* between searches for holders; 1000, backing off to 10000 */
-    bool turns; /* gives and takes turns; false: as the first versions did, which know none; true */
+    bool
+        turns; /* gives and takes turns and runs; false: behaves as older versions do towards this one; true */
 };
 void gossip_swarm_options_default(struct gossip_swarm_options *options);
 
@@ -70,7 +72,7 @@ enum gossip_swarm_event_kind {
     GOSSIP_SWARM_EVENT_WANT, /* volume, content, source (may be zero), token (0: none) → whole content; answers token when filled:
                                     0, ABSENT (all holders that could be reached say nobody has it), UNAVAILABLE (could not reach them), NOSPACE */
     GOSSIP_SWARM_EVENT_WANT_RANGE, /* as WANT, for chunks [first, first + count): ahead of everything else, in order */
-    GOSSIP_SWARM_EVENT_WAS_READ, /* volume, content, first, count (1), token → 0, at once: somebody has read that chunk, which was here. What
+    GOSSIP_SWARM_EVENT_WAS_READ, /* volume, content, first, count, token → 0, at once: somebody has read these chunks, which were here. What
                                     follows is brought to whoever reads in order */
     GOSSIP_SWARM_EVENT_UNWANT, /* one WANT of content without token is taken back; the last one ends the fetch (what was fetched stays) */
     GOSSIP_SWARM_EVENT_CANCEL, /* the caller of token has gone */

@@ -149,18 +149,20 @@ struct swarm_holder {
     uint64_t *bits;   /* PARTIAL: chunks it has; NULL: none */
     uint32_t present; /* … and how many these are */
     uint16_t volume;
-    uint8_t state;   /* enum swarm_holding */
-    uint32_t ids;    /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
-    bool connected;  /* each has told the other what it has */
-    bool opened;     /* this node asked for that */
-    bool connecting; /* a CONNECT is unanswered */
-    bool rotten;     /* a chunk of its was wrong: that may have been its disk */
-    bool turns;      /* it gives turns: chunks are asked for when it says so */
-    bool fetches;    /* it takes part in fetching the content, too */
-    bool told;       /* … and was told that this node does */
-    bool wished;     /* it knows that this node would take chunks */
-    bool far;        /* it is in another zone */
-    bool gave_ids;   /* of a page, in this fetch */
+    uint8_t state;    /* enum swarm_holding */
+    uint32_t ids;     /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
+    bool connected;   /* each has told the other what it has */
+    bool opened;      /* this node asked for that */
+    bool connecting;  /* a CONNECT is unanswered */
+    bool rotten;      /* a chunk of its was wrong: that may have been its disk */
+    bool turns;       /* it gives turns: chunks are asked for when it says so */
+    bool fetches;     /* it takes part in fetching the content, too */
+    bool told;        /* … and was told that this node does */
+    bool wished;      /* it knows that this node would take chunks */
+    bool told_urgent; /* it was told that a reader waits */
+    bool answers;     /* the next ASK is the answer to its TURN */
+    bool far;         /* it is in another zone */
+    bool gave_ids;    /* of a page, in this fetch */
     uint64_t zone;
     uint64_t wished_ms;
     uint64_t heard_ms; /* when it last told what it has */
@@ -178,6 +180,7 @@ struct swarm_wish {
     struct replica_content_id content;
     bool far;              /* its receiver is in another zone */
     bool silent;           /* not counted among those who wait */
+    bool is_urgent;        /* a reader waits for the content */
     uint32_t run;          /* the length of the runs that the receiver wants */
     uint32_t given;        /* runs that it may ask for now; 0: it is not its turn */
     uint32_t first, named; /* the chunks that were named with the turn */
@@ -253,8 +256,8 @@ struct swarm_large {
     bool hurried;      /* nothing comes: it asks other zones for all that is missing */
     /* The chunks in flight to this node, in multiples of those on a slow link. Distances in chunks grow with it. */
     uint32_t scale;
-    uint32_t jumps;          /* times that a reader waited for a chunk before the previous one */
-    uint32_t missed_at;      /* the chunk that a reader waited for last */
+    bool is_read_all_over;   /* a reader reads it out of order, and gets all of it */
+    uint32_t last_read;      /* the chunk that any reader read, or waited for, last */
     uint32_t read_at;        /* the chunk that a reader asked for last */
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
     uint64_t slow_until_ms;  /* all that he gets beforehand was here lately: he reads slower than it comes */
@@ -314,9 +317,10 @@ struct swarm_item {
     struct replica_content_id content;
     uint8_t kind;
     uint32_t index, following;
-    uint32_t run; /* ASK: the length of the runs that the receiver wants next; 0: it did not say */
-    bool is_last; /* ASK: the receiver withdraws its wish */
-    bool turn;    /* asked for in a turn */
+    uint32_t run;   /* ASK: the length of the runs that the receiver wants next; 0: it withdraws its wish */
+    bool is_urgent; /* ASK: a reader waits for the content */
+    bool answers;   /* ASK: it is the answer to a TURN */
+    bool turn;      /* asked for in a turn */
     int code;
 };
 
@@ -359,6 +363,13 @@ struct swarm_lag {
     bool slow;         /* late_n has been at LATE_MAX, and not at 0 since */
 };
 
+/* Recent jumps back by readers of one volume (swarm_reader.c). */
+struct swarm_jumps {
+    uint16_t volume;
+    uint32_t n;
+    uint64_t until_ms;
+};
+
 struct gossip_swarm {
     struct gossip_swarm_options options;
     struct gossip_swarm_directory directory;
@@ -376,7 +387,9 @@ struct gossip_swarm {
 
     uint64_t credit_used;
     uint64_t wanted_chunks; /* the length of all large contents that are being fetched */
+    uint64_t job_chunks;    /* its greatest value since it was 0 */
     struct swarm_lag lag;
+    struct swarm_jumps jumps;
     struct swarm_pace taking[2];             /* runs asked for in turns: of this zone, of others */
     struct swarm_link dirty, active, unused; /* peers */
     struct swarm_link dry, searching[SWARM_SEARCH_LEVELS], scanning, telling; /* fetches */
@@ -421,15 +434,9 @@ bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetc
                        const struct replica_id *volume);
 bool swarm_fetch_whole(
     const struct swarm_fetch *fetch); /* somebody wants more than ranges, or reads all over it */
-/* A reader waits for a chunk of it, or has read one lately. */
-bool swarm_fetch_is_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Somebody wants it whole, or reads it in order, and so will want it whole in the end; and this node's link is no slower than
  * others'. They count on what comes here. */
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
-/* Up to where a reader gets chunks beforehand, from read_at on; 0: nobody reads in order. */
-uint32_t swarm_fetch_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
-/* Somebody reads in order, and all that he gets beforehand is here: nothing is to be fetched until he goes on. */
-bool swarm_fetch_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch); /* present */
 void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                          struct gossip_update *update);
@@ -442,6 +449,19 @@ void swarm_fetch_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                   struct gossip_update *update); /* true: it is gone */
+
+/* swarm_reader.c: what is prefetched for readers */
+/* A reader waits for that chunk, or has read it. */
+void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk, bool waits);
+bool swarm_reader_is_in_order(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* The fetch goes on for a reader, although nobody may be waiting. */
+bool swarm_reader_keeps(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* A reader needs particular chunks soon. */
+bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* The end of the prefetch window, which begins at read_at; 0: nobody reads in order. */
+uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* The whole window is here, so nothing is fetched until the reader goes on. */
+bool swarm_reader_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
 /* swarm_arrival.c: what is here of it */
 void swarm_arrival_scan_some(struct gossip_swarm *swarm, struct gossip_update *update);
@@ -582,8 +602,9 @@ int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *messa
                   struct gossip_update *update);
 void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
                         struct gossip_update *update);
-void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, const struct replica_id *volume,
-                     const struct replica_content_id *content, uint32_t chunks, struct gossip_update *update);
+void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update);
+void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
+                        const struct replica_content_id *content, struct gossip_update *update);
 void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
                      struct gossip_update *update);
 void swarm_send_asks(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update);
@@ -659,8 +680,9 @@ static inline uint32_t swarm_smooth(uint32_t smoothed, uint64_t took_ms)
     return smoothed == 0 ? (uint32_t)took_ms + 1 : (uint32_t)((7 * (uint64_t)smoothed + took_ms) / 8) + 1;
 }
 
-/* swarm_turn.c: whose turn it is */
-void swarm_turn_pass_slow(struct gossip_swarm *swarm);
+/* swarm_wish.c: a receiver's side of turns */
+/* The holder knows all that a new wish would tell it. */
+bool swarm_wish_stands(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update);
 /* What a TURN says. */
 struct swarm_turn {
@@ -669,11 +691,14 @@ struct swarm_turn {
     uint32_t first;     /* the best chunk to begin with */
     uint32_t usual_ms;  /* the time that the holder's runs take for each chunk; 0: not known */
 };
-void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from, const struct swarm_turn *turn,
-                struct gossip_update *update);
+void swarm_wish_on_turn(struct gossip_swarm *swarm, const struct replica_id *from,
+                        const struct swarm_turn *turn, struct gossip_update *update);
+
+/* swarm_turn.c: whose turn it is */
+void swarm_turn_pass_slow(struct gossip_swarm *swarm);
+/* wanted: its volume, content, run and is_urgent. */
 void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principal *from,
-                        const struct replica_id *volume, const struct replica_content_id *content,
-                        uint32_t chunks, struct gossip_update *update);
+                        const struct swarm_item *wanted, struct gossip_update *update);
 /* The peer requests that item, in a turn or not. Returns how many runs it was given. */
 uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item);
 /* A receiver told that it has a chunk: what was given to it of that has arrived. */
@@ -718,6 +743,9 @@ size_t swarm_ledger_others(struct gossip_swarm *swarm, const struct replica_cont
                            const struct replica_id *asker, struct replica_id ret[SWARM_OTHERS_MAX]);
 uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
                            uint32_t runs, uint32_t run, uint32_t *ret_first);
+/* Of several contents that one receiver wishes for, the one with the lowest rank is given first. */
+uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
+                           bool far);
 /* They were given, or not after all. */
 void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
                        uint32_t first, uint32_t n, bool given);

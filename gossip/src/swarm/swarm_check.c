@@ -96,6 +96,7 @@ static void count_of_peer(const struct swarm_peer *peer, struct passing *passing
         passing->giving[wish->far] += wish->given;
         passing->giving_far += wish->far ? wish->given : 0;
     }
+    count_uploads(&peer->queue, passing);
 }
 
 static void check_passing(const struct gossip_swarm *swarm, struct passing passing)

@@ -7,10 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Jumps back by more than a kernel's read-ahead reorders, after which a reader no longer counts as moving forward. */
-#define JUMPS_MIN   2
-#define JUMP_CHUNKS 16
-
 static uint64_t content_hash(const struct replica_content_id *content)
 {
     return replica_u64_decode(content->root); /* a hash already */
@@ -44,17 +40,9 @@ bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetc
     return false;
 }
 
-/* A reader jumps back and forth, and has read a good part of the content, as a program does that loads the tensors of a
- * mapped file. It will probably read the rest, too. A scan of a few columns only moves forward. */
-static bool is_read_all_over(const struct swarm_large *large)
-{
-    return large != NULL && large->narrow == NULL && large->jumps >= JUMPS_MIN &&
-           large->present >= SWARM_AHEAD_FACTOR && large->present * SWARM_AHEAD_FACTOR >= large->chunks;
-}
-
 bool swarm_fetch_whole(const struct swarm_fetch *fetch)
 {
-    if (fetch->wants > 0 || is_read_all_over(fetch->large))
+    if (fetch->wants > 0 || (fetch->large != NULL && fetch->large->is_read_all_over))
         return true;
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
         if (!SWARM_ITEM(link, struct swarm_waiter, in_fetch)->range)
@@ -62,64 +50,13 @@ bool swarm_fetch_whole(const struct swarm_fetch *fetch)
     return false;
 }
 
-/* Whoever begins with the first chunk, or has the one before, is taken to read to the end. He is still there while he waits,
- * however long that takes. */
-static bool is_read_in_order(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
-{
-    const struct swarm_large *large = fetch->large;
-    return large != NULL && (swarm_fetch_is_urgent(fetch) || swarm->now_ms < large->reads_until_ms) &&
-           (large->read_at == 0 || swarm_bit(large->have, large->read_at - 1));
-}
-
 /* Not if what was read goes again: others could not rely on it. Nor if the reader is slower than the links: others would wait for
  * chunks that come to this node only when he gets to them. */
-bool swarm_fetch_is_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
-{
-    return swarm_fetch_is_urgent(fetch) ||
-           (fetch->large != NULL && swarm->now_ms < fetch->large->reads_until_ms);
-}
-
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     return !swarm->lag.slow && (fetch->large == NULL || fetch->large->narrow == NULL) &&
            (swarm_fetch_whole(fetch) ||
-            (is_read_in_order(swarm, fetch) && swarm->now_ms >= fetch->large->slow_until_ms));
-}
-
-/* The chunks before `end` that are present without a gap, up to about `most`. */
-static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint32_t most)
-{
-    uint32_t n = 0;
-    while (n < end && n < most && swarm_bit(large->have, end - n - 1))
-        n += (end - n) % 64 == 0 && large->have[(end - n) / 64 - 1] == UINT64_MAX ? 64 : 1;
-    return n < most ? n : most;
-}
-
-/* A few times as far as the reader has come. Readers in a larger swarm are further behind its front. */
-uint32_t swarm_fetch_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
-{
-    const struct swarm_large *large = fetch->large;
-    uint32_t n, most;
-    if (!is_read_in_order(swarm, fetch) || is_read_all_over(large))
-        return 0;
-    most = SWARM_AHEAD_MAX * large->scale *
-           (fetch->holders_n < SWARM_DEGREE ? fetch->holders_n : SWARM_DEGREE) / SWARM_DEGREE;
-    n = SWARM_AHEAD_FACTOR *
-        count_before(large, large->read_at,
-                     (most > SWARM_AHEAD_MAX ? most : SWARM_AHEAD_MAX) / SWARM_AHEAD_FACTOR);
-    while (n > 1 && large->narrow != NULL && !swarm_narrow_takes(large->narrow->space, n))
-        n /= 2;
-    return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
-}
-
-bool swarm_fetch_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
-{
-    uint32_t ahead_to = swarm_fetch_ahead_to(swarm, fetch);
-    if (swarm_fetch_whole(fetch) || !swarm_link_alone(&fetch->waiters) || !is_read_in_order(swarm, fetch))
-        return false;
-    return ahead_to <= fetch->large->read_at ||
-           count_before(fetch->large, ahead_to, ahead_to - fetch->large->read_at) ==
-               ahead_to - fetch->large->read_at;
+            (swarm_reader_is_in_order(swarm, fetch) && swarm->now_ms >= fetch->large->slow_until_ms));
 }
 
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch)
@@ -200,8 +137,13 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
         free(fetch);
         return NULL;
     }
-    if (fetch->large != NULL)
-        swarm->wanted_chunks += fetch->large->chunks;
+    if (fetch->large == NULL)
+        return fetch;
+    if (swarm->wanted_chunks == 0)
+        swarm->job_chunks = 0;
+    swarm->wanted_chunks += fetch->large->chunks;
+    if (swarm->job_chunks < swarm->wanted_chunks)
+        swarm->job_chunks = swarm->wanted_chunks;
     return fetch;
 }
 
@@ -244,8 +186,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                   struct gossip_update *update)
 {
-    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || is_read_in_order(swarm, fetch) ||
-        (is_read_all_over(fetch->large) && swarm_fetch_is_read(swarm, fetch)))
+    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || swarm_reader_keeps(swarm, fetch))
         return false;
     if (fetch->large != NULL)
         swarm_news_tell_rest(swarm, fetch, update);
@@ -273,24 +214,6 @@ static void insert_waiter(struct swarm_fetch *fetch, struct swarm_waiter *waiter
     swarm_link_append(waiter->range ? at : &fetch->waiters, &waiter->in_fetch);
 }
 
-/* Of several readers the one is followed who reads in order; and who only tells that he has read what is here does not take the
- * place of one who is further. Otherwise others would hear again and again that this node takes part, and that it does not. */
-static void follow_reader(const struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk,
-                          bool waits)
-{
-    struct swarm_large *large = fetch->large;
-    bool in_order = chunk == 0 || swarm_bit(large->have, chunk - 1);
-    if (waits) {
-        large->jumps += chunk + JUMP_CHUNKS <= large->missed_at;
-        large->missed_at = chunk;
-    }
-    if (!is_read_all_over(large) && is_read_in_order(swarm, fetch) &&
-        (!in_order || (!waits && chunk < large->read_at)))
-        return;
-    large->read_at = chunk;
-    large->reads_until_ms = swarm->now_ms + SWARM_READER_MS;
-}
-
 /* What follows is brought, if he reads in order. */
 static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                       const struct gossip_swarm_event *event, struct gossip_update *update)
@@ -298,7 +221,7 @@ static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (fetch->large != NULL && event->count > 0) {
         const uint32_t rest = fetch->large->chunks - event->first,
                        n = event->count < rest ? event->count : rest;
-        follow_reader(swarm, fetch, event->first + n - 1, false);
+        swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
         for (uint32_t i = 0; i < n; i++)
             swarm_narrow_was_read(fetch->large, event->first + i);
     }
@@ -329,7 +252,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (waiter->range) {
         assert(waiter->cursor < waiter->end);
         if (!event->is_exact)
-            follow_reader(swarm, fetch, waiter->cursor, true);
+            swarm_reader_follow(swarm, fetch, waiter->cursor, true);
         waiter->patient = fetch->large->narrow == NULL && fetch->wants == 0 &&
                           swarm_narrow_takes(event->space, event->count);
         swarm_narrow_wanted(fetch->large, waiter->cursor, waiter->end);

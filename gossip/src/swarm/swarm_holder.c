@@ -579,8 +579,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     swarm_zone_tell(swarm, fetch, update);
     if (!asked && is_queued(fetch))
         return;
-    if (swarm_fetch_is_ahead(swarm, fetch)) {
-        if (swarm_fetch_ahead_to(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
+    if (swarm_reader_is_ahead(swarm, fetch)) {
+        if (swarm_reader_ahead_to(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
             large->slow_until_ms = swarm->now_ms + SWARM_READER_MS;
         swarm_holder_look_later(swarm, fetch);
         return;

@@ -15,11 +15,16 @@
 #define IDS_AT_ONCE 16
 #define WAVE_MS     60000 /* who asks after such a pause belongs to others than those before */
 
+/* A content that has waited this long for others is given a run, so that its fetch makes progress. */
+#define STARVED_MS 2000
+
 struct round {
     uint64_t
         *given; /* a bit for each chunk that was requested, or is named in an open turn; NULL: none yet */
-    uint64_t *asked; /* those that were requested; in the same allocation */
-    uint32_t low;    /* all before were given */
+    uint64_t *asked;   /* those that were requested; in the same allocation */
+    uint32_t low;      /* all before were given */
+    bool repeats;      /* an earlier round has given every chunk to this wave of receivers */
+    uint64_t named_ms; /* when chunks were named last */
 };
 
 struct swarm_ledger {
@@ -110,8 +115,10 @@ void swarm_ledger_remember(struct gossip_swarm *swarm, const struct replica_cont
         return;
     swarm_link_remove(&ledger->used);
     swarm_link_append(&swarm->ledgers_used, &ledger->used);
-    if (swarm->now_ms >= ledger->asked_ms + WAVE_MS)
+    if (swarm->now_ms >= ledger->asked_ms + WAVE_MS) {
         ledger->asked = 0;
+        ledger->rounds[0].repeats = ledger->rounds[1].repeats = false;
+    }
     ledger->asked_ms = swarm->now_ms;
     while (place < ledger->n && !replica_id_equal(&ledger->stores[place], store))
         place++;
@@ -200,6 +207,7 @@ static bool begin_round(const struct gossip_swarm *swarm, struct swarm_ledger *l
     memset(round->given, 0,
            2 * swarm_bit_words(replica_merkle_chunks(ledger->content.length)) * sizeof(uint64_t));
     round->low = 0;
+    round->repeats = true;
     return true;
 }
 
@@ -219,12 +227,27 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
     if (!seek(round, chunks) && !begin_round(swarm, ledger, far))
         return 0;
     *ret_first = round->low;
+    round->named_ms = swarm->now_ms;
     for (;
          taken < runs * run - *ret_first % run && round->low < chunks && !swarm_bit(round->given, round->low);
          taken++)
         swarm_bit_set(round->given, round->low++, true);
     assert(taken > 0); /* 0 would mean that all are on their way */
     return taken;
+}
+
+/* Chunks that no receiver has come before repetitions, and the content with the fewest of them comes first. */
+uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
+                           bool far)
+{
+    const struct swarm_ledger *ledger = find_ledger(swarm, content);
+    const struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
+    const uint32_t chunks = replica_merkle_chunks(content->length);
+    if (round == NULL || swarm->now_ms >= round->named_ms + STARVED_MS)
+        return 1;
+    if (round->low >= chunks)
+        return UINT64_MAX;
+    return ((uint64_t)round->repeats << 32) + 1 + chunks - round->low;
 }
 
 /* Naming others */

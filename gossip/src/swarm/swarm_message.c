@@ -6,18 +6,19 @@
  *                                                   the answer; stores: others that fetch or have it. Unasked: so
  *                                                   much is left, as others needed the space
  *   HAVE     [content, whole, [chunk…], ids]        what arrived since, to those connected
- *   ASK      [[volume, content, [piece…], following, run, news]…]
+ *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent]…]
  *                                                   bytes, please: over the bulk or the data channel. following: a
- *                                                   byte for each piece, the further chunks of its run
+ *                                                   byte for each piece, the further chunks of its run. answers: it
+ *                                                   answers a TURN. run: as in WISH
  *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it
  *   CANCEL   [[content, piece]…]                    no longer needed
- *   WISH     [volume, content, run, news]           "I would take runs of this length"; 0: "give me no turns"
+ *   WISH     [volume, content, run, news, urgent]   "I would take runs of this length"; 0: "give me no turns"
  *   TURN     [content, runs, first, usual, run, news]
  *                                                   "ASK now for so many runs of at most this length; best from the
  *                                                   first on": answered by ASK or WISH; usual: ms for each chunk
  *
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
- * News are the chunks of a HAVE. Older nodes leave out the last three fields of an ASK.
+ * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last five fields of an ASK.
  * Ids: of so many pages, from the first on, the sender has the ids of all chunks, and gives them to others.
  * A bitmap has chunk i in byte i / 8, bit i % 8, and ends where only zeros follow. */
 #include "swarm/swarm.h"
@@ -247,13 +248,15 @@ static void read_following(struct replica_pack_reader *reader, struct swarm_item
     const uint8_t *following;
     size_t size;
     uint64_t run = 0;
+    bool answers = false;
     replica_pack_read_bin(reader, n, &following, &size);
+    replica_pack_read_bool(reader, &answers);
     replica_pack_read_uint(reader, GOSSIP_RUN_MAX, &run);
     reader->failed = reader->failed || size != n;
     for (size_t i = 0; i < n && !reader->failed; i++) {
         items[i].following = following[i];
         items[i].run = (uint32_t)run;
-        items[i].is_last = run == 0;
+        items[i].answers = answers;
         reader->failed = following[i] > 0 &&
                          (following[i] >= GOSSIP_RUN_MAX || items[i].kind != REPLICA_PIECE_CHUNK ||
                           items[i].index + following[i] >= replica_merkle_chunks(items[i].content.length));
@@ -277,13 +280,16 @@ static size_t read_asks(struct gossip_swarm *swarm, struct replica_pack_reader *
             read_piece(reader, &item);
             swarm->items[items++] = item;
         }
-        if (fields >= 6) {
+        if (fields >= 8) {
             read_following(reader, &swarm->items[items - n], n);
             read_news(reader, true, &item.content, &news);
+            replica_pack_read_bool(reader, &item.is_urgent);
+            for (size_t j = items - n; j < items; j++)
+                swarm->items[j].is_urgent = item.is_urgent;
             if (from != NULL && news.n > 0)
                 take_news(swarm, from, &item.content, &news);
         }
-        skip_fields(reader, fields, fields >= 6 ? 6 : 3);
+        skip_fields(reader, fields, fields >= 8 ? 8 : 3);
     }
     return items;
 }
@@ -353,21 +359,21 @@ static int on_cancel(struct gossip_swarm *swarm, const struct gossip_principal *
 static int on_wish(struct gossip_swarm *swarm, const struct gossip_principal *from,
                    struct replica_pack_reader *reader, struct gossip_update *update)
 {
-    struct replica_id volume;
-    struct replica_content_id content;
+    struct swarm_item wanted = {.is_urgent = false};
     struct news news;
-    uint64_t chunks;
     size_t fields = begin_fields(reader, 3);
-    replica_pack_read_id(reader, &volume);
-    replica_pack_read_content_id(reader, &content);
-    replica_pack_read_uint(reader, GOSSIP_RUN_MAX, &chunks);
-    read_news(reader, fields > 3, &content, &news);
-    skip_fields(reader, fields, 4);
+    replica_pack_read_id(reader, &wanted.volume);
+    replica_pack_read_content_id(reader, &wanted.content);
+    wanted.run = (uint32_t)read_later_field(reader, fields, 2, GOSSIP_RUN_MAX);
+    read_news(reader, fields > 3, &wanted.content, &news);
+    if (fields > 4)
+        replica_pack_read_bool(reader, &wanted.is_urgent);
+    skip_fields(reader, fields, 5);
     if (replica_pack_reader_finish(reader) != 0)
         return REPLICA_E_MALFORMED;
     if (news.n > 0)
-        take_news(swarm, &from->store, &content, &news);
-    swarm_turn_on_wish(swarm, from, &volume, &content, (uint32_t)chunks, update);
+        take_news(swarm, &from->store, &wanted.content, &news);
+    swarm_turn_on_wish(swarm, from, &wanted, update);
     return 0;
 }
 
@@ -389,7 +395,7 @@ static int on_turn(struct gossip_swarm *swarm, const struct gossip_principal *fr
     swarm_peer_heard(swarm, &from->store);
     if (news.n > 0)
         take_news(swarm, &from->store, &turn.content, &news);
-    swarm_turn(swarm, &from->store, &turn, update);
+    swarm_wish_on_turn(swarm, &from->store, &turn, update);
     return 0;
 }
 

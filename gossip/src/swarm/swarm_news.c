@@ -87,7 +87,7 @@ static bool can_wait(const struct gossip_swarm *swarm, const struct swarm_holder
     const struct swarm_fetch *fetch = holder->fetch;
     uint32_t untold;
     if (!holder->turns || holder->far || holder->state != SWARM_PARTIAL || holder->bits == NULL ||
-        swarm_fetch_is_read(swarm, fetch))
+        swarm_reader_is_particular(swarm, fetch))
         return false;
     if (holder->ids_told < fetch->large->ids_low || is_full(fetch->large) ||
         swarm->now_ms >= holder->news_ms + (uint64_t)IDLE_NEWS_CHUNKS * swarm->taking[0].ms)

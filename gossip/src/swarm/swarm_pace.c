@@ -13,11 +13,14 @@
  * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
 #define LONG_AT_ONCE 6
 #define LONG_SIZE    (512 * REPLICA_CHUNK_SIZE)
-/* The time that one connection needs for a chunk, without the round trip. It allows for a slow core. */
-#define CHUNK_MS 2
-/* A run takes at least this long, so that its messages cost little, and this many round trips, which it waits for. */
-#define RUN_MS_MIN      24
+/* Twice the time that one connection needs for a chunk. While connections limit the rate, their number thus doubles. */
+#define CHUNK_MS 4
+/* A node takes about this many runs per second at most, so that their messages leave its single threads mostly idle. */
+#define RUNS_PER_S 700
+/* A run takes at least this many round trips, because its place is idle for two of them. */
 #define RUN_ROUND_TRIPS 16
+/* A longer round trip is the sign of a full queue, not of a long link. */
+#define ROUND_TRIP_MS_MAX 200
 /* A run takes no longer than this, which is far from any deadline. */
 #define RUN_MS_MAX 500
 /* A swarm with fewer sources than this has as many hops. */
@@ -47,7 +50,8 @@ void swarm_pace_answered(struct swarm_peer *peer, uint64_t took_ms)
 /* The rate is all that was delivered while this run was in flight, as in BBR. So idle periods do not lower it. */
 void swarm_pace_note(struct swarm_pace *pace, const struct swarm_sample *sample)
 {
-    const uint32_t round_trip_ms = (uint32_t)clamp(sample->peer->round_trip_ms, 0, sample->took_ms);
+    const uint32_t round_trip_ms =
+        (uint32_t)clamp(sample->peer->round_trip_ms, 0, clamp(sample->took_ms, 0, ROUND_TRIP_MS_MAX));
     uint64_t rate;
     if (sample->content->length >= LONG_SIZE)
         pace->long_left = SWARM_PACE_MAX;
@@ -125,15 +129,18 @@ static uint32_t count_sources(const struct swarm_fetch *fetch)
 }
 
 /* The data in flight is a smaller share of the job in a larger swarm, which has more hops. With one source nothing
- * is passed on, and runs only shrink towards the end, so that the connections finish together. */
+ * is passed on, and runs are only shorter at the beginning, while the rate is being measured, and at the
+ * end, so that the connections finish together. */
 static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far)
 {
     const struct swarm_pace *pace = &swarm->taking[far];
     const uint64_t sources = count_sources(fetch), waits_ms = (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms;
-    const uint64_t in_flight = sources == 1 ? (swarm->wanted_chunks - fetch->large->present) / 2
-                                            : swarm->wanted_chunks / (sources * sources);
-    uint64_t chunks = clamp(in_flight / swarm_pace_at_once(pace), chunks_within(pace, RUN_MS_MIN + waits_ms),
-                            chunks_within(pace, RUN_MS_MAX + waits_ms));
+    const uint64_t in_flight =
+        sources == 1 ? clamp((swarm->wanted_chunks - fetch->large->present) / 2, 0, pace->delivered)
+                     : swarm->job_chunks / (sources * sources);
+    uint64_t chunks =
+        clamp(in_flight / swarm_pace_at_once(pace), pace->rate / RUNS_PER_S + chunks_within(pace, waits_ms),
+              chunks_within(pace, RUN_MS_MAX + waits_ms));
     if (fetch->large->narrow != NULL)
         chunks = clamp(chunks, 0,
                        gossip_swarm_narrow_chunks(fetch->large->narrow->space) / swarm_pace_at_once(pace));
@@ -230,5 +237,6 @@ bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_ho
     if (!swarm_pace_may_take(swarm, holder))
         return false;
     return !swarm_holder_is_neighbour(holder) || fetch->requests_n == 0 ||
-           swarm_fetch_is_read(swarm, fetch) || is_behind(swarm, fetch) || !has_wished_enough(swarm, fetch);
+           swarm_reader_is_particular(swarm, fetch) || is_behind(swarm, fetch) ||
+           !has_wished_enough(swarm, fetch);
 }

@@ -168,7 +168,7 @@ static bool find_reader(const struct gossip_swarm *swarm, const struct swarm_fet
                         uint32_t *ret_end, bool *ret_starved)
 {
     const struct swarm_large *large = fetch->large;
-    uint32_t ahead_to = swarm_fetch_ahead_to(swarm, fetch);
+    uint32_t ahead_to = swarm_reader_ahead_to(swarm, fetch);
     uint64_t patience_ms = (uint64_t)SWARM_PATIENCE * swarm->taking[swarm->taking[0].ms == 0].ms;
     *ret_low = UINT32_MAX;
     *ret_end = 0;
@@ -286,7 +286,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
 {
     const struct swarm_large *large = holder->fetch->large;
     const uint32_t due = DUE_CHUNKS * large->scale;
-    uint32_t low, end, among, chunk;
+    uint32_t low, end, limit, among, chunk;
     uint64_t awaited;
     bool starved;
     if (!find_reader(swarm, holder->fetch, &low, &end, &starved))
@@ -294,9 +294,10 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
     for (uint32_t page = low / REPLICA_PAGE_CHUNKS; page * REPLICA_PAGE_CHUNKS < end; page++)
         if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_run))
             return true;
+    limit = swarm_fetch_whole(holder->fetch) ? large->chunks : end; /* of the run */
     awaited = !starved ? 0 : holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64);
     if ((awaited >> low % 64 & 1) != 0) {
-        *ret_run = run_around(low, awaited & swarm_bit_range(low / 64, low, end), length);
+        *ret_run = run_around(low, awaited & swarm_bit_range(low / 64, low, limit), length);
         return true;
     }
     among = leaves_the_choice(holder, low, end, from) ? count_spread(holder->fetch, end - low) : 0;
@@ -307,7 +308,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
           pick_first(swarm, holder, low, end - low > due ? low + due : end, &chunk)) &&
         !pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &chunk))
         return false;
-    *ret_run = useful_run(swarm, holder, chunk, low, end, length);
+    *ret_run = useful_run(swarm, holder, chunk, low, limit, length);
     return true;
 }
 

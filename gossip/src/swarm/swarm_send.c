@@ -113,14 +113,34 @@ void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *hold
     send(swarm, &holder->peer->store, SWARM_HAVE, update);
 }
 
-void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, const struct replica_id *volume,
-                     const struct replica_content_id *content, uint32_t chunks, struct gossip_update *update)
+/* The fields that WISH and ASK end with: the run length, the news, and whether a reader waits. */
+static void pack_wish(struct gossip_swarm *swarm, struct swarm_holder *holder)
+{
+    holder->told_urgent = swarm_fetch_is_urgent(holder->fetch);
+    replica_pack_uint(&swarm->payload, holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0);
+    swarm_news_pack(swarm, &holder->peer->store, &holder->fetch->content);
+    replica_pack_bool(&swarm->payload, holder->told_urgent);
+}
+
+void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
+{
+    replica_buffer_clear(&swarm->payload);
+    replica_pack_array(&swarm->payload, 5);
+    replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
+    replica_pack_content_id(&swarm->payload, &holder->fetch->content);
+    pack_wish(swarm, holder);
+    send(swarm, &holder->peer->store, SWARM_WISH, update);
+}
+
+/* The holder does not look at the volume of a withdrawn wish. */
+void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
+                        const struct replica_content_id *content, struct gossip_update *update)
 {
     replica_buffer_clear(&swarm->payload);
     replica_pack_array(&swarm->payload, 4);
-    replica_pack_id(&swarm->payload, volume);
+    replica_pack_id(&swarm->payload, &swarm->self);
     replica_pack_content_id(&swarm->payload, content);
-    replica_pack_uint(&swarm->payload, chunks);
+    replica_pack_uint(&swarm->payload, 0);
     swarm_news_pack(swarm, to, content);
     send(swarm, to, SWARM_WISH, update);
 }
@@ -128,13 +148,15 @@ void swarm_send_wish(struct gossip_swarm *swarm, const struct replica_id *to, co
 void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
                      struct gossip_update *update)
 {
+    const struct swarm_pace *pace = &swarm->giving[wish->far];
     assert(wish->given > 0);
     replica_buffer_clear(&swarm->payload);
     replica_pack_array(&swarm->payload, 6);
     replica_pack_content_id(&swarm->payload, &wish->content);
     replica_pack_uint(&swarm->payload, wish->given);
     replica_pack_uint(&swarm->payload, wish->first);
-    replica_pack_uint(&swarm->payload, swarm->giving[wish->far].chunk_ms);
+    /* The first chunks found the link empty, so their time is not the usual one. */
+    replica_pack_uint(&swarm->payload, pace->delivered < SWARM_PACE_MIN ? 0 : pace->chunk_ms);
     replica_pack_uint(&swarm->payload, run);
     swarm_news_pack(swarm, &wish->peer->store, &wish->content);
     send(swarm, &wish->peer->store, SWARM_TURN, update);
@@ -169,11 +191,10 @@ static void move_connects(struct swarm_peer *peer)
 
 static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t n)
 {
-    const struct swarm_holder *holder =
-        SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer)->holder;
+    struct swarm_holder *holder = SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer)->holder;
     uint8_t following[SWARM_ASK_MAX];
     assert(n > 0); /* or send_ask would never end */
-    replica_pack_array(&swarm->payload, holder->turns ? 6 : 3);
+    replica_pack_array(&swarm->payload, holder->turns ? 8 : 3);
     replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
     replica_pack_content_id(&swarm->payload, &holder->fetch->content);
     replica_pack_array(&swarm->payload, n);
@@ -188,8 +209,9 @@ static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size
     if (!holder->turns)
         return;
     replica_pack_bin(&swarm->payload, following, n);
-    replica_pack_uint(&swarm->payload, holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0);
-    swarm_news_pack(swarm, &peer->store, &holder->fetch->content);
+    replica_pack_bool(&swarm->payload, holder->answers);
+    holder->answers = false;
+    pack_wish(swarm, holder);
 }
 
 /* One message of at most SWARM_ASK_MAX pieces: first how many groups it has, then the groups. */

@@ -87,6 +87,10 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
 
 static void free_upload(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
+    assert(!upload->turn || upload->slow || swarm->giving[upload->far].n > 0);
+    assert(!upload->far || swarm->giving_far_n > 0);
+    swarm->giving[upload->far].n -= upload->turn && !upload->slow;
+    swarm->giving_far_n -= upload->far;
     swarm_first_on_given(swarm, upload);
     swarm_link_remove(&upload->link);
     swarm_peer_drop(swarm, upload->peer);
@@ -142,6 +146,9 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     upload->turn = item->turn;
     upload->far = item->turn && far;
     upload->following = item->following;
+    upload->began_ms = swarm->now_ms;
+    swarm->giving[upload->far].n += upload->turn;
+    swarm->giving_far_n += upload->far;
     swarm_first_on_asked(swarm, upload);
     swarm_peer_hold(peer);
     swarm_link_append(upload->turn ? first_without_turn(peer) : &peer->queue, &upload->link);
@@ -270,10 +277,6 @@ void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upl
 {
     if (!upload->left)
         leave_slot(swarm, upload);
-    assert(!upload->turn || upload->slow || swarm->giving[upload->far].n > 0);
-    assert(!upload->far || swarm->giving_far_n > 0);
-    swarm->giving[upload->far].n -= upload->turn && !upload->slow;
-    swarm->giving_far_n -= upload->far;
     free_upload(swarm, upload);
 }
 
@@ -322,8 +325,6 @@ void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *u
         }
         upload->began_ms = swarm->now_ms;
         upload->delivered = swarm->giving[upload->far].delivered;
-        swarm->giving[upload->far].n += upload->turn;
-        swarm->giving_far_n += upload->far;
         swarm_link_append(&swarm->uploading, &upload->link);
         swarm->uploading_n++;
         peer->uploading_n++;

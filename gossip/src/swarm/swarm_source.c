@@ -50,8 +50,8 @@ static void connect_to(struct gossip_swarm *swarm, struct swarm_holder *holder, 
  * at each news before. Of another zone it depends on the time what is asked there. */
 static bool awaits_turn(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    return holder->wished && holder->turns && !holder->far &&
-           swarm->now_ms < holder->wished_ms + SWARM_WISH_MS && !swarm_pick_needs_ids(swarm, holder->fetch);
+    return swarm_wish_stands(swarm, holder) && holder->turns && !holder->far &&
+           !swarm_pick_needs_ids(swarm, holder->fetch);
 }
 
 static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)

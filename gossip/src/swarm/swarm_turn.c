@@ -26,7 +26,7 @@
 #define WISHES_MAX   (4 * SWARM_WISHES_MAX) /* of one receiver; beyond, it says it again later */
 #define WISHES_N_MAX 65536                  /* of all, likewise: some 7 MB */
 
-/* Receiving */
+/* Slow transfers */
 
 uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct swarm_pace passing[2],
                                 bool far)
@@ -34,6 +34,16 @@ uint64_t swarm_turn_patience_ms(const struct gossip_swarm *swarm, const struct s
     if (passing[far].ms > 0)
         return (uint64_t)SWARM_PATIENCE * passing[far].ms;
     return (uint64_t)swarm->options.request_ms_min * (far ? UNKNOWN_FAR : 1) / 2;
+}
+
+static void pass_if_slow(struct gossip_swarm *swarm, struct swarm_upload *upload,
+                         const uint64_t patience_ms[2])
+{
+    if (!upload->turn || upload->slow || swarm->now_ms < upload->began_ms + patience_ms[upload->far])
+        return;
+    assert(swarm->giving[upload->far].n > 0);
+    swarm->giving[upload->far].n--;
+    upload->slow = true;
 }
 
 /* What takes much longer than usual has a slow link at its other end, and does not fill this one. Or its receiver will never
@@ -50,13 +60,16 @@ static void pass_slow_uploads(struct gossip_swarm *swarm)
         upload->peer->passed_by_ms = (uint32_t)(swarm->now_ms - upload->began_ms);
         swarm_serve_upload_end(swarm, upload);
     }
-    for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next) {
-        struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
-        if (!upload->turn || upload->slow || swarm->now_ms < upload->began_ms + patience_ms[upload->far])
-            continue;
-        assert(swarm->giving[upload->far].n > 0);
-        swarm->giving[upload->far].n--;
-        upload->slow = true;
+    for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next)
+        pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
+    if (swarm->uploading_n >= swarm_serve_slots(swarm))
+        return;
+    /* Slots are free, so these uploads wait only because their receiver has its share of them. */
+    for (struct swarm_link *waiting = swarm->turns.next; waiting != &swarm->turns; waiting = waiting->next) {
+        struct swarm_link *queue = &SWARM_ITEM(waiting, struct swarm_peer, turn)->queue;
+        for (struct swarm_link *link = queue->next;
+             link != queue && SWARM_ITEM(link, struct swarm_upload, link)->turn; link = link->next)
+            pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
     }
 }
 
@@ -79,62 +92,6 @@ void swarm_turn_pass_slow(struct gossip_swarm *swarm)
     pass_slow_uploads(swarm);
     for (struct swarm_link *link = swarm->active.next; link != &swarm->active; link = link->next)
         pass_slow_requests(swarm, SWARM_ITEM(link, struct swarm_peer, active));
-}
-
-void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
-{
-    if ((holder->wished && swarm->now_ms < holder->wished_ms + SWARM_WISH_MS) ||
-        !swarm_pace_may_wish(swarm, holder))
-        return;
-    swarm_holder_set_wished(swarm, holder, true);
-    holder->wished_ms = swarm->now_ms;
-    swarm_send_wish(swarm, &holder->peer->store, &swarm->volumes[holder->volume], &holder->fetch->content,
-                    swarm_pace_run_to_take(swarm, holder), update);
-}
-
-/* Returns how many runs it requested. */
-static uint32_t take_turn(struct gossip_swarm *swarm, struct swarm_holder *holder,
-                          const struct swarm_turn *turn)
-{
-    const uint32_t share = swarm_pace_share(swarm, holder->fetch, holder->far);
-    const uint32_t wanted = swarm_pace_run_to_take(swarm, holder);
-    uint32_t from = holder->state == SWARM_WHOLE ? turn->first : SWARM_FROM_ANY;
-    struct swarm_run run;
-    uint32_t taken = 0;
-    holder->wished_ms = swarm->now_ms;
-    for (; taken < turn->runs && taken < share && swarm_pace_may_take(swarm, holder) &&
-           swarm_pick(swarm, holder, from, wanted < turn->run ? wanted : turn->run, &run);
-         taken++) {
-        struct swarm_request *request =
-            swarm_peer_request_add(swarm, holder, run, run.kind == REPLICA_PIECE_CHUNK);
-        if (request == NULL)
-            break;
-        request->usual_ms = turn->usual_ms;
-        if (run.kind == REPLICA_PIECE_CHUNK && from == run.index)
-            from += run.following + 1;
-    }
-    /* The ASK withdraws the wish if the next turn would be declined. A turn is worth waiting for at a complete holder,
-     * where many wait, and in another zone, where a new wish takes long. */
-    swarm_holder_set_wished(
-        swarm, holder,
-        taken > 0 && (holder->state == SWARM_WHOLE || holder->far ||
-                      (swarm_pace_may_take(swarm, holder) && swarm_pick(swarm, holder, from, 1, &run))));
-    swarm_peer_dirty(swarm, holder->peer);
-    return taken;
-}
-
-void swarm_turn(struct gossip_swarm *swarm, const struct replica_id *from, const struct swarm_turn *turn,
-                struct gossip_update *update)
-{
-    struct swarm_fetch *fetch = swarm_fetch_find(swarm, &turn->content);
-    struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, from);
-    if (holder != NULL && holder->turns && fetch->large != NULL && fetch->begun && !fetch->scanning &&
-        swarm_holder_usable(swarm, holder) && take_turn(swarm, holder, turn) > 0)
-        return;
-    if (holder != NULL)
-        swarm_holder_set_wished(swarm, holder, false);
-    swarm_send_wish(swarm, from, fetch == NULL ? &swarm->self : &swarm->volumes[fetch->volume],
-                    &turn->content, 0, update);
 }
 
 /* Giving */
@@ -210,21 +167,22 @@ void swarm_turn_forget_wishes(struct gossip_swarm *swarm, struct swarm_peer *pee
     swarm_peer_drop(swarm, peer);
 }
 
-static void add_wish(struct gossip_swarm *swarm, struct swarm_peer *peer,
-                     const struct replica_content_id *content, uint32_t run)
+/* Returns NULL at a limit. */
+static struct swarm_wish *add_wish(struct gossip_swarm *swarm, struct swarm_peer *peer,
+                                   const struct replica_content_id *content)
 {
     struct swarm_wish *wish;
     if (peer->wishes_n >= WISHES_MAX ||
         swarm->wishes_n[0] + swarm->wishes_n[1] + swarm->silent_n >= WISHES_N_MAX)
-        return;
+        return NULL;
     wish = calloc(1, sizeof *wish);
     if (wish == NULL) {
         swarm->no_memory = true;
-        return;
+        return NULL;
     }
     wish->peer = peer;
     wish->content = *content;
-    wish->run = run;
+    wish->run = GOSSIP_RUN_MAX;
     wish->far = swarm_zone_is_far(swarm, &peer->store);
     swarm_peer_hold(peer);
     swarm_link_append(&peer->wishes, &wish->in_peer);
@@ -232,24 +190,32 @@ static void add_wish(struct gossip_swarm *swarm, struct swarm_peer *peer,
     ++*count_of(swarm, wish);
     line_up(swarm, wish);
     peer->wishes_n++;
+    return wish;
+}
+
+static void update_wish(struct gossip_swarm *swarm, struct swarm_wish *wish, const struct swarm_item *wanted)
+{
+    wish->run = wanted->run;
+    wish->is_urgent = wanted->is_urgent;
+    if (wanted->run == 0)
+        free_wish(swarm, wish);
 }
 
 void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principal *from,
-                        const struct replica_id *volume, const struct replica_content_id *content,
-                        uint32_t chunks, struct gossip_update *update)
+                        const struct swarm_item *wanted, struct gossip_update *update)
 {
     struct swarm_peer *peer = swarm_peer_take(swarm, &from->store);
-    struct swarm_wish *wish = peer == NULL ? NULL : find_wish(peer, content);
+    struct swarm_wish *wish = peer == NULL ? NULL : find_wish(peer, &wanted->content);
     if (peer == NULL)
         return;
     swarm_first_on_wish(swarm, &from->store);
-    if (chunks == 0)
+    if (wanted->run == 0)
         hear_of(swarm, peer);
-    if (chunks == 0 && wish != NULL)
-        free_wish(swarm, wish);
-    else if (chunks > 0 && wish == NULL && content->length > REPLICA_CHUNK_SIZE &&
-             swarm_serve_is_allowed(swarm, from, volume, content, update))
-        add_wish(swarm, peer, content, chunks);
+    if (wish == NULL && wanted->run > 0 && wanted->content.length > REPLICA_CHUNK_SIZE &&
+        swarm_serve_is_allowed(swarm, from, &wanted->volume, &wanted->content, update))
+        wish = add_wish(swarm, peer, &wanted->content);
+    if (wish != NULL)
+        update_wish(swarm, wish, wanted);
     swarm_peer_drop(swarm, peer);
 }
 
@@ -270,7 +236,7 @@ void swarm_turn_offer(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
          holder = holder->next)
         if (swarm_holder_is_neighbour(holder) && holder->turns && holder->fetches && !holder->peer->silent &&
             !swarm_holder_has(holder, chunk) && find_wish(holder->peer, &fetch->content) == NULL)
-            add_wish(swarm, holder->peer, &fetch->content, GOSSIP_RUN_MAX);
+            add_wish(swarm, holder->peer, &fetch->content);
 }
 
 static void end_turn(struct gossip_swarm *swarm, struct swarm_wish *wish)
@@ -283,19 +249,15 @@ uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, c
 {
     struct swarm_wish *wish = find_wish(peer, &item->content);
     uint32_t given;
-    if (wish == NULL)
+    if (wish == NULL || !item->answers)
         return 0;
     given = wish->given;
-    if (item->run > 0)
-        wish->run = item->run;
     hear_of(swarm, peer);
     if (given > 0) {
-        if (item->kind == REPLICA_PIECE_CHUNK) /* A request for ids may have crossed the TURN. */
-            swarm_pace_answered(peer, swarm->now_ms - wish->given_ms);
+        swarm_pace_answered(peer, swarm->now_ms - wish->given_ms);
         end_turn(swarm, wish);
-        if (item->is_last)
-            free_wish(swarm, wish);
     }
+    update_wish(swarm, wish, item);
     return given;
 }
 
@@ -409,6 +371,33 @@ static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update
         gossip_update_wake(update, swarm->silent_ms);
 }
 
+static uint64_t rank_of(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
+{
+    return wish->is_urgent ? 0 : swarm_ledger_rank(swarm, &wish->content, wish->far);
+}
+
+/* It is the turn of this wish's receiver. Of the complete contents that the receiver wishes for, one after the other is
+ * given, so that many files spread like one. */
+static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swarm_wish *due)
+{
+    struct swarm_wish *best = due;
+    uint64_t best_rank;
+    if (due->peer->wishes_n == 1 || swarm_fetch_find(swarm, &due->content) != NULL)
+        return due;
+    best_rank = rank_of(swarm, due);
+    for (struct swarm_link *link = due->peer->wishes.next; link != &due->peer->wishes && best_rank > 0;
+         link = link->next) {
+        struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
+        const uint64_t rank = rank_of(swarm, wish);
+        if (rank < best_rank && wish->given == 0 && swarm_fetch_find(swarm, &wish->content) == NULL) {
+            best = wish;
+            best_rank = rank;
+        }
+    }
+    line_up(swarm, due);
+    return best;
+}
+
 static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct gossip_update *update)
 {
     const struct swarm_link *ring = &swarm->wishes[far];
@@ -421,7 +410,7 @@ static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct g
         if (wish->peer->silent)
             line_up(swarm, wish);
         else
-            tries += !give_turn(swarm, wish, max - under_way, update);
+            tries += !give_turn(swarm, choose_content(swarm, wish), max - under_way, update);
     }
 }
 

@@ -17,8 +17,8 @@
 /* Between questions who else imports: soon again at first, since those who begin together are not known yet. */
 #define NAMED_MS_MIN 100
 #define NAMED_MS_MAX 3000
-/* Chunks that came late. As many are asked for at once, and at first wait for each other, which says nothing of the link. */
-#define LATE_MAX    SWARM_PACE_MIN
+/* Late runs after which a link counts as slow. A fast link needs more, because its runs also wait for new connections. */
+#define LATE_MAX    2
 #define LATE_MS_MIN 100 /* a disk that hesitates on a fast link is no slow link */
 
 /* Importers and zones share a content in blocks. Small contents have smaller blocks, so that the shares stay even. */
@@ -73,7 +73,8 @@ static bool is_hurried(const struct gossip_swarm *swarm, const struct swarm_fetc
 void swarm_zone_compare(struct gossip_swarm *swarm, const struct swarm_request *request)
 {
     const uint64_t run_ms = swarm->now_ms - request->asked_ms, took_ms = run_ms / (request->following + 1);
-    const uint32_t usual_ms = request->usual_ms;
+    const uint32_t usual_ms = request->usual_ms,
+                   most = LATE_MAX + swarm_pace_streams(&swarm->taking[request->far]);
     struct swarm_lag *lag = &swarm->lag;
     if (usual_ms == 0)
         return;
@@ -81,11 +82,11 @@ void swarm_zone_compare(struct gossip_swarm *swarm, const struct swarm_request *
         took_ms > (uint64_t)SWARM_PATIENCE * usual_ms) {
         if (lag->late_n == 0 || usual_ms < lag->usual_ms)
             lag->usual_ms = usual_ms;
-        lag->late_n += lag->late_n < LATE_MAX;
+        lag->late_n += lag->late_n < most;
     } else if (lag->late_n > 0 && took_ms <= (uint64_t)SWARM_PATIENCE * lag->usual_ms) {
         lag->late_n--;
     }
-    lag->slow = lag->late_n == LATE_MAX || (lag->slow && lag->late_n > 0);
+    lag->slow = lag->late_n >= most || (lag->slow && lag->late_n > 0);
 }
 
 /* Importers */
@@ -268,7 +269,7 @@ static bool share_is_done(const struct gossip_swarm *swarm, const struct swarm_f
     uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS, end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     if (!swarm_fetch_whole(fetch)) {
         low = large->read_at;
-        end = swarm_fetch_ahead_to(swarm, fetch);
+        end = swarm_reader_ahead_to(swarm, fetch);
         if (end <= low)
             end = low + 1;
     }

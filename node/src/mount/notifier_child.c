@@ -16,8 +16,8 @@
 
 #define REQUEST_MAX (2u << 20)          /* The kernel wants room for the largest write, which has 1 MiB. */
 #define ID_STEP     2                   /* between the ids of requests */
-#define SWEEP_ROUND 4096                /* of ids in each direction, between checks for new requests */
-#define SWEEP_MAX   ((uint64_t)1 << 26) /* a minute or two of refusals */
+#define SWEEP_MIN   ((uint64_t)1 << 10) /* ids in each direction in the first pass */
+#define SWEEP_MAX   ((uint64_t)1 << 26) /* and in the last pass, which takes a minute or two */
 #define IDLE_MS     10
 
 struct batch {
@@ -37,52 +37,58 @@ static void refuse_id(const struct batch *batch, uint64_t id)
         return; /* No such request is waiting. */
 }
 
-/* The descriptor is blocking, and a node that is ending may still take a request first. The thread can therefore be
- * cancelled here, and only here. */
-static void refuse_unread(const struct batch *batch, struct fuse_in_header *request, int timeout_ms)
+/* This is a thread of its own, because its read can block for good: a node that is ending may take the request first. */
+static void *refuse_unread(void *context)
 {
+    const struct batch *batch = context;
     struct pollfd unread = {.fd = batch->fuse, .events = POLLIN};
-    while (!atomic_load(&batch->is_written) && poll(&unread, 1, timeout_ms) == 1) {
-        ssize_t n;
-        pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, NULL);
-        n = read(batch->fuse, request, REQUEST_MAX);
-        pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
-        if (n < (ssize_t)sizeof *request)
-            return;
-        refuse_id(batch, request->unique);
+    struct fuse_in_header *request = malloc(REQUEST_MAX);
+    pthread_cleanup_push(free, request);
+    while (request != NULL && poll(&unread, 1, -1) == 1) {
+        const ssize_t n = read(batch->fuse, request, REQUEST_MAX);
+        if (n >= (ssize_t)sizeof *request)
+            refuse_id(batch, request->unique);
+        else if (n >= 0 || (errno != EAGAIN && errno != EINTR))
+            break;
     }
+    pthread_cleanup_pop(1);
+    return NULL;
 }
 
 /* Requests that the node had read are not delivered again, but the kernel numbers requests consecutively. Refusing every
- * id outwards from a recent one reaches them, on any kernel. */
-static void refuse_all(const struct batch *batch, struct fuse_in_header *request)
+ * id around a recent one reaches them, on any kernel. A node that is ending can still read a request and drop it after
+ * its id was tried, so each pass starts from the middle again, and goes twice as far as the previous one. */
+static void refuse_read(const struct batch *batch)
 {
-    uint64_t recent, distance = 0;
+    uint64_t recent;
     memcpy(&recent, batch->message, sizeof recent);
     recent -= recent % ID_STEP; /* An interrupt has the id of its request, plus one. */
-    while (!atomic_load(&batch->is_written)) {
-        refuse_unread(batch, request, distance < SWEEP_MAX ? 0 : IDLE_MS);
-        for (int i = 0; i < SWEEP_ROUND && distance < SWEEP_MAX; i++, distance += ID_STEP) {
+    for (uint64_t radius = SWEEP_MIN; radius <= SWEEP_MAX; radius *= 2)
+        for (uint64_t distance = 0; distance < radius; distance += ID_STEP) {
+            if (atomic_load(&batch->is_written))
+                return;
             refuse_id(batch, recent + distance);
             if (distance < recent)
                 refuse_id(batch, recent - distance);
         }
-    }
 }
 
 static void *watch_node(void *context)
 {
-    const struct batch *batch = context;
-    struct fuse_in_header *request;
+    struct batch *batch = context;
+    pthread_t reader;
+    bool has_reader;
     char nothing;
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     if (read(batch->node, &nothing, 1) > 0 || atomic_load(&batch->is_written))
         return NULL;
-    request = malloc(REQUEST_MAX);
-    pthread_cleanup_push(free, request);
-    if (request != NULL)
-        refuse_all(batch, request);
-    pthread_cleanup_pop(1);
+    has_reader = pthread_create(&reader, NULL, refuse_unread, batch) == 0;
+    refuse_read(batch);
+    while (!atomic_load(&batch->is_written))
+        (void)poll(NULL, 0, IDLE_MS);
+    if (has_reader) {
+        pthread_cancel(reader);
+        pthread_join(reader, NULL);
+    }
     return NULL;
 }
 
@@ -97,9 +103,6 @@ static void *write_batch(void *context)
     notifier_write_all(batch->fuse, batch->message + sizeof(uint64_t), batch->size - sizeof(uint64_t));
     atomic_store(&batch->is_written, true);
     if (is_watched) {
-        struct pollfd node = {.fd = batch->node};
-        if (poll(&node, 1, 0) == 1) /* The node has hung up, so the watcher may be reading requests. */
-            pthread_cancel(watcher);
         shutdown(batch->node, SHUT_RD);
         pthread_join(watcher, NULL);
     }

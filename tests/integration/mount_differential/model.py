@@ -27,6 +27,7 @@ class File:
     locks: str | None
     unchanged_at_ns: int  # The next change happens after this time.
     names: list[str] = field(default_factory=list)
+    all_names: set[str] = field(default_factory=set)  # Every name that it has had.
     was_linked: bool = False  # It has had several names.
     is_stale: bool = False
     has_exact_times: bool = True  # False where POSIX or docs/mount.md leave open when the times change, as after a store to a mapping.
@@ -65,6 +66,7 @@ class Model:
                 self.files[inode_of(status)] = File(pin, stat.S_IFMT(status.st_mode), str(len(self.files)), self.scanned_at_ns)
             file = self.paths[path] = self.files[inode_of(status)]
             file.names.append(path)
+            file.all_names.add(path)
             file.was_linked |= len(file.names) > 1
         self.scanned_at_ns = time.time_ns()
 
@@ -90,10 +92,13 @@ class Reload:
                 and all(self._stays_directory(above) for above in ancestors(path)))
 
     def _stays_directory(self, path: str) -> bool:
-        """A removed directory returns with its last attributes (docs/merging.md). The model knows them only if they have not changed."""
+        """A removed directory returns with its last attributes (docs/merging.md). The model knows them only if they have not changed,
+        and no other file has had the directory's path in between."""
         if path in self.copy.paths:
             return self.copy.paths[path].kind == stat.S_IFDIR
-        return all(file.status().st_mode == origin.status().st_mode for file, origin in self.origins.items() if path in origin.names)
+        original = self.model.paths[path]
+        return all(self.origins.get(file) is original and file.status().st_mode == original.status().st_mode
+                   for file in self.copy.files.values() if path in file.all_names)
 
     def plan(self, uncommitted: list[str]) -> None:
         self.before, after = survey(self.model.root), survey(self.copy.root)

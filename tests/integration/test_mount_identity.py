@@ -251,6 +251,23 @@ class Reloads(TwoNodes):
                       env={"PATH": f"{os.path.dirname(REMORA)}:{os.environ['PATH']}"})
         self.assertEqual((self.other.cli("cat", "nested", "/b").stdout, self.other.cli("ls", self.volume).stdout), (b"b\n", b""))
 
+    def test_a_removed_directory_returns_with_the_attributes_of_the_last_one_at_its_path(self):
+        for name, mode in (("d", 0o700), ("last", 0o750)):
+            os.mkdir(self.path(name))
+            os.chmod(self.path(name), mode)
+            os.setxattr(self.path(name), "user.name", name.encode())
+        self.commit()
+        with mounted(self.other, self.volume, "--commit", "manual", name=self.volume + "-other") as far:
+            for source, target in (("d", "x"), ("last", "d"), ("d", "y")):
+                os.rename(os.path.join(far, source), os.path.join(far, target))
+            self.other.cli("commit", far)
+            write(self.path("d/f"), b"uncommitted")
+            self.reload()
+            self.commit()
+            self.other.cli("reload", far)
+            for path in (self.path("d"), os.path.join(far, "d")):
+                self.assertEqual((os.stat(path).st_mode & 0o7777, os.getxattr(path, "user.name"), os.listdir(path)), (0o750, b"last", ["f"]))
+
     def test_readers_never_see_the_old_state_after_the_new_one(self):
         """Each generation replaces the bytes of some files, and changes only the modification time of others."""
         replaced, dated = [f"d{i % 3}/r{i}" for i in range(12)], [f"d{i % 3}/t{i}" for i in range(12)]

@@ -145,6 +145,31 @@ static void only_runs_of_chunks_within_the_content_are_served(void **state)
     swarm_net_destroy(&net);
 }
 
+static size_t lookups;
+static const struct replica_contents_ops *real_ops;
+
+static bool count_lookup(struct replica_contents *contents, const struct replica_content_id *id,
+                         struct replica_piece piece)
+{
+    lookups++;
+    return real_ops->has(contents, id, piece);
+}
+
+static void a_run_of_a_complete_content_is_not_looked_up_chunk_by_chunk(void **state)
+{
+    struct replica_content_id id;
+    struct swarm_net *net = begin(2, FAST, &id);
+    struct replica_contents_ops counting = *(real_ops = net->nodes[SEED].contents->ops);
+    (void)state;
+    counting.has = count_lookup;
+    net->nodes[SEED].contents->ops = &counting;
+    assert_int_equal(ask(net, RECEIVER, &id, (struct swarm_run){REPLICA_PIECE_CHUNK, 0, GOSSIP_RUN_MAX - 1}),
+                     0);
+    assert_int_equal(net->nodes[SEED].update.uploads_n, 1);
+    assert_in_range(lookups, 0, 1);
+    swarm_net_destroy(&net);
+}
+
 /* The other node requests the longest runs without end, and none of its uploads ever completes. */
 static void a_peer_that_reads_nothing_delays_nobody(void **state)
 {
@@ -251,6 +276,7 @@ int main(void)
         cmocka_unit_test(a_slow_peer_is_asked_for_short_runs_and_a_reader_for_its_chunk_alone),
         cmocka_unit_test(wrong_chunks_inside_a_run_come_from_another_holder),
         cmocka_unit_test(only_runs_of_chunks_within_the_content_are_served),
+        cmocka_unit_test(a_run_of_a_complete_content_is_not_looked_up_chunk_by_chunk),
         cmocka_unit_test(a_peer_that_reads_nothing_delays_nobody),
         cmocka_unit_test(files_are_given_one_after_the_other_and_none_starves),
         cmocka_unit_test(a_loader_of_tensors_gets_each_file_that_it_touches),

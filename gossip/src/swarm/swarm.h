@@ -303,11 +303,11 @@ struct swarm_upload {
     struct replica_piece piece;
     uint32_t following;
     uint64_t delivered; /* the pace's count when the upload began */
-    bool turn;          /* a chunk for somebody who takes turns; what others ask for is sent beside these */
-    bool far;           /* … in another zone */
-    bool slow;          /* … whose link is slow: others have their turns beside it */
-    bool left;          /* in swarm->unheard */
-    bool heard;         /* its receiver was quicker to tell than the shell */
+    bool turn;  /* a chunk for somebody who takes turns; it goes before other requests of that receiver */
+    bool far;   /* … in another zone */
+    bool slow;  /* … whose link is slow: others have their turns beside it */
+    bool left;  /* in swarm->unheard */
+    bool heard; /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
 };
 

@@ -236,7 +236,8 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
     return taken;
 }
 
-/* Chunks that no receiver has come before repetitions, and the content with the fewest of them comes first. */
+/* A content in its first round goes before one whose chunks are being repeated. Among equals, the content with the
+ * shortest rest of its round goes first. */
 uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
                            bool far)
 {

@@ -22,7 +22,7 @@
 /* A longer round trip is the sign of a full queue, not of a long link. */
 #define ROUND_TRIP_MS_MAX 200
 /* A run takes no longer than this, which is far from any deadline. */
-#define RUN_MS_MAX 500
+#define RUN_MS_MAX 700
 /* A swarm with fewer sources than this has as many hops. */
 #define SOURCES_MIN 4
 /* A peer's runs grow by at most this factor, because a short run may fit into buffers and hide a slow path. */
@@ -86,7 +86,7 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
                                         .chunks = request->following + 1,
                                         .took_ms = swarm->now_ms - request->asked_ms,
                                         .delivered = request->delivered};
-    const uint64_t in_time = sample.chunks * (uint64_t)(2 * RUN_MS_MAX) / (sample.took_ms + 1);
+    const uint64_t in_time = sample.chunks * (uint64_t)GOSSIP_RUN_REPORT_MS / (sample.took_ms + 1);
     const uint64_t grown = clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
     peer->run = is_buffered ? 1 : (uint32_t)clamp(in_time, 1, grown);
@@ -154,8 +154,9 @@ uint32_t swarm_pace_run_to_take(const struct gossip_swarm *swarm, const struct s
 
 uint32_t swarm_pace_run_to_give(const struct swarm_pace *pace, uint32_t wanted)
 {
-    return round_down(clamp(
-        wanted, 0, chunks_within(pace, 2 * RUN_MS_MAX + (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms)));
+    return round_down(
+        clamp(wanted, 0,
+              chunks_within(pace, GOSSIP_RUN_REPORT_MS + (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms)));
 }
 
 void swarm_pace_rescale(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)

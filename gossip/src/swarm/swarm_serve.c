@@ -149,6 +149,8 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     upload->began_ms = swarm->now_ms;
     swarm->giving[upload->far].n += upload->turn;
     swarm->giving_far_n += upload->far;
+    if (item->kind == REPLICA_PIECE_CHUNK)
+        swarm_ledger_note(swarm, &item->content, far, item->index, item->following + 1, true);
     swarm_first_on_asked(swarm, upload);
     swarm_peer_hold(peer);
     swarm_link_append(upload->turn ? first_without_turn(peer) : &peer->queue, &upload->link);
@@ -159,15 +161,23 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
     return 0;
 }
 
+/* Each lookup in a complete content would read the index. Those in a partial content stay in memory. */
+static bool has_run(const struct gossip_swarm *swarm, const struct swarm_item *item)
+{
+    struct replica_piece piece = {(enum replica_piece_kind)item->kind, item->index};
+    if (item->following > 0 &&
+        replica_contents_state(swarm->contents, &item->content) >= REPLICA_CONTENTS_FILLED)
+        return true;
+    for (; piece.index <= item->index + item->following; piece.index++)
+        if (!replica_contents_has(swarm->contents, &item->content, piece))
+            return false;
+    return true;
+}
+
 static bool has_piece(const struct gossip_swarm *swarm, const struct swarm_item *item)
 {
     const struct replica_piece piece = {(enum replica_piece_kind)item->kind, item->index};
-    uint32_t present = 0;
-    while (present <= item->following &&
-           replica_contents_has(swarm->contents, &item->content,
-                                (struct replica_piece){piece.kind, piece.index + present}))
-        present++;
-    if (present > item->following)
+    if (has_run(swarm, item))
         return true;
     if (!swarm_serve_derives(swarm, &item->volume, &item->content))
         return false;
@@ -214,7 +224,6 @@ void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal 
                       struct swarm_item *items, size_t n, struct gossip_update *update)
 {
     struct swarm_peer *peer = swarm_peer_take(swarm, &from->store);
-    bool far = swarm_zone_is_far(swarm, &from->store);
     uint32_t given = 0; /* runs that it may ask for in its turn; others wait like all else in its queue */
     size_t absent, busy;
     for (size_t i = 0; peer != NULL && i < n; i++) {
@@ -222,8 +231,6 @@ void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal 
             given = swarm_turn_taken(swarm, peer, &items[i]);
         items[i].turn = items[i].kind == REPLICA_PIECE_CHUNK && given > 0;
         given -= items[i].turn;
-        if (items[i].kind == REPLICA_PIECE_CHUNK)
-            swarm_ledger_note(swarm, &items[i].content, far, items[i].index, items[i].following + 1, true);
     }
     queue_items(swarm, from, peer, items, n, update);
     absent = gather(items, 0, n, REPLICA_E_ABSENT);

@@ -319,7 +319,8 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
     swarm_link_remove(&wish->in_turns);
     if (!has_turn_queued(wish->peer))
         wish->named = swarm_ledger_next(swarm, &wish->content, wish->far, (uint32_t)n, run, &wish->first);
-    /* The named chunks end at the first one that was given. For importers, that is the end of a block. */
+    /* The named chunks end before one that was given already. Importers take alternate blocks and so leave many such
+     * gaps, which must not shorten their turns. */
     wish->given = wish->named > 0 && wish->far ? (uint32_t)n : (wish->named + run - 1) / run;
     if (wish->given == 0) {
         line_up(swarm, wish);

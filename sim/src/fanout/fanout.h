@@ -99,8 +99,10 @@ void fanout_result_close(struct fanout_result *result);
 /* Of all nodes but those that crashed or left, and those with slow links. */
 struct fanout_summary {
     size_t expected, complete;
-    double last, median;         /* over the bound */
-    double last_s;               /* what the reader took who is last by that */
+    double last, median; /* over the bound */
+    double last_s;       /* what the reader took who is last by that */
+    double
+        fetched; /* When the last node had all chunks, over the bound. A reader may still be reading then. */
     double seed, duplicate;      /* bytes that the seed sent, and that came twice (mean), over the size */
     double stalled, stalled_max; /* mean and most, over size / rate */
     double zone;                 /* most bytes into a zone over the size; 0: one zone */

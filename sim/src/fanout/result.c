@@ -78,6 +78,10 @@ void fanout_result_summarize(const struct fanout_options *options, const struct 
             ret_summary->stalled_max = node->stalled_s / link_s;
         if (!node->complete)
             continue;
+        ratio =
+            ((double)node->progress_s[FANOUT_STEPS] - node->joined_s) / fanout_result_bound_s(options, node);
+        if (ratio > ret_summary->fetched)
+            ret_summary->fetched = ratio;
         ratio = (node->done_s - node->joined_s) / fanout_result_bound_s(options, node);
         ratios[ret_summary->complete++] = ratio;
         if (ratio > ret_summary->last) {

@@ -18,6 +18,8 @@ static int print_result(const struct fanout_options *options, const struct fanou
     if (summary.complete > 0)
         printf("last reader    %.2f x the bound, after %.1f s\nmedian reader  %.2f x\n", summary.last,
                summary.last_s, summary.median);
+    if (summary.complete > 0 && (options->sequential || options->mapped))
+        printf("all fetched    %.2f x\n", summary.fetched);
     printf("the seed sent  %.2f of the size\n", summary.seed);
     printf("duplicates     %.3f of the size, at each node\n", summary.duplicate);
     printf("stalled        %.2f of the time that the size takes on a link, at most %.2f\n", summary.stalled,

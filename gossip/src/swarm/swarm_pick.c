@@ -271,6 +271,7 @@ static struct swarm_run run_around(uint32_t chunk, uint64_t chunks, uint32_t len
     return (struct swarm_run){REPLICA_PIECE_CHUNK, first, last - first};
 }
 
+/* A run must not begin before a named chunk, because the holder is giving the earlier ones to another receiver. */
 static struct swarm_run useful_run(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
                                    uint32_t chunk, uint32_t low, uint32_t end, uint32_t length)
 {
@@ -285,7 +286,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
                             uint32_t length, struct swarm_run *ret_run)
 {
     const struct swarm_large *large = holder->fetch->large;
-    const uint32_t due = DUE_CHUNKS * large->scale;
+    const uint32_t named = from, due = DUE_CHUNKS * large->scale;
     uint32_t low, end, limit, among, chunk;
     uint64_t awaited;
     bool starved;
@@ -308,7 +309,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
           pick_first(swarm, holder, low, end - low > due ? low + due : end, &chunk)) &&
         !pick_rarest(swarm, holder, low, end, from == SWARM_FROM_ANY ? low : from, &chunk))
         return false;
-    *ret_run = useful_run(swarm, holder, chunk, low, limit, length);
+    *ret_run = useful_run(swarm, holder, chunk, chunk == named ? chunk : low, limit, length);
     return true;
 }
 
@@ -316,6 +317,7 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
                        uint32_t length, struct swarm_run *ret_run)
 {
     const struct swarm_large *large = holder->fetch->large;
+    const uint32_t named = from;
     uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS, end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS,
              chunk;
     for (uint32_t page = large->page_low; page < large->pages && page < swarm_pages_end(large); page++)
@@ -333,7 +335,7 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
     if (!pick_for_other(swarm, holder, low, end, &chunk) &&
         !pick_rarest(swarm, holder, low, end, from, &chunk))
         return false;
-    *ret_run = useful_run(swarm, holder, chunk, low, end, length);
+    *ret_run = useful_run(swarm, holder, chunk, chunk == named ? chunk : low, end, length);
     return true;
 }
 

@@ -37,6 +37,8 @@ CASES = [
     Case("31 in two zones, 50 ms and 10 Gbit/s between them", FAST + "--zones 2 --zone-rate 10000 --zone-latency 50", 1.25, zone=1.1),
     Case("31, 30 files, read one after the other", FAST + "--files 30 --sequential"),
     Case("31, 30 mapped files, tensors in random order", FAST + "--files 30 --mapped"),
+    Case("31, 30 files, read one after the other during `warm`", FAST + "--files 30 --sequential --mounted --warm"),
+    Case("31, 30 mapped files, tensors in random order during `warm`", FAST + "--files 30 --mapped --warm"),
     Case("31", ""),
     Case("31, of which 20 % crash", "--crash 20"),
     Case("31; the seed stops after sending 1.01 F", "--kill-seed-at 101"),
@@ -78,7 +80,7 @@ def meets_goals(case: Case, figures: dict[str, float]) -> bool:
 
 def format_row(case: Case, figures: dict[str, float]) -> str:
     last = f"{figures['last']:.2f}"
-    if "--mapped" in case.options:
+    if "--files" in case.options and "fetched" in figures:
         last += f"; has all data at {figures['fetched']:.2f}"
     if "zone" in figures:
         last += f"; {figures['zone']:.2f} F into each zone"

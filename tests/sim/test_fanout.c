@@ -341,6 +341,22 @@ static void readers_fill_links_of_25_gbit_with_few_messages(void **state)
     }
 }
 
+/* With priority for each reader's next tensor, the seed would send a third of the data twice. */
+static void warmed_shards_spread_whatever_order_they_are_read_in(void **state)
+{
+    struct fanout_options options;
+    struct fanout_summary summary;
+    (void)state;
+    fanout_options_default(&options);
+    options.size = 4096 * MIB;
+    options.files = 8;
+    options.rate = 10 * GBIT;
+    options.mapped = options.warm = true;
+    summary = run_and_forget(&options);
+    assert_true(summary.fetched < 1.35);
+    assert_true(summary.seed < 1.2);
+}
+
 static void a_long_link_between_zones_is_filled(void **state)
 {
     struct fanout_options options;
@@ -379,6 +395,7 @@ int main(void)
         cmocka_unit_test(readers_in_order_seldom_stand_still),
         cmocka_unit_test(one_reader_fills_a_link_of_100_gbit),
         cmocka_unit_test(readers_fill_links_of_25_gbit_with_few_messages),
+        cmocka_unit_test(warmed_shards_spread_whatever_order_they_are_read_in),
         cmocka_unit_test(a_long_link_between_zones_is_filled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

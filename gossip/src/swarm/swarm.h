@@ -432,8 +432,8 @@ struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
                                      const struct replica_content_id *content);
 bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                        const struct replica_id *volume);
-bool swarm_fetch_whole(
-    const struct swarm_fetch *fetch); /* somebody wants more than ranges, or reads all over it */
+bool swarm_fetch_is_wanted_whole(const struct swarm_fetch *fetch); /* somebody wants more than ranges */
+bool swarm_fetch_whole(const struct swarm_fetch *fetch); /* the same, or a reader reads all over it */
 /* Somebody wants it whole, or reads it in order, and so will want it whole in the end; and this node's link is no slower than
  * others'. They count on what comes here. */
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
@@ -458,6 +458,8 @@ bool swarm_reader_is_in_order(const struct gossip_swarm *swarm, const struct swa
 bool swarm_reader_keeps(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* A reader needs particular chunks soon. */
 bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* The reader leaves it to complete holders which chunks they give next. */
+bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The end of the prefetch window, which begins at read_at; 0: nobody reads in order. */
 uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The whole window is here, so nothing is fetched until the reader goes on. */
@@ -681,6 +683,8 @@ static inline uint32_t swarm_smooth(uint32_t smoothed, uint64_t took_ms)
 }
 
 /* swarm_wish.c: a receiver's side of turns */
+/* The content is to go before the others that this node wishes for at that holder. */
+bool swarm_wish_is_urgent(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 /* The holder knows all that a new wish would tell it. */
 bool swarm_wish_stands(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update);

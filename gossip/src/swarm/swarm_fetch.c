@@ -40,14 +40,19 @@ bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetc
     return false;
 }
 
-bool swarm_fetch_whole(const struct swarm_fetch *fetch)
+bool swarm_fetch_is_wanted_whole(const struct swarm_fetch *fetch)
 {
-    if (fetch->wants > 0 || (fetch->large != NULL && fetch->large->is_read_all_over))
+    if (fetch->wants > 0)
         return true;
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
         if (!SWARM_ITEM(link, struct swarm_waiter, in_fetch)->range)
             return true;
     return false;
+}
+
+bool swarm_fetch_whole(const struct swarm_fetch *fetch)
+{
+    return (fetch->large != NULL && fetch->large->is_read_all_over) || swarm_fetch_is_wanted_whole(fetch);
 }
 
 /* Not if what was read goes again: others could not rely on it. Nor if the reader is slower than the links: others would wait for

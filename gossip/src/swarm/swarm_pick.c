@@ -290,7 +290,8 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
     uint32_t low, end, limit, among, chunk;
     uint64_t awaited;
     bool starved;
-    if (!find_reader(swarm, holder->fetch, &low, &end, &starved))
+    if (!find_reader(swarm, holder->fetch, &low, &end, &starved) ||
+        (holder->state == SWARM_WHOLE && swarm_reader_defers(swarm, holder->fetch)))
         return false;
     for (uint32_t page = low / REPLICA_PAGE_CHUNKS; page * REPLICA_PAGE_CHUNKS < end; page++)
         if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_run))

@@ -11,6 +11,8 @@
 #define JUMPS_MIN 2
 /* A file is prefetched whole once this part of it is here, which bounds the data that is fetched in vain. */
 #define WHOLE_FACTOR 64
+/* The longest that such a reader waits for the order of a complete holder. */
+#define DEFER_MS 1000
 
 static bool is_present(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
@@ -35,6 +37,21 @@ bool swarm_reader_keeps(const struct gossip_swarm *swarm, const struct swarm_fet
 bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     return swarm_fetch_is_urgent(fetch) || (is_present(swarm, fetch) && !fetch->large->is_read_all_over);
+}
+
+/* When many nodes warm a model and each loads its tensors in its own order, their demands would take all turns of the
+ * complete holder, and it would send many chunks twice. All of them finish sooner if it keeps to its own order. */
+bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    bool is_shared = false;
+    if (!swarm_fetch_is_urgent(fetch) || !fetch->large->is_read_all_over ||
+        !swarm_fetch_is_wanted_whole(fetch))
+        return false;
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        is_shared = is_shared || (swarm_holder_is_neighbour(holder) && holder->fetches);
+    return is_shared &&
+           swarm->now_ms <
+               SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch)->started_ms + DEFER_MS;
 }
 
 /* The chunks before `end` that are present without a gap, up to `most`. */

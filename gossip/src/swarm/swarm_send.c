@@ -116,7 +116,7 @@ void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *hold
 /* The fields that WISH and ASK end with: the run length, the news, and whether a reader waits. */
 static void pack_wish(struct gossip_swarm *swarm, struct swarm_holder *holder)
 {
-    holder->told_urgent = swarm_fetch_is_urgent(holder->fetch);
+    holder->told_urgent = swarm_wish_is_urgent(swarm, holder);
     replica_pack_uint(&swarm->payload, holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0);
     swarm_news_pack(swarm, &holder->peer->store, &holder->fetch->content);
     replica_pack_bool(&swarm->payload, holder->told_urgent);

@@ -1,10 +1,16 @@
 /* A receiver's side of turns (swarm_turn.c): it wishes for chunks, and answers each turn with requests or declines it. */
 #include "swarm/swarm.h"
 
+bool swarm_wish_is_urgent(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
+{
+    return holder->state == SWARM_WHOLE && swarm_fetch_is_urgent(holder->fetch) &&
+           !swarm_reader_defers(swarm, holder->fetch);
+}
+
 bool swarm_wish_stands(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     return holder->wished && swarm->now_ms < holder->wished_ms + SWARM_WISH_MS &&
-           (holder->told_urgent || holder->state != SWARM_WHOLE || !swarm_fetch_is_urgent(holder->fetch));
+           (holder->told_urgent || !swarm_wish_is_urgent(swarm, holder));
 }
 
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)

@@ -47,7 +47,8 @@ struct fanout_options {
     uint32_t older;      /* percent of the nodes that know no turns, as the first versions */
     bool sequential;     /* nodes read in order, as fast as their link, what has arrived */
     uint32_t leave;      /* percent of the nodes that read only the first chunk */
-    bool mounted;        /* Readers read through a mount, which prefetches, and not as `remora cat`. */
+    bool warm;    /* The nodes of readers also want all files from the beginning, as with `remora warm`. */
+    bool mounted; /* Readers read through a mount, which prefetches, and not as `remora cat`. */
     bool
         mapped; /* Nodes read tensors of FANOUT_TENSOR_CHUNKS, each node in its own random order, through a mount. */
     uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */

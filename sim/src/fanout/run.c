@@ -54,6 +54,8 @@ static void join(struct fan *fan, uint32_t node)
     fan->nodes[node].joined = true;
     fan->nodes[node].arrived_ns = fan->now_ns;
     if (fan->options->sequential || fan->options->mapped || fan->result->nodes[node].left) {
+        if (fan->options->warm && !fan->result->nodes[node].left)
+            loop_want_all(fan, node);
         reader_init(fan, node);
         reader_go_on(fan, node);
     } else {

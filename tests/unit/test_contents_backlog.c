@@ -6,15 +6,18 @@
 #include "replica/contents_derived.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
-#define MEMORY_MAX (16 * MIB)
-#define SEEDS      24
-#define STEPS      60
-#define CHUNKS_MAX 5 /* Random changes begin in these chunks. */
+#define MEMORY_MAX      (16 * MIB)
+#define DESCRIPTORS_MAX 1024
+#define SEEDS           24
+#define STEPS           60
+#define CHUNKS_MAX      5 /* Random changes begin in these chunks. */
 
 static const struct replica_draft_base NOTHING = {.kind = REPLICA_DRAFT_EMPTY};
 
@@ -30,12 +33,53 @@ struct subject {
 static _Atomic uint64_t bytes_read;
 static void (*after_next_read)(struct subject *subject);
 static struct subject *interrupted;
-static bool syncs_fail;
+static bool syncs_fail, next_writeback_fails, waits_are_unsupported;
+static ino_t failed_inode; /* has a writeback error that no call has returned yet; 0: none */
 
 int __real_files_read_all(int fd, void *data, size_t n, uint64_t offset);
 int __wrap_files_read_all(int fd, void *data, size_t n, uint64_t offset);
 int __real_fsync(int fd);
 int __wrap_fsync(int fd);
+int __real_sync_file_range(int fd, off_t offset, off_t n, unsigned flags);
+int __wrap_sync_file_range(int fd, off_t offset, off_t n, unsigned flags);
+
+static ino_t inode_of(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 ? status.st_ino : 0;
+}
+
+/* Like Linux, this returns a writeback error only once. */
+static bool take_error(int fd)
+{
+    if (failed_inode == 0 || inode_of(fd) != failed_inode)
+        return false;
+    failed_inode = 0;
+    return true;
+}
+
+/* Like Linux under memory pressure, this forgets the error of an inode that has no descriptor. */
+static void evict_inodes(void)
+{
+    bool is_open = false;
+    for (int fd = 0; fd < DESCRIPTORS_MAX; fd++)
+        is_open |= inode_of(fd) == failed_inode;
+    if (!is_open)
+        failed_inode = 0;
+}
+
+int __wrap_sync_file_range(int fd, off_t offset, off_t n, unsigned flags)
+{
+    const bool waits = flags != SYNC_FILE_RANGE_WRITE;
+    if (!waits && next_writeback_fails) {
+        next_writeback_fails = false;
+        failed_inode = inode_of(fd);
+    }
+    if (!waits || !(waits_are_unsupported || take_error(fd)))
+        return __real_sync_file_range(fd, offset, n, flags);
+    errno = waits_are_unsupported ? ENOSYS : EIO;
+    return -1;
+}
 
 int __wrap_files_read_all(int fd, void *data, size_t n, uint64_t offset)
 {
@@ -51,7 +95,7 @@ int __wrap_files_read_all(int fd, void *data, size_t n, uint64_t offset)
 
 int __wrap_fsync(int fd)
 {
-    if (!syncs_fail)
+    if (!syncs_fail && !take_error(fd))
         return __real_fsync(fd);
     errno = EIO;
     return -1;
@@ -277,17 +321,11 @@ static void a_file_that_is_truncated_and_rewritten_is_hashed_again(void **state)
     assert_int_equal(commit(&subject).bytes_read, 0);
 }
 
-static void a_restart_or_a_failed_sync_discards_all_hashes(void **state)
+static void a_restart_discards_all_hashes(void **state)
 {
     struct subject subject = start(*state, MEMORY_MAX);
     begin_hashed(&subject);
     restart(&subject);
-    assert_int_equal(commit(&subject).chunks_hashed, 4);
-
-    begin_hashed(&subject);
-    syncs_fail = true;
-    assert_int_equal(replica_draft_sync(subject.draft), REPLICA_E_IO);
-    syncs_fail = false;
     assert_int_equal(commit(&subject).chunks_hashed, 4);
 }
 
@@ -597,6 +635,154 @@ static void a_full_queue_drops_chunks(void **state)
     commit(&subject);
 }
 
+static void scattered_writes_leave_the_budget_to_other_drafts(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    struct replica_contents *contents = subject.fixture->contents;
+    write_range(&subject, (uint64_t)300 * 1024 * MIB, MIB, MIB);
+    assert_in_range(replica_backlog_memory(contents), 1, 2 * KIB);
+    assert_int_equal(hash_all(&subject), 1);
+    for (uint64_t i = 0; i < 2000; i++)
+        write_range(&subject, i * 64 * MIB, 1, 1);
+    assert_in_range(replica_backlog_memory(contents), 1, 128 * KIB);
+    remove_draft(*state, &subject.draft);
+    assert_int_equal(replica_backlog_memory(contents), 0);
+}
+
+static void chunks_that_are_written_out_of_order_keep_their_hashes(void **state)
+{
+    enum { CHUNKS = 27 };
+    struct subject subject = start(*state, MEMORY_MAX);
+    for (uint64_t i = 0; i < CHUNKS; i++)
+        write_range(&subject, (26 + i * 10) % CHUNKS * MIB, MIB, MIB);
+    assert_int_equal(hash_all(&subject), CHUNKS);
+    assert_int_equal(replica_draft_punch(subject.draft, 8 * MIB - 1, 2), 0);
+    assert_int_equal(replica_draft_truncate(subject.draft, 23 * MIB + 1), 0);
+    assert_int_equal(replica_draft_truncate(subject.draft, CHUNKS * MIB), 0);
+    assert_int_equal(commit(&subject).chunks_hashed, 2 /* punched */ + 4 /* truncated */);
+}
+
+/* Writeback errors */
+
+static int try_commit(struct fixture *fixture, uint64_t number)
+{
+    struct replica_content_id id;
+    return replica_contents_files_ingest_draft(fixture->contents, number, NULL, NULL, &id);
+}
+
+/* Writes, hashes and closes a new draft of one chunk, and returns its number. */
+static uint64_t write_and_close(struct subject *subject)
+{
+    uint64_t number;
+    if (subject->draft == NULL)
+        subject->draft = begin(subject->fixture, &NOTHING);
+    number = replica_draft_number(subject->draft);
+    write_range(subject, 0, MIB, MIB);
+    replica_draft_close(&subject->draft);
+    hash_all(subject);
+    return number;
+}
+
+static uint64_t lose_a_write(struct subject *subject)
+{
+    const uint64_t number = write_and_close(subject);
+    next_writeback_fails = true;
+    write_back_all(subject);
+    assert_false(next_writeback_fails);
+    evict_inodes();
+    return number;
+}
+
+static void a_writeback_error_of_a_closed_draft_fails_every_commit(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    for (int i = 0; i < 2; i++) {
+        const uint64_t number = lose_a_write(&subject);
+        waits_are_unsupported = i == 1;
+        assert_int_equal(try_commit(*state, number), REPLICA_E_IO);
+        waits_are_unsupported = false;
+        assert_int_equal(try_commit(*state, number), REPLICA_E_IO);
+    }
+}
+
+static void a_failed_sync_fails_commits_until_the_draft_is_emptied(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    const uint64_t number = replica_draft_number(subject.draft);
+    begin_hashed(&subject);
+    syncs_fail = true;
+    assert_int_equal(replica_draft_sync(subject.draft), REPLICA_E_IO);
+    syncs_fail = false;
+    close_and_open(&subject);
+    assert_int_equal(replica_draft_sync(subject.draft), REPLICA_E_IO);
+    assert_int_equal(try_commit(*state, number), REPLICA_E_IO);
+    assert_true(replica_draft_resume(subject.draft));
+    assert_int_equal(replica_draft_truncate(subject.draft, 1000), 0);
+    assert_int_equal(try_commit(*state, number), REPLICA_E_IO);
+    assert_true(replica_draft_resume(subject.draft));
+    assert_int_equal(replica_draft_truncate(subject.draft, 0), 0);
+    write_range(&subject, 0, 2 * MIB, MIB);
+    commit(&subject);
+}
+
+static void a_draft_over_a_failed_draft_is_not_committed(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    begin_hashed(&subject);
+    next_writeback_fails = true;
+    write_back_all(&subject);
+    continue_above(&subject);
+    assert_int_equal(try_commit(*state, replica_draft_number(subject.draft)), REPLICA_E_IO);
+    replica_draft_close(&subject.draft);
+}
+
+/* The removal of the lower draft makes the upper one copy its chunks and sync them. No caller sees that error. */
+static void a_failed_sync_during_the_removal_of_a_base_fails_the_commit(void **state)
+{
+    struct subject subject = start(*state, MEMORY_MAX);
+    const uint64_t below = replica_draft_number(subject.draft);
+    begin_hashed(&subject);
+    continue_above(&subject);
+    assert_int_equal(replica_draft_sync(subject.draft), 0);
+    syncs_fail = true;
+    assert_int_equal(replica_draft_files_remove(subject.fixture->contents, below), 0);
+    syncs_fail = false;
+    assert_int_equal(try_commit(*state, replica_draft_number(subject.draft)), REPLICA_E_IO);
+    replica_draft_close(&subject.draft);
+}
+
+static unsigned count_descriptors(void)
+{
+    unsigned n = 0;
+    for (int fd = 0; fd < DESCRIPTORS_MAX; fd++)
+        n += fcntl(fd, F_GETFD) >= 0;
+    return n;
+}
+
+static void closed_drafts_keep_a_bounded_number_of_descriptors(void **state)
+{
+    const unsigned before = count_descriptors();
+    struct subject subject = start(*state, MEMORY_MAX);
+    uint64_t number = 0;
+    for (unsigned i = 0; i <= REPLICA_BACKLOG_DRAFTS_MAX; i++)
+        number = write_and_close(&subject);
+    assert_int_equal(count_descriptors() - before, REPLICA_BACKLOG_DRAFTS_MAX);
+    write_back_all(&subject);
+    assert_int_equal(count_descriptors(), before);
+    subject.draft = open_again(*state, number - 1);
+    assert_int_equal(commit(&subject).chunks_hashed, 0);
+    subject.draft = open_again(*state, number); /* This draft was over the limit. */
+    assert_int_equal(commit(&subject).chunks_hashed, 1);
+
+    for (unsigned i = 0; i < REPLICA_BACKLOG_DRAFTS_MAX / 2; i++)
+        write_and_close(&subject);
+    write_back_all(&subject);
+    assert_int_equal(count_descriptors() - before, REPLICA_BACKLOG_DRAFTS_MAX / 2);
+    number = lose_a_write(&subject); /* The backlog's sync takes the error. */
+    assert_int_equal(failed_inode, 0);
+    assert_int_equal(try_commit(*state, number), REPLICA_E_IO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -604,7 +790,7 @@ int main(void)
         FILES(a_closed_draft_is_hashed_and_stays_frozen),
         FILES(a_change_discards_only_the_hashes_that_it_affects),
         FILES(a_file_that_is_truncated_and_rewritten_is_hashed_again),
-        FILES(a_restart_or_a_failed_sync_discards_all_hashes),
+        FILES(a_restart_discards_all_hashes),
         FILES(chunks_appended_to_a_committed_file_are_hashed_early),
         FILES(a_write_that_reaches_into_the_base_discards_hashes_too),
         FILES(a_draft_over_a_remote_content_uses_its_hashes),
@@ -616,6 +802,13 @@ int main(void)
         FILES(hashes_stay_within_their_budget),
         FILES(a_removed_draft_releases_its_hashes),
         FILES(a_full_queue_drops_chunks),
+        FILES(scattered_writes_leave_the_budget_to_other_drafts),
+        FILES(chunks_that_are_written_out_of_order_keep_their_hashes),
+        FILES(a_writeback_error_of_a_closed_draft_fails_every_commit),
+        FILES(a_failed_sync_fails_commits_until_the_draft_is_emptied),
+        FILES(a_draft_over_a_failed_draft_is_not_committed),
+        FILES(a_failed_sync_during_the_removal_of_a_base_fails_the_commit),
+        FILES(closed_drafts_keep_a_bounded_number_of_descriptors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

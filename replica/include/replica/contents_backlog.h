@@ -12,6 +12,10 @@
 
 /* Chunks in each queue. Data that waits longer has probably left the page cache. */
 #define REPLICA_BACKLOG_CHUNKS_MAX 4096u
+/* Drafts that have queued chunks since their last sync. Each keeps a descriptor, even while it is closed, so that a
+ * writeback error is not lost. Above half of this limit, the writeback task syncs the drafts that are closed. At the
+ * limit, the chunks of other drafts are left to the commit. */
+#define REPLICA_BACKLOG_DRAFTS_MAX 64u
 
 /* Call this once, before any draft is written. contents: of the file back end; it owns the backlog. memory_max: bytes
  * for the hashes of all drafts together. Errors: NOMEM. */
@@ -19,7 +23,7 @@ int replica_backlog_start(struct replica_contents *contents, size_t memory_max);
 /* Makes the two functions below return false from now on. */
 void replica_backlog_stop(struct replica_contents *contents);
 
-/* Each processes the next chunk of its queue. They return false if the backlog was stopped, or if the queue is empty
+/* Each processes the next task of its queue. They return false if the backlog was stopped, or if the queue is empty
  * and `wait` is false. buffer: REPLICA_CHUNK_SIZE bytes, borrowed. */
 bool replica_backlog_hash_next(struct replica_contents *contents, bool wait, uint8_t *buffer);
 bool replica_backlog_write_next(struct replica_contents *contents, bool wait);

@@ -82,6 +82,8 @@ int replica_draft_truncate(struct replica_draft *draft, uint64_t size);
 int replica_draft_punch(struct replica_draft *draft, uint64_t offset, uint64_t n);
 int replica_draft_allocate(struct replica_draft *draft, uint64_t offset, uint64_t n, bool keep_size);
 int replica_draft_set_mtime(struct replica_draft *draft, int64_t mtime_ns);
-int replica_draft_sync(struct replica_draft *draft); /* in any state. Errors: IO, NOSPACE */
+/* Works in any state. After a writeback error, every sync and commit of the draft fails with IO until the draft is
+ * truncated to zero bytes. Errors: IO, NOSPACE. */
+int replica_draft_sync(struct replica_draft *draft);
 
 #endif

@@ -22,6 +22,16 @@ static struct replica_draft **find(struct files *files, uint64_t number)
     return at;
 }
 
+/* The lock is recursive so that a test can play the part of a second thread from inside fsync. */
+static void init_sync_lock(pthread_mutex_t *lock)
+{
+    pthread_mutexattr_t attributes;
+    pthread_mutexattr_init(&attributes);
+    pthread_mutexattr_settype(&attributes, PTHREAD_MUTEX_RECURSIVE);
+    pthread_mutex_init(lock, &attributes);
+    pthread_mutexattr_destroy(&attributes);
+}
+
 static struct replica_draft *new_draft(struct files *files, bool frozen)
 {
     struct replica_draft *draft = calloc(1, sizeof *draft);
@@ -34,6 +44,7 @@ static struct replica_draft *new_draft(struct files *files, bool frozen)
     pthread_mutex_init(&draft->rest_lock, NULL);
     pthread_cond_init(&draft->rest, NULL);
     pthread_mutex_init(&draft->hashes.lock, NULL);
+    init_sync_lock(&draft->sync.lock);
     return draft;
 }
 
@@ -52,6 +63,7 @@ static void free_draft(struct replica_draft *draft)
     pthread_mutex_destroy(&draft->rest_lock);
     pthread_cond_destroy(&draft->rest);
     pthread_mutex_destroy(&draft->hashes.lock);
+    pthread_mutex_destroy(&draft->sync.lock);
     free(draft);
 }
 
@@ -80,7 +92,7 @@ static void insert(struct replica_draft **at, struct replica_draft *draft)
     *at = draft;
 }
 
-/* Lock held. One that only the table keeps has no file open: there may be many. */
+/* Lock held. One that only the table keeps has no file open unless it is pinned: there may be many. */
 static int use(struct replica_draft *draft)
 {
     int rv = draft->fd >= 0 ? 0 : open_file(draft);
@@ -161,7 +173,10 @@ static void rest(struct replica_draft *draft, int ret_fds[3])
     assert(files_is_held(&draft->files->drafts_lock));
     if (!draft->kept || draft->references > 1)
         return;
-    swap(&draft->fd, &ret_fds[0]);
+    if (atomic_load(&draft->sync.is_pinned))
+        draft_backlog_note_close(draft);
+    else
+        swap(&draft->fd, &ret_fds[0]);
     swap(&draft->whole, &ret_fds[1]);
     if (draft->base == NULL) {
         replica_draft_freeze(draft); /* as if it were opened from its file again */
@@ -183,7 +198,7 @@ void replica_draft_close(struct replica_draft **draft)
     files = gone->files;
     pthread_mutex_lock(&files->drafts_lock);
     assert(gone->references > 0);
-    if (draft_hashes_are_in_use(gone))
+    if (!gone->is_forgotten && (draft_hashes_are_in_use(gone) || atomic_load(&gone->sync.has_failed)))
         keep(gone);
     if (--gone->references == 0)
         *find(files, gone->number) = gone->next;
@@ -343,8 +358,10 @@ void draft_forget(struct files *files, uint64_t number)
     struct replica_draft *kept;
     pthread_mutex_lock(&files->drafts_lock);
     kept = *find(files, number);
-    if (kept != NULL)
+    if (kept != NULL) {
+        kept->is_forgotten = true;
         draft_hashes_end(kept);
+    }
     if (kept != NULL && !kept->kept)
         kept = NULL;
     if (kept != NULL)

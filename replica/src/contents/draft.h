@@ -6,6 +6,7 @@
  *   draft_bytes.c   reading and changing them
  *   draft_hashes.c  the hashes of chunks that were computed before the commit
  *   draft_backlog.c the chunks that wait for hashing and writeback
+ *   draft_sync.c    syncs, and writeback errors
  *   draft_whole.c   all chunks in one file: for a content, or a descriptor
  *   draft_derive.c  the content id of a draft whose base is not on this node
  *   draft_derived.c such contents, until the voters have them
@@ -35,10 +36,22 @@ struct draft_base {
 struct draft_hashes {
     pthread_mutex_t
         lock; /* protects the rest; it is taken after the table's lock, and before the backlog's */
-    struct draft_chunk *chunks;
+    struct draft_group **groups; /* those that were written, sorted by their first chunk */
     uint32_t n;
+    uint64_t queued;  /* chunks so far */
     uint64_t tickets; /* issued so far */
-    bool has_queued, has_ended;
+    bool has_ended;
+};
+
+struct draft_sync {
+    /* Held during calls that start or await writeback, so that none succeeds between an error and has_failed. It is
+     * taken after the draft's lock, and before the lock of the hashes. */
+    pthread_mutex_t lock;
+    atomic_bool is_pinned;    /* changes only under the lock of the hashes */
+    _Atomic uint64_t changes; /* calls of draft_sync_pin; likewise */
+    atomic_bool is_queued;    /* The backlog will sync the draft. */
+    atomic_bool was_awaited;  /* No writeback starts until another chunk is queued. */
+    atomic_bool has_failed;
 };
 
 struct replica_draft {
@@ -50,6 +63,7 @@ struct replica_draft {
     pthread_rwlock_t lock; /* held for reading by who writes in place, for writing by who moves the end */
     struct draft_base *base;
     struct draft_hashes hashes;
+    struct draft_sync sync;
     /* By the last writer of one that is frozen */
     pthread_mutex_t rest_lock;
     pthread_cond_t rest;
@@ -58,7 +72,8 @@ struct replica_draft {
     struct replica_draft *next; /* in its bucket */
     size_t references;
     bool
-        kept; /* one of these is the table's, until it is removed: it has a base or hashes, or became a content */
+        kept; /* one of these is the table's, until it is removed: it has a base or hashes, failed, or became a content */
+    bool is_forgotten; /* its file is gone */
     size_t above;      /* drafts that rest on it */
     bool removed;      /* … the last of which takes its file along */
     unsigned derived;  /* derived contents that need it; they also delay its removal */
@@ -169,7 +184,21 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
 bool draft_hashes_are_in_use(struct replica_draft *draft); /* A chunk was queued, and they have not ended. */
 void draft_hashes_end(struct replica_draft *draft);        /* Frees them. No more are computed. */
 
+/* draft_sync.c */
+/* The caller of these two holds the lock of the hashes. False: too many drafts are pinned. */
+bool draft_sync_pin(struct replica_draft *draft);
+void draft_sync_unpin(struct replica_draft *draft);
+/* Use this instead of fsync(draft->fd). Errors: IO, NOSPACE; the draft has failed. */
+int draft_sync_file(struct replica_draft *draft);
+void draft_sync_start_writeback(struct replica_draft *draft, uint32_t chunk);
+/* Call this before bytes of the draft become part of a content or of another draft. It waits for writeback in progress,
+ * and starts none. Errors: IO (the draft has failed). */
+int draft_sync_await_writeback(struct replica_draft *draft);
+
 /* draft_backlog.c */
+void draft_backlog_note_close(struct replica_draft *draft);    /* of a pinned draft, by its last user */
+bool draft_backlog_reserve_pin(struct draft_backlog *backlog); /* False: the limit is reached. */
+void draft_backlog_release_pin(struct draft_backlog *backlog);
 void draft_backlog_add(const struct replica_draft *draft, uint32_t chunk);
 bool draft_backlog_reserve(struct draft_backlog *backlog, size_t bytes); /* False: the budget is exhausted. */
 void draft_backlog_release(struct draft_backlog *backlog, size_t bytes);

@@ -1,7 +1,7 @@
-/* The queues of filled chunks, and the memory budget for their hashes.
+/* The queues of filled chunks, and the budgets for their hashes and for pinned drafts.
  *
  * Hashing and writeback have separate queues, because writeback blocks while the disk is busy. A queue holds draft
- * numbers instead of references, so a closed draft needs no file descriptor while its chunks wait. */
+ * numbers instead of references, so a draft can be removed while its chunks wait. */
 #include "contents/draft.h"
 #include "replica/contents_backlog.h"
 
@@ -9,6 +9,8 @@
 
 #include <assert.h>
 #include <stdlib.h>
+
+#define TASK_SYNC UINT32_MAX /* instead of a chunk, in the writeback queue: sync the whole draft */
 
 struct task {
     uint64_t draft;
@@ -25,6 +27,7 @@ struct draft_backlog {
     pthread_mutex_t lock; /* protects everything below */
     bool is_stopped;
     size_t memory, memory_max;
+    unsigned pins;
     struct queue hashing, writeback;
 };
 
@@ -96,15 +99,49 @@ size_t replica_backlog_memory(struct replica_contents *contents)
     return memory;
 }
 
-/* Queues */
+/* Pins */
 
-static void push(struct draft_backlog *backlog, struct queue *queue, struct task task)
+bool draft_backlog_reserve_pin(struct draft_backlog *backlog)
+{
+    bool fits;
+    pthread_mutex_lock(&backlog->lock);
+    fits = backlog->pins < REPLICA_BACKLOG_DRAFTS_MAX;
+    if (fits)
+        backlog->pins++;
+    pthread_mutex_unlock(&backlog->lock);
+    return fits;
+}
+
+void draft_backlog_release_pin(struct draft_backlog *backlog)
 {
     pthread_mutex_lock(&backlog->lock);
-    if (queue->n < REPLICA_BACKLOG_CHUNKS_MAX)
+    assert(backlog->pins > 0);
+    backlog->pins--;
+    pthread_mutex_unlock(&backlog->lock);
+}
+
+static bool are_pins_scarce(struct draft_backlog *backlog)
+{
+    bool are_scarce;
+    pthread_mutex_lock(&backlog->lock);
+    are_scarce = backlog->pins > REPLICA_BACKLOG_DRAFTS_MAX / 2;
+    pthread_mutex_unlock(&backlog->lock);
+    return are_scarce;
+}
+
+/* Queues */
+
+/* False: the queue is full. */
+static bool push(struct draft_backlog *backlog, struct queue *queue, struct task task)
+{
+    bool fits;
+    pthread_mutex_lock(&backlog->lock);
+    fits = queue->n < REPLICA_BACKLOG_CHUNKS_MAX;
+    if (fits)
         queue->tasks[(queue->first + queue->n++) % REPLICA_BACKLOG_CHUNKS_MAX] = task;
     pthread_mutex_unlock(&backlog->lock);
     pthread_cond_signal(&queue->changed);
+    return fits;
 }
 
 static bool pop(struct draft_backlog *backlog, struct queue *queue, bool wait, struct task *ret_task)
@@ -133,6 +170,23 @@ void draft_backlog_add(const struct replica_draft *draft, uint32_t chunk)
         push(backlog, &backlog->writeback, task);
 }
 
+void draft_backlog_note_close(struct replica_draft *draft)
+{
+    struct draft_backlog *backlog = draft->files->backlog;
+    const struct task task = {.draft = draft->number, .chunk = TASK_SYNC};
+    if (are_pins_scarce(backlog) && !atomic_exchange(&draft->sync.is_queued, true) &&
+        !push(backlog, &backlog->writeback, task))
+        atomic_store(&draft->sync.is_queued, false);
+}
+
+/* The draft remembers an error for its commit. */
+static void sync_closed(struct replica_draft *draft)
+{
+    if (atomic_load(&draft->sync.is_pinned))
+        (void)draft_sync_file(draft);
+    atomic_store(&draft->sync.is_queued, false);
+}
+
 bool replica_backlog_hash_next(struct replica_contents *contents, bool wait, uint8_t *buffer)
 {
     struct files *files = files_of(contents);
@@ -155,8 +209,10 @@ bool replica_backlog_write_next(struct replica_contents *contents, bool wait)
     if (!pop(files->backlog, &files->backlog->writeback, wait, &task))
         return false;
     draft = draft_open_known(files, task.draft);
-    if (draft != NULL && draft_hashes_are_in_use(draft))
-        files_write_behind(draft->fd, task.chunk * REPLICA_CHUNK_SIZE, REPLICA_CHUNK_SIZE);
+    if (draft != NULL && task.chunk == TASK_SYNC)
+        sync_closed(draft);
+    else if (draft != NULL)
+        draft_sync_start_writeback(draft, task.chunk);
     replica_draft_close(&draft);
     return true;
 }

@@ -373,7 +373,7 @@ static int rest_further_below(struct replica_draft *draft, uint8_t *synced)
 {
     struct draft_base *base = draft->base;
     struct replica_draft *below = base->below, *next = NULL;
-    int rv = synced != NULL && fsync(draft->fd) != 0 ? files_errno() : 0;
+    int rv = synced != NULL ? draft_sync_file(draft) : 0;
     if (synced != NULL)
         draft_record_encode(base, synced);
     if (rv == 0)

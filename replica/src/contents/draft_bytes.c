@@ -63,7 +63,9 @@ static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n,
 int draft_bytes_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, bool verified,
                      size_t *ret_n)
 {
-    int rv;
+    int rv = verified ? draft_sync_await_writeback(draft) : 0;
+    if (rv != 0)
+        return rv;
     if (draft->base == NULL)
         return read_own(draft, data, n, offset, ret_n);
     pthread_rwlock_rdlock(&draft->lock);
@@ -168,6 +170,8 @@ int replica_draft_truncate(struct replica_draft *draft, uint64_t size)
         return rv;
     rv = ftruncate(draft->fd, (off_t)size) == 0 ? draft_base_cut(draft, size) : files_errno();
     draft_hashes_note_truncation(draft, size);
+    if (rv == 0 && size == 0) /* The lost writes no longer matter. */
+        atomic_store(&draft->sync.has_failed, false);
     draft_leave(draft);
     return rv;
 }
@@ -280,10 +284,8 @@ static int sync_bytes(struct replica_draft *draft)
 {
     struct draft_moment moment;
     int rv = draft_record_remember(draft, &moment);
-    if (rv == 0 && fsync(draft->fd) != 0) {
-        rv = files_errno();
-        draft_hashes_end(draft); /* The kernel may drop the pages that it could not write. */
-    }
+    if (rv == 0)
+        rv = draft_sync_file(draft);
     if (rv == 0)
         rv = draft_record_synced(draft, &moment);
     free(moment.state);

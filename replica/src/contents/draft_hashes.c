@@ -4,6 +4,8 @@
  *      ▴                                         └──────────┴──a change──▸ SKIPPED
  *      └──a truncation, from any state
  *
+ * A chunk is also SKIPPED, instead of QUEUED, if its draft cannot be pinned (draft_sync.c).
+ *
  * A chunk is hashed early at most once between truncations, so a file that is overwritten all the time, such as a
  * database, causes no repeated hashing or writeback.
  *
@@ -31,42 +33,78 @@ struct draft_chunk {
     struct replica_hash id; /* HASHED */
 };
 
-/* The table */
+/* The table. Its memory follows the chunks that were written, whatever their offsets. */
+
+#define GROUP_CHUNKS 8u /* few, because most files are small */
+/* A draft may have this many groups (100 KiB), and one more for each chunk that it has queued. That is enough for
+ * parallel writers, and keeps scattered small writes from taking the budget of other drafts. */
+#define GROUPS_UNFILLED_MAX 256u
+
+struct draft_group {
+    uint32_t first; /* a multiple of GROUP_CHUNKS */
+    struct draft_chunk chunks[GROUP_CHUNKS];
+};
 
 /* The draft itself counts too, because its hashes keep it in memory after it is closed. */
-static size_t memory_for(uint32_t chunks)
+static size_t memory_for(uint32_t groups)
 {
-    return chunks == 0 ? 0 : sizeof(struct replica_draft) + chunks * sizeof(struct draft_chunk);
+    return groups == 0 ? 0
+                       : sizeof(struct replica_draft) +
+                             groups * (sizeof(struct draft_group) + sizeof(struct draft_group *));
 }
 
-/* Lock held. If the budget or the memory is exhausted, the table keeps its size. */
-static void grow(struct replica_draft *draft, uint32_t needed)
+/* Lock held. Returns the position of the first group that contains the chunk or follows it. */
+static uint32_t position_of(const struct draft_hashes *hashes, uint64_t index)
+{
+    uint32_t low = 0, high = hashes->n;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (hashes->groups[middle]->first + GROUP_CHUNKS <= index)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Lock held. NULL: the table has no group for the chunk. */
+static struct draft_chunk *look_up(const struct draft_hashes *hashes, uint32_t index)
+{
+    const uint32_t at = position_of(hashes, index);
+    return at < hashes->n && hashes->groups[at]->first <= index
+               ? &hashes->groups[at]->chunks[index % GROUP_CHUNKS]
+               : NULL;
+}
+
+/* Lock held. Adds the group of a chunk, unless the draft's share, the budget or the memory is exhausted. */
+static void add_group(struct replica_draft *draft, uint32_t index)
 {
     struct draft_hashes *hashes = &draft->hashes;
-    struct draft_chunk *chunks;
-    uint32_t n = hashes->n + hashes->n / 4;
-    size_t more;
-    if (needed <= hashes->n)
+    const size_t more = memory_for(hashes->n + 1) - memory_for(hashes->n);
+    const uint32_t at = position_of(hashes, index);
+    struct draft_group *group, **groups;
+    if (hashes->n >= GROUPS_UNFILLED_MAX + hashes->queued ||
+        !draft_backlog_reserve(draft->files->backlog, more))
         return;
-    if (n < needed)
-        n = needed;
-    more = memory_for(n) - memory_for(hashes->n);
-    if (!draft_backlog_reserve(draft->files->backlog, more))
-        return;
-    chunks = realloc(hashes->chunks, n * sizeof *chunks);
-    if (chunks == NULL) {
+    group = calloc(1, sizeof *group);
+    groups = group == NULL ? NULL : realloc(hashes->groups, (hashes->n + 1) * sizeof(struct draft_group *));
+    if (groups == NULL) {
+        free(group);
         draft_backlog_release(draft->files->backlog, more);
         return;
     }
-    memset(chunks + hashes->n, 0, (n - hashes->n) * sizeof *chunks);
-    hashes->chunks = chunks;
-    hashes->n = n;
+    group->first = index - index % GROUP_CHUNKS;
+    memmove(groups + at + 1, groups + at, (hashes->n - at) * sizeof(struct draft_group *));
+    groups[at] = group;
+    hashes->groups = groups;
+    hashes->n++;
 }
 
 /* Lock held. NULL: the chunk is not in that state. */
 static struct draft_chunk *find(const struct draft_hashes *hashes, uint32_t index, enum chunk_state state)
 {
-    return index < hashes->n && hashes->chunks[index].state == state ? &hashes->chunks[index] : NULL;
+    struct draft_chunk *chunk = look_up(hashes, index);
+    return chunk != NULL && chunk->state == state ? chunk : NULL;
 }
 
 void draft_hashes_end(struct replica_draft *draft)
@@ -75,10 +113,13 @@ void draft_hashes_end(struct replica_draft *draft)
     pthread_mutex_lock(&hashes->lock);
     if (hashes->n > 0)
         draft_backlog_release(draft->files->backlog, memory_for(hashes->n));
-    free(hashes->chunks);
-    hashes->chunks = NULL;
+    for (uint32_t i = 0; i < hashes->n; i++)
+        free(hashes->groups[i]);
+    free(hashes->groups);
+    hashes->groups = NULL;
     hashes->n = 0;
     hashes->has_ended = true;
+    draft_sync_unpin(draft);
     pthread_mutex_unlock(&hashes->lock);
 }
 
@@ -86,7 +127,7 @@ bool draft_hashes_are_in_use(struct replica_draft *draft)
 {
     bool in_use;
     pthread_mutex_lock(&draft->hashes.lock);
-    in_use = draft->hashes.has_queued && !draft->hashes.has_ended;
+    in_use = draft->hashes.queued > 0 && !draft->hashes.has_ended;
     pthread_mutex_unlock(&draft->hashes.lock);
     return in_use;
 }
@@ -96,49 +137,63 @@ bool draft_hashes_are_in_use(struct replica_draft *draft)
 /* Lock held. */
 static void note_chunk(struct replica_draft *draft, uint32_t index, uint32_t written)
 {
-    struct draft_chunk *chunk = &draft->hashes.chunks[index];
-    if (chunk->state == CHUNK_HASHING || chunk->state == CHUNK_HASHED)
-        chunk->state = CHUNK_SKIPPED;
-    if (chunk->state != CHUNK_FILLING)
+    struct draft_chunk *chunk;
+    if (written > 0 && !draft->hashes.has_ended && look_up(&draft->hashes, index) == NULL)
+        add_group(draft, index);
+    chunk = look_up(&draft->hashes, index);
+    if (chunk == NULL)
         return;
+    if (chunk->state != CHUNK_FILLING) {
+        /* The hash of a queued chunk will cover this change, which an earlier sync did not. */
+        if (chunk->state != CHUNK_QUEUED || !draft_sync_pin(draft))
+            chunk->state = CHUNK_SKIPPED;
+        return;
+    }
     chunk->written += written;
-    if (chunk->written >= REPLICA_CHUNK_SIZE) {
-        chunk->state = CHUNK_QUEUED;
-        draft->hashes.has_queued = true;
+    if (chunk->written < REPLICA_CHUNK_SIZE)
+        return;
+    chunk->state = draft_sync_pin(draft) ? CHUNK_QUEUED : CHUNK_SKIPPED;
+    if (chunk->state == CHUNK_QUEUED) {
+        draft->hashes.queued++;
         draft_backlog_add(draft, index);
     }
 }
 
 void draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n, bool was_written)
 {
-    struct draft_hashes *hashes = &draft->hashes;
     const uint64_t end = offset + n;
     if (draft->files->backlog == NULL || n == 0)
         return;
-    pthread_mutex_lock(&hashes->lock);
-    if (was_written && !hashes->has_ended)
-        grow(draft, replica_merkle_chunks(end));
-    while (offset < end && offset / REPLICA_CHUNK_SIZE < hashes->n) {
+    pthread_mutex_lock(&draft->hashes.lock);
+    while (offset < end) {
         const uint64_t rest = REPLICA_CHUNK_SIZE - offset % REPLICA_CHUNK_SIZE,
                        part = end - offset < rest ? end - offset : rest;
         note_chunk(draft, (uint32_t)(offset / REPLICA_CHUNK_SIZE), was_written ? (uint32_t)part : 0);
         offset += part;
     }
-    pthread_mutex_unlock(&hashes->lock);
+    pthread_mutex_unlock(&draft->hashes.lock);
+}
+
+static void truncate_group(struct draft_group *group, uint64_t size)
+{
+    for (uint32_t i = 0; i < GROUP_CHUNKS; i++) {
+        struct draft_chunk *chunk = &group->chunks[i];
+        const uint64_t start = (uint64_t)(group->first + i) * REPLICA_CHUNK_SIZE,
+                       kept = size > start ? size - start : 0;
+        if (kept >= REPLICA_CHUNK_SIZE)
+            continue;
+        chunk->state = CHUNK_FILLING;
+        if (chunk->written > kept)
+            chunk->written = (uint32_t)kept;
+    }
 }
 
 void draft_hashes_note_truncation(struct replica_draft *draft, uint64_t size)
 {
     struct draft_hashes *hashes = &draft->hashes;
-    uint32_t kept = (uint32_t)(size % REPLICA_CHUNK_SIZE);
     pthread_mutex_lock(&hashes->lock);
-    for (uint64_t i = size / REPLICA_CHUNK_SIZE; i < hashes->n; i++) {
-        struct draft_chunk *chunk = &hashes->chunks[i];
-        chunk->state = CHUNK_FILLING;
-        if (chunk->written > kept)
-            chunk->written = kept;
-        kept = 0;
-    }
+    for (uint32_t i = position_of(hashes, size / REPLICA_CHUNK_SIZE); i < hashes->n; i++)
+        truncate_group(hashes->groups[i], size);
     pthread_mutex_unlock(&hashes->lock);
 }
 
@@ -233,6 +288,8 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
     rest.known = known;
     rv = replica_contents_files_hash(&rest, ids, &checksum);
     free(known);
+    if (rv == 0)
+        rv = draft_sync_await_writeback(draft);
     if (rv != 0)
         return rv;
     atomic_fetch_add(&draft->files->hashed, unknown);

@@ -262,7 +262,7 @@ static int adopt_packed(const struct whole *whole, struct replica_content_id *re
 {
     size_t n = (size_t)whole->size;
     struct replica_hash hash;
-    int rv = replica_draft_read(whole->draft, whole->bytes, n, 0, &n);
+    int rv = draft_bytes_read(whole->draft, whole->bytes, n, 0, true, &n);
     if (rv != 0)
         return rv;
     replica_merkle_chunk(whole->bytes, n, &hash);

@@ -338,8 +338,10 @@ static int adopt(struct intake *intake, struct replica_draft *draft, struct repl
         return files_errno();
     if (intake->before.st_size == 0)
         return replica_contents_ingest(&intake->files->base, "", 0, ret_id);
-    if (intake->before.st_size <= REPLICA_CONTENTS_PACKED_MAX)
-        return ingest_packed(intake, true, ret_id);
+    if (intake->before.st_size <= REPLICA_CONTENTS_PACKED_MAX) {
+        rv = draft_sync_await_writeback(draft);
+        return rv != 0 ? rv : ingest_packed(intake, true, ret_id);
+    }
     rv = check_capacity(intake);
     if (rv == 0)
         rv = hash_draft(intake, draft, &ids, &checksum);

@@ -417,7 +417,7 @@ static void say_wish(struct hostile *hostile, const struct replica_content_id *c
     struct replica_buffer payload;
     begin(&payload, 3, &hostile->volume);
     replica_pack_content_id(&payload, content);
-    replica_pack_uint(&payload, UINT32_MAX);
+    replica_pack_uint(&payload, GOSSIP_RUN_MAX);
     hostile_say_to_all(hostile, GOSSIP_MODULE_SWARM, SWARM_WISH, &payload);
 }
 

@@ -17,6 +17,10 @@
 #define CHUNK_MS 4
 /* A node takes about this many runs per second at most, so that their messages leave its single threads mostly idle. */
 #define RUNS_PER_S 700
+/* Among several contents, few news share a message, so a run costs more. Short runs are then avoided at a lower rate,
+ * since a node that is busy with messages would measure a low rate and keep its runs short. */
+#define SHARED_RUNS_PER_S 100
+#define SHARED_RUN        16
 /* A run takes at least this many round trips, because its place is idle for two of them. */
 #define RUN_ROUND_TRIPS 16
 /* A longer round trip is the sign of a full queue, not of a long link. */
@@ -141,6 +145,8 @@ static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fet
     uint64_t chunks =
         clamp(in_flight / swarm_pace_at_once(pace), pace->rate / RUNS_PER_S + chunks_within(pace, waits_ms),
               chunks_within(pace, RUN_MS_MAX + waits_ms));
+    if (swarm->wanted_chunks > fetch->large->chunks)
+        chunks = clamp(chunks, clamp(pace->rate / SHARED_RUNS_PER_S, 0, SHARED_RUN), UINT64_MAX);
     if (fetch->large->narrow != NULL)
         chunks = clamp(chunks, 0,
                        gossip_swarm_narrow_chunks(fetch->large->narrow->space) / swarm_pace_at_once(pace));

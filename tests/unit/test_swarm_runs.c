@@ -189,6 +189,20 @@ static void a_peer_that_reads_nothing_delays_nobody(void **state)
     assert_true(took_ms[1] < 2 * took_ms[0]);
 }
 
+/* The receiver's earlier runs have not left yet. */
+static void a_small_piece_does_not_wait_for_runs(void **state)
+{
+    struct replica_content_id id;
+    struct swarm_net *net = begin(2, FAST, &id);
+    const struct replica_content_id small = swarm_net_put(net, SEED, 2, 1000);
+    (void)state;
+    for (size_t i = 0; i < GOSSIP_UPLOADS_MAX; i++)
+        ask(net, RECEIVER, &id, (struct swarm_run){REPLICA_PIECE_CHUNK, 0, GOSSIP_RUN_MAX - 1});
+    swarm_net_want(net, RECEIVER, &small, SEED, 0);
+    assert_true(swarm_net_run_until_filled(net, RECEIVER, &small, 3 * (uint64_t)SWARM_LATENCY_MS));
+    swarm_net_destroy(&net);
+}
+
 /* Many files */
 
 /* Returns the number of files of which the receiver has a part but not all. */
@@ -278,6 +292,7 @@ int main(void)
         cmocka_unit_test(only_runs_of_chunks_within_the_content_are_served),
         cmocka_unit_test(a_run_of_a_complete_content_is_not_looked_up_chunk_by_chunk),
         cmocka_unit_test(a_peer_that_reads_nothing_delays_nobody),
+        cmocka_unit_test(a_small_piece_does_not_wait_for_runs),
         cmocka_unit_test(files_are_given_one_after_the_other_and_none_starves),
         cmocka_unit_test(a_loader_of_tensors_gets_each_file_that_it_touches),
         cmocka_unit_test(short_scattered_reads_fetch_only_what_they_touch),

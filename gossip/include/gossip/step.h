@@ -85,7 +85,7 @@ struct gossip_answer {
  * run that is reported in parts is passed on in parts. */
 #define GOSSIP_RUN_REPORT_MS 1000
 /* Uploads of one node at a time. A run occupies one connection, and so one core at each end. */
-#define GOSSIP_UPLOADS_MAX 64
+#define GOSSIP_UPLOADS_MAX 72
 
 /* Sends a verified piece of a content, or a run of chunks, to a peer. One UPLOADED event ends the whole upload. */
 struct gossip_upload {

@@ -21,7 +21,7 @@
 uint32_t gossip_swarm_narrow_chunks(uint64_t space);
 
 struct gossip_swarm_options {
-    uint32_t upload_slots; /* pieces or runs being sent at once, before a fast link adds more; 10 */
+    uint32_t upload_slots; /* single pieces being sent at once, beside runs; 10 */
     uint32_t outstanding;  /* pieces asked of one source at once; 8 (one is 1.96 of the bound, eight 1.06) */
     uint64_t
         credit_bytes; /* outstanding bytes outside turns, over all fetches; 64 MiB: bounds the shell's buffers */

@@ -187,7 +187,7 @@ void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_s
     *ret_status = (struct gossip_swarm_status){
         .fetches = swarm->fetches.n,
         .waiting = swarm->searching_n,
-        .uploads = swarm->uploading_n + swarm->queued_n,
+        .uploads = swarm->uploading_n + swarm->runs_n + swarm->queued_n,
         .received_bytes = swarm->received_bytes,
         .sent_bytes = swarm->sent_bytes,
         .bad_pieces = swarm->bad_pieces,

@@ -137,7 +137,9 @@ struct swarm_peer {
     bool silent;             /* it has let a turn pass, and taken none since */
     struct swarm_link queue; /* uploads */
     uint32_t queue_n;
-    uint32_t uploading_n;   /* pieces that are being sent to it */
+    uint32_t queued_turns;  /* uploads in the queue that were requested in a turn */
+    uint32_t runs_n;        /* runs of several chunks that are being sent to it; they are never queued */
+    uint32_t uploading_n;   /* single pieces that are being sent to it */
     struct swarm_link turn; /* in swarm->turns while queue is not empty */
 };
 
@@ -303,11 +305,11 @@ struct swarm_upload {
     struct replica_piece piece;
     uint32_t following;
     uint64_t delivered; /* the pace's count when the upload began */
-    bool turn;  /* a chunk for somebody who takes turns; it goes before other requests of that receiver */
-    bool far;   /* … in another zone */
-    bool slow;  /* … whose link is slow: others have their turns beside it */
-    bool left;  /* in swarm->unheard */
-    bool heard; /* its receiver was quicker to tell than the shell */
+    bool turn;          /* a chunk for somebody who takes turns */
+    bool far;           /* … in another zone */
+    bool slow;          /* … whose link is slow: others have their turns beside it */
+    bool left;          /* in swarm->unheard */
+    bool heard;         /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
 };
 
@@ -325,9 +327,9 @@ struct swarm_item {
 };
 
 /* Runs that a node gives, and takes, at once in turns. With fewer than four a link is idle whenever one is held up. One
- * receiver gets at most half of the upload slots. */
+ * receiver gets at most half of the slots for runs. */
 #define SWARM_PACE_MIN 4
-#define SWARM_PACE_MAX (GOSSIP_UPLOADS_MAX / 2 - 2)
+#define SWARM_PACE_MAX 30
 /* One direction of the traffic with this zone, or with the other zones (swarm_pace.c). */
 struct swarm_pace {
     uint32_t n;             /* runs that are in flight in turns, without the slow ones */
@@ -408,7 +410,7 @@ struct gossip_swarm {
     size_t giving_far_n;     /* those to other zones, with the slow ones */
     struct swarm_link turns; /* peers that wait for an upload */
     struct swarm_link uploading;
-    size_t uploading_n, queued_n;
+    size_t uploading_n, runs_n, queued_n; /* the former two as in swarm_peer */
     uint64_t queued_bytes;
     struct swarm_link ledgers_used;
 
@@ -777,8 +779,8 @@ void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upl
 void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                           struct gossip_update *update);
 void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *update);
-/* Pieces and runs that may be sent at once. */
-uint32_t swarm_serve_slots(const struct gossip_swarm *swarm);
+/* How many more runs of several chunks may be sent to that receiver now. */
+uint32_t swarm_serve_free_runs(const struct gossip_swarm *swarm, const struct swarm_peer *peer);
 void swarm_serve_close(struct gossip_swarm *swarm);
 
 /* swarm_report.c: what is told to people. An event is counted before it is dealt with. */

@@ -97,13 +97,9 @@ static void free_upload(struct gossip_swarm *swarm, struct swarm_upload *upload)
     free(upload);
 }
 
-/* What the upload counts for in the queues. Turns are limited by the pace instead. */
-static uint64_t upload_size(const struct swarm_upload *upload)
+static uint32_t upload_size(const struct swarm_upload *upload)
 {
-    return upload->turn
-               ? 0
-               : swarm_piece_size(&upload->content, (uint8_t)upload->piece.kind, upload->piece.index) +
-                     upload->following * REPLICA_CHUNK_SIZE;
+    return swarm_piece_size(&upload->content, (uint8_t)upload->piece.kind, upload->piece.index);
 }
 
 /* It leaves its receiver's queue, to be sent or freed. */
@@ -113,27 +109,61 @@ static void unqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
     assert(swarm->queued_bytes >= upload_size(upload));
     swarm_link_remove(&upload->link);
     swarm->queued_n--;
+    upload->peer->queued_turns -= upload->turn;
     swarm->queued_bytes -= upload_size(upload);
     if (--upload->peer->queue_n == 0)
         swarm_link_remove(&upload->peer->turn);
 }
 
-/* Uploads of turns are at the front of a receiver's queue. */
-static struct swarm_link *first_without_turn(struct swarm_peer *peer)
+/* Runs have slots of their own, so that a small file or a commit never waits for one. As with single pieces, no
+ * receiver has more slots than are free. */
+uint32_t swarm_serve_free_runs(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
 {
-    struct swarm_link *link = peer->queue.next;
-    while (link != &peer->queue && SWARM_ITEM(link, struct swarm_upload, link)->turn)
-        link = link->next;
-    return link;
+    const size_t wanted =
+        2 * (size_t)(swarm_pace_at_once(&swarm->giving[0]) + swarm_pace_streams(&swarm->giving[1]) + 1);
+    const size_t most = GOSSIP_UPLOADS_MAX - swarm->options.upload_slots,
+                 slots = wanted < most ? wanted : most;
+    const size_t taken = swarm->runs_n + peer->runs_n;
+    return taken < slots ? (uint32_t)(slots - taken + 1) / 2 : 0;
 }
 
-/* Errors: BUSY. */
-static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item)
+static bool has_room(const struct gossip_swarm *swarm, const struct swarm_peer *peer,
+                     const struct swarm_item *item)
+{
+    if (item->following > 0)
+        return swarm_serve_free_runs(swarm, peer) > 0;
+    return peer->queue_n < SWARM_QUEUE_MAX && swarm->queued_n < SWARM_QUEUES_MAX &&
+           (peer->queue_n == 0 || swarm->queued_bytes < SWARM_QUEUES_BYTES_MAX);
+}
+
+static void enqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
+{
+    struct swarm_peer *peer = upload->peer;
+    swarm_link_append(&peer->queue, &upload->link);
+    if (peer->queue_n++ == 0)
+        swarm_link_append(&swarm->turns, &peer->turn);
+    peer->queued_turns += upload->turn;
+    swarm->queued_n++;
+    swarm->queued_bytes += upload_size(upload);
+}
+
+static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struct gossip_update *update)
+{
+    upload->began_ms = swarm->now_ms;
+    upload->delivered = swarm->giving[upload->far].delivered;
+    swarm_link_append(&swarm->uploading, &upload->link);
+    ++*(upload->following > 0 ? &swarm->runs_n : &swarm->uploading_n);
+    ++*(upload->following > 0 ? &upload->peer->runs_n : &upload->peer->uploading_n);
+    gossip_update_upload(update, &upload->peer->store, &upload->content, upload->piece, upload->following);
+}
+
+/* A run starts at once, and a single piece is queued. Errors: BUSY. */
+static int add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
+                      struct gossip_update *update)
 {
     bool far = swarm_zone_is_far(swarm, &peer->store);
     struct swarm_upload *upload;
-    if (peer->queue_n >= SWARM_QUEUE_MAX || swarm->queued_n >= SWARM_QUEUES_MAX ||
-        (!item->turn && peer->queue_n > 0 && swarm->queued_bytes >= SWARM_QUEUES_BYTES_MAX))
+    if (!has_room(swarm, peer, item))
         return REPLICA_E_BUSY;
     upload = calloc(1, sizeof *upload);
     if (upload == NULL) {
@@ -153,11 +183,10 @@ static int enqueue(struct gossip_swarm *swarm, struct swarm_peer *peer, const st
         swarm_ledger_note(swarm, &item->content, far, item->index, item->following + 1, true);
     swarm_first_on_asked(swarm, upload);
     swarm_peer_hold(peer);
-    swarm_link_append(upload->turn ? first_without_turn(peer) : &peer->queue, &upload->link);
-    if (peer->queue_n++ == 0)
-        swarm_link_append(&swarm->turns, &peer->turn);
-    swarm->queued_n++;
-    swarm->queued_bytes += upload_size(upload);
+    if (item->following > 0)
+        start(swarm, upload, update);
+    else
+        enqueue(swarm, upload);
     return 0;
 }
 
@@ -203,7 +232,7 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))
             items[i].code = REPLICA_E_BUSY;
         else
-            items[i].code = peer == NULL ? REPLICA_E_BUSY : enqueue(swarm, peer, &items[i]);
+            items[i].code = peer == NULL ? REPLICA_E_BUSY : add_upload(swarm, peer, &items[i], update);
     }
 }
 
@@ -274,10 +303,12 @@ void swarm_serve_forget(struct gossip_swarm *swarm, struct swarm_peer *peer)
 
 static void leave_slot(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
-    assert(swarm->uploading_n > 0);
-    assert(upload->peer->uploading_n > 0);
-    swarm->uploading_n--;
-    upload->peer->uploading_n--;
+    size_t *of_all = upload->following > 0 ? &swarm->runs_n : &swarm->uploading_n;
+    uint32_t *of_peer = upload->following > 0 ? &upload->peer->runs_n : &upload->peer->uploading_n;
+    assert(*of_all > 0);
+    assert(*of_peer > 0);
+    --*of_all;
+    --*of_peer;
 }
 
 void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upload)
@@ -298,19 +329,11 @@ static void free_forgotten(struct gossip_swarm *swarm)
     }
 }
 
-uint32_t swarm_serve_slots(const struct gossip_swarm *swarm)
-{
-    const uint32_t slots = swarm->options.upload_slots + 2 * (swarm_pace_streams(&swarm->giving[0]) +
-                                                              swarm_pace_streams(&swarm->giving[1]));
-    return slots < GOSSIP_UPLOADS_MAX ? slots : GOSSIP_UPLOADS_MAX;
-}
-
 /* Whose turn it is. Nobody has more slots than are free: whoever reads nothing of what he asks for would else have all of
  * them for UPLOAD_MS_MAX, and nobody else would get anything. NULL: nobody. */
 static struct swarm_peer *next_receiver(const struct gossip_swarm *swarm)
 {
-    const size_t slots = swarm_serve_slots(swarm),
-                 free_n = slots > swarm->uploading_n ? slots - swarm->uploading_n : 0;
+    const size_t free_n = swarm->options.upload_slots - swarm->uploading_n;
     for (struct swarm_link *link = swarm->turns.next; link != &swarm->turns; link = link->next) {
         struct swarm_peer *peer = SWARM_ITEM(link, struct swarm_peer, turn);
         if (peer->uploading_n < free_n)
@@ -330,12 +353,7 @@ void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *u
             swarm_link_remove(&peer->turn);
             swarm_link_append(&swarm->turns, &peer->turn);
         }
-        upload->began_ms = swarm->now_ms;
-        upload->delivered = swarm->giving[upload->far].delivered;
-        swarm_link_append(&swarm->uploading, &upload->link);
-        swarm->uploading_n++;
-        peer->uploading_n++;
-        gossip_update_upload(update, &peer->store, &upload->content, upload->piece, upload->following);
+        start(swarm, upload, update);
     }
 }
 

@@ -62,13 +62,13 @@ static void pass_slow_uploads(struct gossip_swarm *swarm)
     }
     for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next)
         pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
-    if (swarm->uploading_n >= swarm_serve_slots(swarm))
+    if (swarm->uploading_n >= swarm->options.upload_slots)
         return;
     /* Slots are free, so these uploads wait only because their receiver has its share of them. */
     for (struct swarm_link *waiting = swarm->turns.next; waiting != &swarm->turns; waiting = waiting->next) {
-        struct swarm_link *queue = &SWARM_ITEM(waiting, struct swarm_peer, turn)->queue;
-        for (struct swarm_link *link = queue->next;
-             link != queue && SWARM_ITEM(link, struct swarm_upload, link)->turn; link = link->next)
+        struct swarm_peer *peer = SWARM_ITEM(waiting, struct swarm_peer, turn);
+        for (struct swarm_link *link = peer->queue.next; link != &peer->queue && peer->queued_turns > 0;
+             link = link->next)
             pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
     }
 }
@@ -300,10 +300,12 @@ void swarm_turn_heard_of(struct gossip_swarm *swarm, const struct replica_id *st
     swarm_serve_upload_end(swarm, upload);
 }
 
-/* The receiver has all the upload slots that it may have, so another turn would only wait. */
-static bool has_turn_queued(const struct swarm_peer *peer)
+/* How many uploads of that length the receiver may be given now. None while its last turn still waits for a slot. */
+static size_t count_room(const struct gossip_swarm *swarm, const struct swarm_peer *peer, uint32_t run)
 {
-    return peer->queue_n > 0 && SWARM_ITEM(peer->queue.next, struct swarm_upload, link)->turn;
+    if (run > 1)
+        return swarm_serve_free_runs(swarm, peer);
+    return peer->queued_turns > 0 ? 0 : SWARM_PACE_MAX;
 }
 
 /* A few receivers share what may be given at once, so that they need not be asked for each chunk. False: all of that
@@ -313,11 +315,11 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
 {
     size_t waiting = swarm->wishes_n[wish->far], n = waiting > 0 ? places / waiting : 1;
     const uint32_t run = swarm_pace_run_to_give(&swarm->giving[wish->far], wish->run);
+    const size_t room = count_room(swarm, wish->peer, run);
     assert(wish->given == 0);
-    if (n == 0)
-        n = 1;
+    n = n == 0 ? 1 : n < room ? n : room;
     swarm_link_remove(&wish->in_turns);
-    if (!has_turn_queued(wish->peer))
+    if (room > 0)
         wish->named = swarm_ledger_next(swarm, &wish->content, wish->far, (uint32_t)n, run, &wish->first);
     /* The named chunks end before one that was given already. Importers take alternate blocks and so leave many such
      * gaps, which must not shorten their turns. */
@@ -402,8 +404,7 @@ static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swar
 static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct gossip_update *update)
 {
     const struct swarm_link *ring = &swarm->wishes[far];
-    for (size_t tries = 0;
-         tries < TRIES_MAX && swarm->uploading_n < GOSSIP_UPLOADS_MAX && !swarm_link_alone(ring);) {
+    for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(ring);) {
         struct swarm_wish *wish = SWARM_ITEM(ring->next, struct swarm_wish, in_turns);
         size_t under_way = far ? swarm->giving_far_n : swarm->giving[0].n;
         if (under_way >= max)

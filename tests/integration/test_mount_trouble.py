@@ -145,6 +145,7 @@ class Trouble(unittest.TestCase):
             reader.wait_cluster()
             writer.cli("volume", "create", "v")
             writer.cli("put", "v", "-", "/f", input=os.urandom(3_000_000))
+            kept = 2 << 20  # The truncation keeps the chunks that the program waits for. Otherwise its read would end after a few seconds.
             with mounted(reader, "v", "--commit", "manual") as top, reader.api() as api:
                 view = api.call("mount.list")["mounts"][0]["view"]
                 writer.pause()
@@ -154,9 +155,9 @@ class Trouble(unittest.TestCase):
                         wait_for("it waits", lambda: self.asks_the_node(waiting.pid))
                         api.call("fs.set", view=view, path="f", mode=0o600)
                         self.assertEqual(os.stat(os.path.join(top, "f")).st_mode & 0o7777, 0o600)
-                        api.call("fs.set", view=view, path="f", size=0)
+                        api.call("fs.set", view=view, path="f", size=kept)
                         wait_for("the kernel is told", lambda: any(map(self.asks_the_node, reader.children())))
-                        for size in range(1, 7):  # however often it changes, one thread tells the kernel, and no other call has to wait
+                        for size in range(kept + 1, kept + 7):  # However often it changes, one thread tells the kernel, and no other call waits.
                             api.call("fs.set", view=view, path="f", size=size)
                         waiting_threads = sum(map(self.count_waiting, [reader.process.pid, *reader.children()]))
                         reader.stop()

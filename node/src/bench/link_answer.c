@@ -1,12 +1,27 @@
 /* The peer's side of a link test. Any member may ask, so what it can cause is bounded: filler that arrives is counted
  * and discarded, and filler is sent only to the member that asks, within --upload-limit and a budget of time that all
- * members share. */
+ * members share. Tests of peers also keep this node busy only for a limited time. */
 #include "bench/link_internal.h"
 
 #include "process/log.h"
 
 #define BUDGET_MS   (2 * NODE_BENCH_DURATION_MS_MAX) /* Of sending, in a burst. */
 #define BUDGET_PART 10                               /* In the long run, this part of the time. */
+/* More than the asking node allows its longest test: the pings, and two directions with their overtime. */
+#define OCCUPIED_MS_MAX 120000
+#define PAUSE_MS        60000 /* Without a peer's test; then that time is counted from 0 again. */
+
+/* Adds the time since the previous ASK of a peer's test. The sum covers consecutive tests, because a member could
+ * otherwise evade the limit with a new test number. Returns whether the sum is within the limit. */
+static bool charge_occupation(struct node_bench_link *link)
+{
+    const uint64_t silent_ms = node_now_ms() - link->accepted_ms;
+    if (silent_ms >= PAUSE_MS)
+        link->occupied_ms = 0;
+    else if (link->test != 0)
+        link->occupied_ms += silent_ms < BENCH_TIMEOUT_MS ? silent_ms : BENCH_TIMEOUT_MS;
+    return link->occupied_ms <= OCCUPIED_MS_MAX;
+}
 
 static bool charge_budget(struct node_bench_link *link, uint32_t duration_ms)
 {
@@ -40,6 +55,11 @@ static enum bench_refusal follow_ask(struct node_bench_link *link, const struct 
     const bool is_same_peer = link->asker.report == NULL && replica_id_equal(from, &link->peer);
     if (!is_same_peer && bench_link_is_busy(link))
         return BENCH_REFUSED_BUSY;
+    if (!charge_occupation(link)) {
+        bench_link_reset(link, from, 0);
+        return BENCH_REFUSED_BUSY;
+    }
+    link->accepted_ms = node_now_ms();
     if (ask->phase == BENCH_PHASE_END) {
         bench_link_reset(link, from, 0);
         return BENCH_ACCEPTED;

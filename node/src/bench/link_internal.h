@@ -29,6 +29,8 @@ struct node_bench_link {
     struct bench_meter meter;
     struct bench_asker asker;
     uint64_t budget_full_ms; /* When the budget for sending to peers will have been replenished. */
+    uint64_t occupied_ms;    /* How long tests of peers have kept this node busy since its last pause. */
+    uint64_t accepted_ms;    /* When this node last accepted an ASK. */
 };
 
 /* link.c */

@@ -7,8 +7,11 @@
 #include "shell/node_pieces.h"
 #include "transport/bulk.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
 #define CHUNKS     24
-#define EVENTS_MAX 64
+#define EVENTS_MAX 128
 #define NO_CHUNK   UINT32_MAX
 
 struct shell {
@@ -16,6 +19,7 @@ struct shell {
     struct node_store store;
     struct fixture *disk;
     struct end end;
+    struct node_config config;
     struct gossip_peer_event events[EVENTS_MAX];
     size_t events_n;
 };
@@ -26,6 +30,8 @@ static uint8_t *data;
 static struct replica_content_id content;
 static unsigned fetches;
 static bool can_fetch;
+static atomic_bool is_held;  /* The target does not return from write_when_released. */
+static atomic_uint pieces_n; /* Calls of write_when_released. */
 
 void __wrap_node_step(struct node *node, struct gossip_peer_event *event);
 const char *__wrap_node_wire_endpoint(const struct node *node, const struct replica_id *store);
@@ -72,6 +78,7 @@ static void prepare_shell(struct shell *shell)
     shell->store = (struct node_store){.id = shell->end.self.hello.store, .contents = shell->disk->contents};
     shell->node.store = &shell->store;
     shell->node.loop = loop;
+    shell->node.config = &shell->config;
     shell->node.budget = node_resources_budget(1, 0);
     shell->end.options.handler = (struct node_transport_handler){.context = &shell->node,
                                                                  .on_message = on_frame,
@@ -96,6 +103,8 @@ static int prepare_shells(void **state)
     (void)state;
     fetches = 0;
     can_fetch = false;
+    is_held = true;
+    pieces_n = 0;
     assert_int_equal(node_loop_new(&loop), 0);
     prepare_shell(&source);
     prepare_shell(&target);
@@ -117,6 +126,9 @@ static void open_shells(uint32_t missing)
             assert_int_equal(
                 transfer(source.disk->source, source.store.contents, &content, piece(REPLICA_PIECE_CHUNK, i)),
                 0);
+    assert_int_equal(node_limit_start(&source.node), 0);
+    assert_int_equal(node_limit_start(&target.node), 0);
+    source.end.options.upload = source.node.upload_limit.bucket;
     open_end(&source.end);
     open_end(&target.end);
     source.node.transport = source.end.transport;
@@ -143,8 +155,10 @@ static void close_shell(struct shell *shell)
     void *disk = shell->disk;
     shell->node.ending = true;
     close_end(&shell->end);
+    shell->node.transport = NULL;
     node_workers_destroy(&shell->node.movers);
     run_posts();
+    node_limit_close(&shell->node);
     node_uploads_close(&shell->node);
     assert_int_equal(shell->node.uploads.n + shell->node.uploads.resends_n, 0);
     node_bucket_destroy(&shell->end.options.download);
@@ -154,6 +168,7 @@ static void close_shell(struct shell *shell)
 static int close_shells(void **state)
 {
     (void)state;
+    is_held = false;
     close_shell(&source);
     close_shell(&target);
     node_loop_destroy(&loop);
@@ -418,6 +433,183 @@ static void a_first_connection_is_reserved(void **state)
     assert_true(stats(&target.end).bulk_received_bytes > CHUNKS * MIB);
 }
 
+/* Runs the loop until the condition holds. */
+#define RUN_UNTIL(condition)                                                                                 \
+    do {                                                                                                     \
+        const uint64_t until_ms = node_now_ms() + DEADLINE_MS;                                               \
+        while (!(condition) && node_now_ms() < until_ms) {                                                   \
+            run_posts();                                                                                     \
+            usleep(500);                                                                                     \
+        }                                                                                                    \
+        assert_true(condition);                                                                              \
+    } while (0)
+
+static uint8_t arrival_order[CHUNKS]; /* Chunk indexes. */
+
+static int write_when_released(void *context, const struct gossip_principal *from,
+                               const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
+{
+    arrival_order[pieces_n++ % CHUNKS] = head[NODE_PIECE_HEAD_SIZE - 1];
+    while (is_held)
+        usleep(500);
+    return node_arrivals_write(context, from, head, bytes, n);
+}
+
+/* The only connection stalls within a run of the first n chunks. Its socket buffers hold less than a chunk. */
+static void stall_in_a_run(uint32_t n)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    const int size = 64 << 10;
+    target.end.options.handler.on_piece = write_when_released;
+    open_shells(NO_CHUNK);
+    assert_int_equal(
+        setsockopt(target.end.transport->bulk->listen_fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size), 0);
+    set_limits(&source, 0);
+    upload(&target, 0, n);
+    while (pieces_n == 0 && node_now_ms() < deadline)
+        usleep(500);
+    assert_int_equal(pieces_n, 1);
+}
+
+static size_t arrival_position(uint8_t chunk)
+{
+    return (size_t)((const uint8_t *)memchr(arrival_order, chunk, CHUNKS) - arrival_order);
+}
+
+static void a_single_piece_overtakes_runs_without_splitting_their_reports(void **state)
+{
+    const uint64_t began_ms = node_now_ms();
+    (void)state;
+    stall_in_a_run(12);
+    upload(&target, 12, 11);
+    upload(&target, 23, 1);
+    is_held = false;
+    wait_for_chunks(&target, CHUNKS);
+    assert_in_range(arrival_position(23), 1, 2);
+    assert_in_range(target.events_n, 3, 3 + (node_now_ms() - began_ms) / NODE_RUN_REPORT_MS);
+    expect_bytes(target.store.contents, &content, data);
+}
+
+/* Single chunks alternate with those of the run in progress, and then with those of the queued run. */
+static void single_pieces_do_not_starve_runs(void **state)
+{
+    (void)state;
+    stall_in_a_run(4);
+    upload(&target, 4, 4);
+    for (uint32_t chunk = 8; chunk < CHUNKS; chunk++)
+        upload(&target, chunk, 1);
+    is_held = false;
+    wait_for_chunks(&target, CHUNKS);
+    assert_in_range(arrival_position(7), 13, 14);
+    for (uint8_t chunk = 9; chunk < CHUNKS; chunk++)
+        assert_true(arrival_position(chunk - 1) < arrival_position(chunk));
+}
+
+static void expect_busy(const struct gossip_peer_event *event, uint32_t first, uint64_t bytes_max)
+{
+    assert_int_equal(event->kind, GOSSIP_PEER_EVENT_UPLOADED);
+    assert_int_equal(event->piece.index, first);
+    assert_int_equal(event->code, REPLICA_E_BUSY);
+    assert_in_range(event->bytes, 0, bytes_max);
+}
+
+/* The queued upload ends while the connection is still stalled, and the other one after its current chunk. */
+static void expired_uploads_end_in_the_queue_and_between_chunks(void **state)
+{
+    (void)state;
+    source.node.uploads.lifetime_ms = 0; /* The timer fires when the loop runs. */
+    stall_in_a_run(12);
+    upload(&target, 12, 12);
+    RUN_UNTIL(source.events_n == 1);
+    expect_busy(&source.events[0], 12, 0);
+    is_held = false;
+    RUN_UNTIL(source.events_n == 2);
+    expect_busy(&source.events[1], 0, 2 * MIB);
+}
+
+static void an_expired_upload_ends_on_the_data_channel(void **state)
+{
+    (void)state;
+    source.node.uploads.lifetime_ms = 0;
+    target.end.options.handler.on_piece = NULL;
+    open_shells(NO_CHUNK);
+    upload(&target, 0, CHUNKS);
+    RUN_UNTIL(source.events_n == 1);
+    expect_busy(&source.events[0], 0, (CHUNKS - 1) * MIB);
+}
+
+static void a_stalled_peer_leaves_uploads_for_others(void **state)
+{
+    (void)state;
+    stall_in_a_run(CHUNKS);
+    for (int i = 1; i < GOSSIP_UPLOADS_MAX; i++)
+        upload(&target, 0, CHUNKS);
+    run_posts();
+    assert_int_equal(source.node.uploads.n, 43); /* two thirds */
+    expect_busy(&source.events[0], 0, 0);
+    upload(&source, 0, 2);
+    RUN_UNTIL(reported(&source) == 0x3);
+}
+
+/* The limit delays nearly all reports, and the chunks exceed the budget. */
+static void written_pieces_leave_the_receive_budget(void **state)
+{
+    (void)state;
+    target.config.download_limit = 1024;
+    target.node.budget.arriving_bytes = 18 * MIB; /* 16 chunks for the movers, and one that waits */
+    target.end.options.handler.on_piece = NULL;
+    open_shells(NO_CHUNK);
+    upload(&target, 0, CHUNKS);
+    RUN_UNTIL(target.node.arrivals_dropped > 0 ||
+              replica_contents_state(target.store.contents, &content) == REPLICA_CONTENTS_FILLED);
+    assert_int_equal(target.node.arrivals_dropped, 0);
+}
+
+/* A limit can only slow a run down. The bucket starts with 100 ms of credit, and lets the last chunk pass early. */
+static void a_run_obeys_the_upload_limit(void **state)
+{
+    uint64_t began_ms;
+    (void)state;
+    source.config.upload_limit = CHUNKS * MIB * 2; /* 500 ms */
+    open_shells(NO_CHUNK);
+    began_ms = node_now_ms();
+    transfer_as_one_run();
+    assert_true(node_now_ms() - began_ms >= 350);
+}
+
+static void a_run_obeys_the_upload_limit_on_the_data_channel(void **state)
+{
+    target.end.options.handler.on_piece = NULL;
+    a_run_obeys_the_upload_limit(state);
+}
+
+static atomic_uint resent_following;
+
+static void note_resend(void *context, const struct replica_id *to, const struct node_run *run)
+{
+    resent_following = run->following;
+    node_uploads_resend(context, to, run);
+}
+
+/* The sender's kernel accepts a whole run that the target never reads. The upload has ended when the connection fails,
+ * so only the resend can deliver the run. */
+static void an_undelivered_run_is_resent(void **state)
+{
+    const int unsent = 16 << 20;
+    struct node_bulk_stream *stream;
+    (void)state;
+    source.end.options.handler.on_undelivered = note_resend;
+    stall_in_a_run(1);
+    stream = source.end.transport->bulk->streams;
+    assert_int_equal(setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent), 0);
+    upload(&target, 1, 2);
+    RUN_UNTIL(source.node.uploads.n == 0);
+    shutdown(stream->fd, SHUT_RDWR);
+    RUN_UNTIL(reported(&target) == 0x6 /* chunks 1, 2 */);
+    assert_int_equal(resent_following, 1);
+    assert_int_equal(source.events_n, 2); /* The resend has no event. */
+}
+
 #define SHELLS(name) cmocka_unit_test_setup_teardown(name, prepare_shells, close_shells)
 
 int main(void)
@@ -435,6 +627,15 @@ int main(void)
         SHELLS(waiting_runs_get_more_connections),
         SHELLS(one_peer_gets_half_of_the_connections),
         SHELLS(a_first_connection_is_reserved),
+        SHELLS(a_single_piece_overtakes_runs_without_splitting_their_reports),
+        SHELLS(single_pieces_do_not_starve_runs),
+        SHELLS(expired_uploads_end_in_the_queue_and_between_chunks),
+        SHELLS(an_expired_upload_ends_on_the_data_channel),
+        SHELLS(a_stalled_peer_leaves_uploads_for_others),
+        SHELLS(written_pieces_leave_the_receive_budget),
+        SHELLS(a_run_obeys_the_upload_limit),
+        SHELLS(a_run_obeys_the_upload_limit_on_the_data_channel),
+        SHELLS(an_undelivered_run_is_resent),
     };
     return cmocka_run_group_tests(tests, make_directory, remove_directory);
 }

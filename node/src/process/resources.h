@@ -16,7 +16,7 @@ struct node_budget {
     size_t connections; /* Bulk connections in each direction up to which a peer may get an additional one. */
     size_t
         queued_bytes; /* Send queues, beyond which each peer gets only one piece at a time on the data channel. */
-    size_t arriving_bytes; /* Pieces from the data channel that the swarm has not been told of. */
+    size_t arriving_bytes; /* Pieces from the data channel that have not been written yet. */
 };
 struct node_budget node_resources_budget(unsigned cpus, uint64_t memory);
 

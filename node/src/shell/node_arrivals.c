@@ -30,7 +30,7 @@ struct arrival {
     bool filled;                 /* The content is complete and can be synced. */
     struct node_turn *turn;      /* bulk channel */
     struct node_limited limited; /* data channel */
-    uint8_t bytes[];             /* Only a copied piece has them. */
+    uint8_t *bytes;              /* Only a copied piece has them, until it is written. */
 };
 
 void node_arrivals_init(struct node *node)
@@ -40,9 +40,9 @@ void node_arrivals_init(struct node *node)
 
 /* Returns NULL if the head is malformed or memory is short. The peer requests such a piece again after a timeout. */
 static struct arrival *new_arrival(struct node *node, const struct gossip_principal *from,
-                                   const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t extra)
+                                   const uint8_t head[NODE_PIECE_HEAD_SIZE])
 {
-    struct arrival *arrival = malloc(sizeof *arrival + extra);
+    struct arrival *arrival = malloc(sizeof *arrival);
     if (arrival == NULL)
         return NULL;
     *arrival = (struct arrival){.node = node, .source = from->store};
@@ -80,11 +80,16 @@ static void tell_peer(void *context)
 
 /* Copied pieces */
 
+static void refund(struct node *node, size_t n)
+{
+    const size_t charged = atomic_fetch_sub(&node->arriving_bytes, n);
+    assert(charged >= n);
+}
+
 static void release_copy(void *context)
 {
     struct arrival *arrival = context;
-    assert(atomic_load(&arrival->node->arriving_bytes) >= arrival->size);
-    atomic_fetch_sub(&arrival->node->arriving_bytes, arrival->size);
+    refund(arrival->node, sizeof *arrival);
     tell_peer(arrival);
 }
 
@@ -100,6 +105,9 @@ static void write_copy(struct node_job *job)
     struct arrival *arrival = (struct arrival *)job;
     set_result(arrival, replica_contents_write(arrival->node->store->contents, &arrival->content,
                                                arrival->piece, arrival->bytes, arrival->size));
+    free(arrival->bytes);
+    arrival->bytes = NULL;
+    refund(arrival->node, arrival->size);
 }
 
 static void move_copy(struct node_job *job)
@@ -108,15 +116,20 @@ static void move_copy(struct node_job *job)
     sem_post(&((struct arrival *)job)->node->mover_slots);
 }
 
-/* A copy counts towards the budget until the peer has been told of it. Returns NULL if the piece is dropped. */
+/* The bytes count towards the budget only until they are written, because the swarm may request more than the budget.
+ * The arrival itself counts until the peer has been told of it. Returns NULL if the piece is dropped. */
 static struct arrival *copy_piece(struct node *node, const struct gossip_principal *from,
                                   const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct arrival *arrival = NULL;
-    if (atomic_fetch_add(&node->arriving_bytes, n) + n <= node->budget.arriving_bytes)
-        arrival = new_arrival(node, from, head, n);
-    if (arrival == NULL) {
-        atomic_fetch_sub(&node->arriving_bytes, n);
+    const size_t charge = sizeof *arrival + n;
+    if (atomic_fetch_add(&node->arriving_bytes, charge) + charge <= node->budget.arriving_bytes)
+        arrival = new_arrival(node, from, head);
+    if (arrival != NULL)
+        arrival->bytes = malloc(n > 0 ? n : 1);
+    if (arrival == NULL || arrival->bytes == NULL) {
+        free(arrival);
+        refund(node, charge);
         atomic_fetch_add(&node->arrivals_dropped, 1);
         return NULL;
     }
@@ -194,7 +207,7 @@ void node_arrivals_report(void *context, const struct gossip_principal *from, st
                           const struct node_run *run, uint64_t bytes, int code)
 {
     struct node *node = context;
-    struct arrival *arrival = new_arrival(node, from, run->head, 0);
+    struct arrival *arrival = new_arrival(node, from, run->head);
     assert(code == 0 || run->following == 0);
     if (arrival == NULL) {
         if (turn != NULL)

@@ -155,8 +155,11 @@ struct node_limit {
 
 struct node_uploads {
     size_t n, resends_n;
-    struct upload *waiting; /* Uploads whose frame waits for room in a send queue, oldest first. */
-    struct node_timer *timer;
+    struct upload *admitted; /* Uploads and resends that hold a place, oldest first. */
+    struct upload *waiting;  /* Uploads whose frame waits for room in a send queue, oldest first. */
+    struct node_timer *timer, *expiry_timer;
+    uint64_t expiry_ms;   /* When expiry_timer fires; 0: it is not set. */
+    uint64_t lifetime_ms; /* After this time, an upload begins no further piece. */
 };
 
 #define NODE_SPACE_ENOUGH 2 /* times the reserve: free again, it can be made anew */

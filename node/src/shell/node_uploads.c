@@ -6,7 +6,10 @@
  *   data channel   a mover reads one chunk ──▸ the upload limit ──▸ wait until the queue is short ──▸ the queue
  *
  * A chunk of a derived content that is absent is fetched first (node_derived.c). Any other error ends the upload. An
- * upload holds at most one chunk in memory. */
+ * upload holds at most one chunk in memory.
+ *
+ * An upload that has expired begins no further piece and ends with BUSY. A slow receiver can prolong a piece that has begun
+ * without limit, so each peer also gets only a share of the places. */
 #include "shell/node_pieces.h"
 
 #include "replica/contents_derived.h"
@@ -20,6 +23,11 @@
 
 /* Runs that are resent at a time. The receiver requests any others again after its timeout. */
 #define RESENDS_MAX 64
+/* Half of the time after which the swarm gives an upload's slot to another upload (swarm_serve.c). */
+#define LIFETIME_MS 30000
+/* A peer gets a place while it holds fewer than this many times the free places. The swarm's own factor is 1, so it
+ * reaches this limit only with uploads that it no longer counts. */
+#define SHARE_FACTOR 2
 /* A frame is passed to the data channel when less than this is queued for its receiver. The queue is checked at an
  * interval in which the channel cannot empty it, and a receiver that takes nothing loses the upload. */
 #define QUEUED_MAX ((size_t)4 << 20)
@@ -40,7 +48,8 @@ struct upload {
     struct replica_contents_reader *reader; /* Open while a bulk connection sends the run. */
     uint8_t *frame;                         /* data channel: read, but not queued yet */
     size_t size;                            /* of the piece in the frame */
-    struct upload *next_waiting;
+    struct upload *next_admitted, *next_waiting;
+    uint64_t expires_ms;
     uint64_t stalled_ms; /* When the wait for the queue ends in an error. */
     int code;
     bool has_more;    /* to this node: the mover stopped before the end of the run */
@@ -147,6 +156,57 @@ void node_uploads_recheck(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE
     replica_buffer_close(&bytes);
 }
 
+/* Places */
+
+/* Gives the upload a place if its receiver may have another. Uploads and resends have separate places. */
+static bool admit(struct upload *upload)
+{
+    struct node_uploads *uploads = &upload->node->uploads;
+    struct upload **end = &uploads->admitted;
+    size_t free_n = upload->is_resend ? RESENDS_MAX : GOSSIP_UPLOADS_MAX, held_n = 0;
+    for (; *end != NULL; end = &(*end)->next_admitted)
+        if ((*end)->is_resend == upload->is_resend) {
+            free_n--;
+            held_n += replica_id_equal(&(*end)->order.to, &upload->order.to);
+        }
+    if (held_n >= SHARE_FACTOR * free_n)
+        return false;
+    upload->expires_ms = node_now_ms() + uploads->lifetime_ms;
+    *end = upload;
+    if (uploads->expiry_ms == 0 && !upload->node->ending) {
+        uploads->expiry_ms = upload->expires_ms;
+        node_loop_timer_set(uploads->expiry_timer, uploads->expiry_ms);
+    }
+    return true;
+}
+
+static void release_place(struct upload *upload)
+{
+    struct upload **at = &upload->node->uploads.admitted;
+    while (*at != NULL && *at != upload)
+        at = &(*at)->next_admitted;
+    if (*at != NULL)
+        *at = upload->next_admitted;
+}
+
+static bool has_expired(const struct upload *upload)
+{
+    return atomic_load(&upload->parcel.is_recalled);
+}
+
+static void expire_uploads(void *context)
+{
+    struct node *node = context;
+    const uint64_t now_ms = node_now_ms();
+    struct upload *upload = node->uploads.admitted;
+    for (; upload != NULL && upload->expires_ms <= now_ms; upload = upload->next_admitted)
+        if (!has_expired(upload))
+            node_transport_recall(node->transport, &upload->parcel);
+    node->uploads.expiry_ms = upload == NULL ? 0 : upload->expires_ms;
+    if (upload != NULL)
+        node_loop_timer_set(node->uploads.expiry_timer, upload->expires_ms);
+}
+
 /* The end of an upload */
 
 static void finish(void *context)
@@ -167,6 +227,7 @@ static void finish(void *context)
                  node->config->data);
     assert(*count > 0);
     --*count;
+    release_place(upload);
     if (!upload->is_resend)
         node_step(node, &event);
     free(upload);
@@ -365,6 +426,8 @@ static int open_parcel(struct node_parcel *parcel, int *ret_fd, uint64_t *ret_of
 static void parcel_ended(void *context)
 {
     struct upload *upload = context;
+    if (upload->code == REPLICA_E_UNAVAILABLE && has_expired(upload))
+        upload->code = REPLICA_E_BUSY;
     if (upload->code == REPLICA_E_UNAVAILABLE && !upload->node->ending)
         use_data_channel(upload);
     else
@@ -393,8 +456,8 @@ static bool use_bulk_channel(struct upload *upload)
 static void proceed(struct upload *upload)
 {
     struct node *node = upload->node;
-    if (node->ending) {
-        upload->code = REPLICA_E_CANCELLED;
+    if (node->ending || has_expired(upload)) {
+        upload->code = node->ending ? REPLICA_E_CANCELLED : REPLICA_E_BUSY;
         finish(upload);
     } else if (replica_id_equal(&upload->order.to, &node->store->id)) {
         upload->job = (struct node_job){.run = run_copy, .done = copied};
@@ -425,7 +488,10 @@ void node_uploads_begin(struct node *node, const struct gossip_upload *order)
     struct upload *upload = new_upload(node, order);
     if (upload == NULL) { /* The peer would wait forever for the end of the upload. */
         node_step_stop(node, REPLICA_E_NOMEM);
-    } else if (node->uploads.n++ < GOSSIP_UPLOADS_MAX) {
+        return;
+    }
+    node->uploads.n++;
+    if (admit(upload)) {
         proceed(upload);
     } else {
         upload->code = REPLICA_E_BUSY;
@@ -436,7 +502,8 @@ void node_uploads_begin(struct node *node, const struct gossip_upload *order)
 static void begin_resend(void *context)
 {
     struct upload *upload = context;
-    upload->code = upload->node->uploads.resends_n++ < RESENDS_MAX ? REPLICA_E_UNAVAILABLE : REPLICA_E_BUSY;
+    upload->node->uploads.resends_n++;
+    upload->code = admit(upload) ? REPLICA_E_UNAVAILABLE : REPLICA_E_BUSY;
     parcel_ended(upload);
 }
 
@@ -454,7 +521,9 @@ void node_uploads_resend(void *context, const struct replica_id *to, const struc
 
 int node_uploads_init(struct node *node)
 {
-    return node_loop_timer_new(node->loop, check_waiting, node, &node->uploads.timer);
+    const int rv = node_loop_timer_new(node->loop, check_waiting, node, &node->uploads.timer);
+    node->uploads.lifetime_ms = LIFETIME_MS;
+    return rv != 0 ? rv : node_loop_timer_new(node->loop, expire_uploads, node, &node->uploads.expiry_timer);
 }
 
 void node_uploads_close(struct node *node)
@@ -462,4 +531,5 @@ void node_uploads_close(struct node *node)
     assert(node->ending);
     check_waiting(node);
     node_loop_timer_destroy(&node->uploads.timer);
+    node_loop_timer_destroy(&node->uploads.expiry_timer);
 }

@@ -10,7 +10,7 @@
  *    ◀──────────────────────────── TICKET ──   good for one connection, by whoever has that CURVE key
  *    ── TCP to its bulk port: opening ───────▶  ticket's name, salt, seal
  *    ◀────────────────────────────── seal ──
- *    ── piece, piece, … ─────────────────────▶  the chunks of a run follow each other
+ *    ── piece, piece, … ─────────────────────▶  only single pieces come between the chunks of a run
  *    ◀────────────── head of one that was wrong
  *
  * Nothing depends on it: where the port is closed, where the other end has none, and while a connection is
@@ -56,14 +56,15 @@ struct node_bulk_peer {
     pthread_cond_t changed;
     struct node_parcel *queue, **queue_end;
     size_t queue_n;
-    unsigned streams_n; /* also the one that is being opened */
-    unsigned idle_n;    /* of them, those that wait for a parcel */
-    unsigned failures;  /* since a piece was last carried */
-    bool opening;       /* a stream has no connection yet; only one at a time */
-    bool late;          /* … and has none for so long that no parcel is to wait for it */
-    bool fast;          /* the last piece was: one more stream may help */
-    bool is_distant;    /* The TCP window, not a core, limits one connection. */
-    bool has_ticket;    /* for the one that is being opened */
+    atomic_size_t singles_n; /* Queued parcels of one piece. Streams also read this without the lock. */
+    unsigned streams_n;      /* also the one that is being opened */
+    unsigned idle_n;         /* of them, those that wait for a parcel */
+    unsigned failures;       /* since a piece was last carried */
+    bool opening;            /* a stream has no connection yet; only one at a time */
+    bool late;               /* … and has none for so long that no parcel is to wait for it */
+    bool fast;               /* the last piece was: one more stream may help */
+    bool is_distant;         /* The TCP window, not a core, limits one connection. */
+    bool has_ticket;         /* for the one that is being opened */
     uint8_t ticket[NODE_BULK_TICKET_SIZE];
     uint64_t retry_ms; /* after a failure no stream is opened before */
     uint64_t used_ms;
@@ -188,6 +189,9 @@ struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk,
                                              const char *endpoint); /* NULL: no memory */
 /* Until something of it may have changed. False: not within that time. */
 bool node_bulk_peer_wait(struct node_bulk *bulk, struct node_bulk_peer *peer, uint64_t ms);
+void node_bulk_peer_append(struct node_bulk_peer *peer, struct node_parcel *parcel);
+/* Removes the parcel that *at points to from the queue, and returns it. */
+struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel **at);
 struct node_parcel *node_bulk_peer_take_all(struct node_bulk_peer *peer);
 /* … and without it: */
 void node_bulk_peer_give_back(struct node_parcel *parcels);

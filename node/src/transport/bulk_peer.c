@@ -70,12 +70,36 @@ bool node_bulk_peer_wait(struct node_bulk *bulk, struct node_bulk_peer *peer, ui
     return pthread_cond_timedwait(&peer->changed, &bulk->lock, &until) == 0;
 }
 
+void node_bulk_peer_append(struct node_bulk_peer *peer, struct node_parcel *parcel)
+{
+    parcel->next = NULL;
+    *peer->queue_end = parcel;
+    peer->queue_end = &parcel->next;
+    peer->queue_n++;
+    if (parcel->run.following == 0)
+        atomic_fetch_add(&peer->singles_n, 1);
+}
+
+struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel **at)
+{
+    struct node_parcel *parcel = *at;
+    assert(peer->queue_n > 0);
+    *at = parcel->next;
+    if (*at == NULL)
+        peer->queue_end = at;
+    peer->queue_n--;
+    if (parcel->run.following == 0)
+        atomic_fetch_sub(&peer->singles_n, 1);
+    return parcel;
+}
+
 struct node_parcel *node_bulk_peer_take_all(struct node_bulk_peer *peer)
 {
     struct node_parcel *parcels = peer->queue;
     peer->queue = NULL;
     peer->queue_end = &peer->queue;
     peer->queue_n = 0;
+    atomic_store(&peer->singles_n, 0);
     return parcels;
 }
 
@@ -86,6 +110,32 @@ void node_bulk_peer_give_back(struct node_parcel *parcels)
         parcels = parcel->next;
         parcel->sent(parcel, REPLICA_E_UNAVAILABLE);
     }
+}
+
+/* Returns whether the parcel was queued. The lock is held. */
+static bool unqueue(struct node_bulk *bulk, const struct node_parcel *parcel)
+{
+    for (struct node_bulk_peer *peer = bulk->peers; peer != NULL; peer = peer->next)
+        for (struct node_parcel **at = &peer->queue; *at != NULL; at = &(*at)->next)
+            if (*at == parcel) {
+                node_bulk_peer_take(peer, at);
+                return true;
+            }
+    return false;
+}
+
+void node_transport_recall(struct node_transport *transport, struct node_parcel *parcel)
+{
+    struct node_bulk *bulk = transport == NULL ? NULL : transport->bulk;
+    bool was_queued;
+    atomic_store(&parcel->is_recalled, true);
+    if (bulk == NULL)
+        return;
+    pthread_mutex_lock(&bulk->lock);
+    was_queued = unqueue(bulk, parcel);
+    pthread_mutex_unlock(&bulk->lock);
+    if (was_queued)
+        parcel->sent(parcel, REPLICA_E_BUSY);
 }
 
 void node_bulk_peer_stop_all(struct node_bulk *bulk)

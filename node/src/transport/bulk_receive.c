@@ -27,10 +27,9 @@ static int find_sender(struct node_bulk_stream *stream, struct gossip_principal 
 }
 
 /* A stopping transport posts the semaphore once, so the wait passes that wake-up on to the next call. */
-static void report(struct node_bulk_stream *stream, int code)
+static void report(struct node_bulk_stream *stream, struct node_bulk_unreported *unreported, int code)
 {
     const struct node_transport_handler *handler = &stream->bulk->transport->handler;
-    struct node_bulk_unreported *unreported = &stream->unreported;
     const uint64_t bytes = unreported->bytes;
     unreported->bytes = 0;
     if (bytes == 0 || handler->on_received == NULL)
@@ -45,7 +44,7 @@ static void report(struct node_bulk_stream *stream, int code)
 
 void node_bulk_receive_report(struct node_bulk_stream *stream)
 {
-    report(stream, 0);
+    report(stream, &stream->unreported, 0);
 }
 
 /* The bytes of that piece were wrong: its head goes back, sealed, to whoever sent it. */
@@ -57,20 +56,24 @@ static int complain(struct node_bulk_stream *stream, const uint8_t head[NODE_PIE
     return code == 0 ? wire.write(wire.context, sealed, sizeof sealed, false) : code;
 }
 
-/* Adds a piece to the unreported run, or reports that run and starts another. code is the handler's result. */
+/* Adds a piece to the unreported run, or reports that run and starts another. A single piece between two chunks of a run
+ * is reported alone, and the run stays unreported. code is the handler's result. */
 static void add_piece(struct node_bulk_stream *stream, const struct gossip_principal *from,
                       const struct node_bulk_head *head, int code)
 {
-    struct node_bulk_unreported *unreported = &stream->unreported;
+    struct node_bulk_unreported single, *unreported = &stream->unreported;
     if (code != 0 || unreported->bytes == 0 || !node_run_extend(&unreported->run, head->piece)) {
-        report(stream, 0);
+        if (code == 0 && !head->continues)
+            unreported = &single;
+        else
+            node_bulk_receive_report(stream);
         *unreported =
             (struct node_bulk_unreported){.from = *from, .due_ms = node_now_ms() + NODE_RUN_REPORT_MS};
         memcpy(unreported->run.head, head->piece, sizeof head->piece);
     }
     unreported->bytes += head->size;
     if (code != 0 || !head->continues)
-        report(stream, code);
+        report(stream, unreported, code);
 }
 
 /* The credential is checked once for each run, so that streams do not contend for the transport's lock. */
@@ -79,8 +82,8 @@ static int hand_over(struct node_bulk_stream *stream, const struct node_bulk_hea
     const struct node_transport_handler *handler = &stream->bulk->transport->handler;
     struct gossip_principal from = stream->unreported.from;
     struct node_run run = stream->unreported.run;
-    int code =
-        stream->unreported.bytes > 0 && node_run_extend(&run, head->piece) ? 0 : find_sender(stream, &from);
+    const bool extends = stream->unreported.bytes > 0 && node_run_extend(&run, head->piece);
+    int code = extends ? 0 : find_sender(stream, &from);
     if (code != 0)
         return code;
     if (atomic_load(&stream->bulk->stopping))
@@ -88,8 +91,8 @@ static int hand_over(struct node_bulk_stream *stream, const struct node_bulk_hea
     code = handler->on_piece(handler->context, &from, head->piece, stream->bytes, head->size);
     if (code != REPLICA_E_AGAIN)
         add_piece(stream, &from, head, code);
-    else
-        report(stream, 0);
+    else if (extends)
+        node_bulk_receive_report(stream);
     return code == REPLICA_E_MISMATCH ? complain(stream, head->piece) : 0;
 }
 
@@ -111,7 +114,7 @@ static void *run(void *context)
         if (code == 0)
             code = hand_over(stream, &head);
     }
-    report(stream, 0);
+    node_bulk_receive_report(stream);
     if (code == REPLICA_E_DENIED || code == REPLICA_E_MALFORMED)
         atomic_fetch_add(&stream->bulk->transport->dropped, 1);
     node_bulk_stream_end(stream);

@@ -5,6 +5,9 @@
  * A failure ends a stream in either state, and no other is opened for some time: until then parcels go over
  * the data channel. While more parcels wait for a fast peer than it has idle streams, one more stream is opened.
  *
+ * A run can occupy its stream for a second, so the stream sends waiting single pieces before each chunk of a run.
+ * Their amount is limited, and streams take parcels in order otherwise, so single pieces cannot starve a run.
+ *
  * A firewall may begin to block the port at any time. So when an established connection fails, the peer's
  * other connections are ended too, and pieces that TCP had not delivered are reported to the handler. */
 #include "transport/bulk.h"
@@ -28,6 +31,8 @@
 #define FAST            64    /* bytes in a microsecond: only then does one more connection make it faster */
 /* From this round-trip time on, Linux's default TCP window of about 3 MiB carries less than one core can process. */
 #define DISTANT_US 2000
+/* Single pieces before one chunk of a run. They also end at a chunk's size in bytes. */
+#define OVERTAKING_MAX 16
 
 /* One complaint at most for each piece that is sent, so that a peer who complains of all of them costs no
  * more than reading them twice. Errors: the connection's. */
@@ -75,7 +80,7 @@ static struct node_parcel *take_parcel(struct node_bulk_stream *stream)
 {
     struct node_bulk *bulk = stream->bulk;
     struct node_bulk_peer *peer = stream->peer;
-    struct node_parcel *parcel;
+    struct node_parcel *parcel = NULL;
     bool in_time = true;
     pthread_mutex_lock(&bulk->lock);
     while (peer->queue == NULL && in_time && !atomic_load(&bulk->stopping)) {
@@ -83,16 +88,27 @@ static struct node_parcel *take_parcel(struct node_bulk_stream *stream)
         in_time = node_bulk_peer_wait(bulk, peer, HEAR_MS);
         peer->idle_n--;
     }
-    parcel = atomic_load(&bulk->stopping) ? NULL : peer->queue;
-    if (parcel != NULL) {
-        assert(peer->queue_n > 0);
-        peer->queue = parcel->next;
-        peer->queue_n--;
-        if (peer->queue == NULL)
-            peer->queue_end = &peer->queue;
+    if (peer->queue != NULL && !atomic_load(&bulk->stopping)) {
+        parcel = node_bulk_peer_take(peer, &peer->queue);
         grow(bulk, peer);
     }
     pthread_mutex_unlock(&bulk->lock);
+    return parcel;
+}
+
+/* Returns the oldest single piece, or NULL if there is none or idle streams are about to empty the queue. */
+static struct node_parcel *take_single(struct node_bulk_stream *stream)
+{
+    struct node_bulk_peer *peer = stream->peer;
+    struct node_parcel **at = &peer->queue, *parcel = NULL;
+    if (atomic_load(&peer->singles_n) == 0)
+        return NULL;
+    pthread_mutex_lock(&stream->bulk->lock);
+    while (*at != NULL && (*at)->run.following > 0)
+        at = &(*at)->next;
+    if (*at != NULL && peer->queue_n > peer->idle_n)
+        parcel = node_bulk_peer_take(peer, at);
+    pthread_mutex_unlock(&stream->bulk->lock);
     return parcel;
 }
 
@@ -174,6 +190,10 @@ static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parc
     const uint64_t began_us = node_now_us();
     if (code != 0)
         return code;
+    if (atomic_load(&parcel->is_recalled)) {
+        *ret_failed = REPLICA_E_BUSY;
+        return 0;
+    }
     memcpy(head.piece, parcel->run.head, sizeof head.piece);
     code = plain ? carry_file(stream, parcel, &head) : REPLICA_E_INVALID;
     if (code == REPLICA_E_INVALID)
@@ -187,11 +207,36 @@ static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parc
     return 0;
 }
 
-static int carry(struct node_bulk_stream *stream, struct node_parcel *parcel)
+static int carry_single(struct node_bulk_stream *stream, struct node_parcel *parcel)
 {
     int failed = 0, code = carry_piece(stream, parcel, true, &failed);
-    while (code == 0 && failed == 0 && node_run_advance(&parcel->run))
-        code = carry_piece(stream, parcel, false, &failed);
+    parcel->sent(parcel, code == 0 ? failed : REPLICA_E_UNAVAILABLE);
+    return code;
+}
+
+static int carry_overtaking(struct node_bulk_stream *stream)
+{
+    const uint64_t end = stream->written + NODE_PIECE_SIZE_MAX;
+    int code = 0;
+    for (int i = 0; code == 0 && i < OVERTAKING_MAX && stream->written < end; i++) {
+        struct node_parcel *parcel = take_single(stream);
+        if (parcel == NULL)
+            break;
+        code = carry_single(stream, parcel);
+    }
+    return code;
+}
+
+static int carry_run(struct node_bulk_stream *stream, struct node_parcel *parcel)
+{
+    bool is_first = true;
+    int failed = 0, code;
+    do {
+        code = carry_overtaking(stream);
+        if (code == 0)
+            code = carry_piece(stream, parcel, is_first, &failed);
+        is_first = false;
+    } while (code == 0 && failed == 0 && node_run_advance(&parcel->run));
     parcel->sent(parcel, code == 0 ? failed : REPLICA_E_UNAVAILABLE);
     return code;
 }
@@ -254,7 +299,7 @@ static void *run(void *context)
     int code = node_bulk_connect(stream);
     const bool connected = code == 0;
     while (code == 0 && (code = next_parcel(stream, &parcel)) == 0 && parcel != NULL)
-        code = carry(stream, parcel);
+        code = parcel->run.following == 0 ? carry_single(stream, parcel) : carry_run(stream, parcel);
     if (connected && code != 0) {
         end_sibling_streams(stream);
         report_undelivered(stream);
@@ -289,10 +334,7 @@ static int push(struct node_bulk *bulk, struct node_bulk_peer *peer, struct node
     if (atomic_load(&bulk->stopping) || peer->late || peer->queue_n >= PARCELS_MAX ||
         (peer->streams_n == 0 && peer->used_ms < peer->retry_ms))
         return REPLICA_E_UNAVAILABLE;
-    parcel->next = NULL;
-    *peer->queue_end = parcel;
-    peer->queue_end = &parcel->next;
-    peer->queue_n++;
+    node_bulk_peer_append(peer, parcel);
     grow(bulk, peer);
     if (peer->streams_n == 0) { /* nobody would carry it. It is the only one: see node_bulk_peer */
         node_bulk_peer_take_all(peer);

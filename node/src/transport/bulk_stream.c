@@ -29,13 +29,21 @@
  * without any: the share is so small that even ten streams with some KB a second each are not given up. */
 #define SHARE_MAX ((size_t)16 << 10)
 
+/* n counts all streams in one direction, and peer_n those of the peer that would get another. */
+static bool has_place(const struct node_bulk *bulk, size_t n, size_t peer_n)
+{
+    if (peer_n == 0)
+        return n < bulk->shared_max + NODE_BULK_RESERVED_STREAMS;
+    return n < bulk->shared_max && peer_n < bulk->shared_max - n;
+}
+
 int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stream, size_t others,
                            void *(*run)(void *stream))
 {
     size_t *n = stream->peer != NULL ? &bulk->outbound_n : &bulk->inbound_n;
     int code;
     assert(node_lock_is_held(&bulk->lock)); /* the thread may end before it is in the list */
-    if (*n + others >= bulk->shared_max + (others == 0 ? NODE_BULK_RESERVED_STREAMS : 0))
+    if (!has_place(bulk, *n, others))
         return REPLICA_E_LIMIT;
     stream->bulk = bulk;
     code = node_thread_start(stream->peer != NULL ? "bulk-out" : "bulk-in", run, stream, &stream->thread);

@@ -14,6 +14,8 @@
 
 #include "credential/credential.h"
 
+#include <stdatomic.h>
+
 enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 
 #define NODE_PROTOCOL_MIN 1
@@ -130,8 +132,8 @@ int node_transport_send(struct node_transport *transport, enum node_channel chan
  * 0 if transport is NULL. */
 size_t node_transport_queued(struct node_transport *transport, const char *endpoint, size_t *ret_total);
 
-/* A run to be sent in order on one bulk connection. The caller lends it until `sent`. All callbacks run on the
- * connection's thread, one at a time. */
+/* A run to be sent in order on one bulk connection; a single piece may overtake runs. The caller lends the parcel until
+ * `sent`. All callbacks run on the connection's thread, one at a time. */
 struct node_parcel {
     struct node_run
         run; /* Advances as chunks leave. After an error, it holds the pieces that were not sent. */
@@ -145,6 +147,7 @@ struct node_parcel {
     /* 0: the run has left, except for what the kernel still holds (128 KiB, and what is in flight). UNAVAILABLE:
      * the caller has to send the rest over the data channel. */
     void (*sent)(struct node_parcel *parcel, int code);
+    atomic_bool is_recalled;  /* Set by node_transport_recall. */
     struct node_parcel *next; /* private */
     struct replica_id to;     /* private */
 };
@@ -152,6 +155,9 @@ struct node_parcel {
  * lent). */
 int node_transport_post(struct node_transport *transport, const struct replica_id *to, const char *endpoint,
                         struct node_parcel *parcel);
+/* No further piece of the parcel is begun, and `sent` gets BUSY unless the last piece has begun already. For a queued
+ * parcel, `sent` runs on the calling thread. The parcel need not be lent, and transport may be NULL. */
+void node_transport_recall(struct node_transport *transport, struct node_parcel *parcel);
 
 struct node_transport_stats {
     uint64_t sent_bytes, received_bytes, dropped, refused; /* refused: handshakes and hellos */

@@ -2,6 +2,7 @@
 
 #include "process/resources.h"
 #include "replica/error.h"
+#include "transport/piece_head.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -9,7 +10,6 @@
 
 /* The head of filler: the test u64 big-endian, the mark u8, and a piece kind that no content has. */
 #define MARK_AT     8
-#define KIND_AT     REPLICA_CONTENT_ID_SIZE
 #define KIND_FILLER 255
 
 #define WARM_UP_PART 4
@@ -122,7 +122,7 @@ static bool post_filler(struct bench_sender *sender, struct filler *filler)
         .piece_size = node_resources_clamp(sender->sent_bytes / PIECE_PART, PIECE_MIN, NODE_PIECE_SIZE_MAX)};
     write_test(sender->test, filler->parcel.run.head);
     filler->parcel.run.head[MARK_AT] = is_marked;
-    filler->parcel.run.head[KIND_AT] = KIND_FILLER;
+    filler->parcel.run.head[NODE_PIECE_KIND_AT] = KIND_FILLER;
     if (node_wire_post(sender->node, &sender->to, &filler->parcel) != 0)
         return false;
     filler->is_lent = true;
@@ -216,7 +216,7 @@ bool bench_flow_meter_count(struct bench_meter *meter, const struct replica_id *
                             const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
 {
     uint8_t test[MARK_AT];
-    if (head[KIND_AT] != KIND_FILLER)
+    if (head[NODE_PIECE_KIND_AT] != KIND_FILLER)
         return false;
     pthread_mutex_lock(&meter->lock);
     write_test(meter->test, test);

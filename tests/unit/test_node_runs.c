@@ -545,7 +545,7 @@ static void a_stalled_peer_leaves_uploads_for_others(void **state)
     for (int i = 1; i < GOSSIP_UPLOADS_MAX; i++)
         upload(&target, 0, CHUNKS);
     run_posts();
-    assert_int_equal(source.node.uploads.n, 43); /* two thirds */
+    assert_int_equal(source.node.uploads.n, (2 * GOSSIP_UPLOADS_MAX + 2) / 3); /* two thirds, rounded up */
     expect_busy(&source.events[0], 0, 0);
     upload(&source, 0, 2);
     RUN_UNTIL(reported(&source) == 0x3);

@@ -133,9 +133,10 @@ struct swarm_peer {
     /* as a receiver */
     struct swarm_link wishes;
     uint32_t wishes_n;
-    uint32_t passed_by_ms;   /* so long it was waited for in vain; 0: it has told of a chunk since */
-    bool silent;             /* it has let a turn pass, and taken none since */
-    struct swarm_link queue; /* uploads */
+    uint64_t in_circle_until_ms; /* it has had a turn lately */
+    uint32_t passed_by_ms;       /* so long it was waited for in vain; 0: it has told of a chunk since */
+    bool silent;                 /* it has let a turn pass, and taken none since */
+    struct swarm_link queue;     /* uploads */
     uint32_t queue_n;
     uint32_t queued_turns;  /* uploads in the queue that were requested in a turn */
     uint32_t runs_n;        /* runs of several chunks that are being sent to it; they are never queued */
@@ -749,6 +750,8 @@ size_t swarm_ledger_others(struct gossip_swarm *swarm, const struct replica_cont
                            const struct replica_id *asker, struct replica_id ret[SWARM_OTHERS_MAX]);
 uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
                            uint32_t runs, uint32_t run, uint32_t *ret_first);
+/* How many have asked about the content lately. */
+uint64_t swarm_ledger_count(const struct gossip_swarm *swarm, const struct replica_content_id *content);
 /* Of several contents that one receiver wishes for, the one with the lowest rank is given first. */
 uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
                            bool far);

@@ -128,6 +128,12 @@ void swarm_ledger_remember(struct gossip_swarm *swarm, const struct replica_cont
         ledger->fetches[place] = fetches;
 }
 
+uint64_t swarm_ledger_count(const struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    const struct swarm_ledger *ledger = find_ledger(swarm, content);
+    return ledger == NULL ? 0 : ledger->asked;
+}
+
 bool swarm_ledger_gives_ids(struct gossip_swarm *swarm, const struct replica_content_id *content,
                             const struct replica_id *store)
 {

@@ -22,6 +22,7 @@
     5000 /* between turns of those who took none, while others wait: a fifth of one chunk at a time */
 #define UNKNOWN_FAR  10 /* times as long as usual before anything came from another zone */
 #define FAR_AT_ONCE  1  /* chunks for other zones while anybody of this one waits: their links are slow */
+#define CIRCLE       64 /* receivers that take turns in a crowd; a node has connections for so many */
 #define TRIES_MAX    8  /* contents looked at in a step, of which all is on its way */
 #define WISHES_MAX   (4 * SWARM_WISHES_MAX) /* of one receiver; beyond, it says it again later */
 #define WISHES_N_MAX 65536                  /* of all, likewise: some 7 MB */
@@ -124,15 +125,28 @@ static size_t *count_of(struct gossip_swarm *swarm, const struct swarm_wish *wis
 }
 
 /* Behind all others of its kind. */
-static void line_up(struct gossip_swarm *swarm, struct swarm_wish *wish)
+static void line_up_as(struct gossip_swarm *swarm, struct swarm_wish *wish, bool silent)
 {
     assert(wish->given == 0);
     assert(*count_of(swarm, wish) > 0);
     --*count_of(swarm, wish);
-    wish->silent = wish->peer->silent;
+    wish->silent = silent;
     ++*count_of(swarm, wish);
     swarm_link_remove(&wish->in_turns);
     swarm_link_append(wish->silent ? &swarm->silent : &swarm->wishes[wish->far], &wish->in_turns);
+}
+
+static void line_up(struct gossip_swarm *swarm, struct swarm_wish *wish)
+{
+    line_up_as(swarm, wish, wish->peer->silent);
+}
+
+/* A holder gives a content that a crowd wants to a few receivers, which pass it on. Each further receiver would need a
+ * connection of its own, which starts slowly. So the rest of the crowd waits like the silent receivers. */
+static bool is_outside_circle(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
+{
+    return swarm->wishes_n[wish->far] > CIRCLE && swarm->now_ms >= wish->peer->in_circle_until_ms &&
+           swarm_ledger_count(swarm, &wish->content) > CIRCLE;
 }
 
 static void hear_of(struct gossip_swarm *swarm, struct swarm_peer *peer)
@@ -188,7 +202,7 @@ static struct swarm_wish *add_wish(struct gossip_swarm *swarm, struct swarm_peer
     swarm_link_append(&peer->wishes, &wish->in_peer);
     swarm_link_init(&wish->in_turns);
     ++*count_of(swarm, wish);
-    line_up(swarm, wish);
+    line_up_as(swarm, wish, peer->silent || is_outside_circle(swarm, wish));
     peer->wishes_n++;
     return wish;
 }
@@ -329,6 +343,7 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
         return false;
     }
     wish->given_ms = swarm->now_ms;
+    wish->peer->in_circle_until_ms = swarm->now_ms + SWARM_WISH_MS;
     if (wish->silent)
         swarm->silent_ms = swarm->now_ms + SILENT_MS;
     swarm->giving[wish->far].n += wish->given;

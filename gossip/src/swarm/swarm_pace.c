@@ -27,8 +27,9 @@
 #define ROUND_TRIP_MS_MAX 200
 /* A run takes no longer than this, which is far from any deadline. */
 #define RUN_MS_MAX 700
-/* A swarm with fewer sources than this has as many hops. */
+/* The number of sources indicates the number of hops only within this range. */
 #define SOURCES_MIN 4
+#define SOURCES_MAX 13
 /* A peer's runs grow by at most this factor, because a short run may fit into buffers and hide a slow path. */
 #define RUN_GROWTH 8
 /* Places that a receiver has in addition while it has fewer chunks than the others. Without them it would go
@@ -129,7 +130,7 @@ static uint32_t count_sources(const struct swarm_fetch *fetch)
     uint32_t n = 0;
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
         n += holder->state != SWARM_LACKS && holder->state != SWARM_SILENT;
-    return n <= 1 ? 1 : (uint32_t)clamp(n, SOURCES_MIN, SWARM_DEGREE);
+    return n <= 1 ? 1 : (uint32_t)clamp(n, SOURCES_MIN, SOURCES_MAX);
 }
 
 /* The data in flight is a smaller share of the job in a larger swarm, which has more hops. With one source nothing

@@ -141,11 +141,12 @@ static void line_up(struct gossip_swarm *swarm, struct swarm_wish *wish)
     line_up_as(swarm, wish, wish->peer->silent);
 }
 
-/* A holder gives a content that a crowd wants to a few receivers, which pass it on. Each further receiver would need a
+/* On a fast link, a holder gives a content that a crowd wants to a few receivers, which pass it on. Each further receiver would need a
  * connection of its own, which starts slowly. So the rest of the crowd waits like the silent receivers. */
 static bool is_outside_circle(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
 {
-    return swarm->wishes_n[wish->far] > CIRCLE && swarm->now_ms >= wish->peer->in_circle_until_ms &&
+    return swarm_pace_streams(&swarm->giving[wish->far]) > 0 && swarm->wishes_n[wish->far] > CIRCLE &&
+           swarm->now_ms >= wish->peer->in_circle_until_ms &&
            swarm_ledger_count(swarm, &wish->content) > CIRCLE;
 }
 

@@ -95,7 +95,7 @@ static struct cause blame_link(const char *peer, struct node_bench_verdict *verd
     verdict->limit = "link";
     PRINT(verdict->advice,
           "Use a faster network, and check that --advertise names the fastest interface. If iperf3 is much "
-          "faster, run `remora bench` on %s to check its CPU.",
+          "faster, the CPUs of this node or of %s were busy; repeat the test when both are idle.",
           peer);
     return (struct cause){"the link"};
 }

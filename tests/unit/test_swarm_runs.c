@@ -19,13 +19,21 @@
 
 enum { SEED, RECEIVER, OTHER };
 
+static struct replica_content_id put_content(struct swarm_net *net, size_t node)
+{
+    uint32_t chunks[CHUNKS];
+    for (uint32_t i = 0; i < CHUNKS; i++)
+        chunks[i] = i;
+    return swarm_net_put_sparse(net, node, CHUNKS * MIB - 5, chunks, CHUNKS);
+}
+
 /* Every node's link has that rate, and the seed has the content. */
 static struct swarm_net *begin(size_t nodes, uint64_t rate, struct replica_content_id *ret_id)
 {
     struct swarm_net *net = swarm_net_new(nodes, 1 /* voter */, NULL);
     for (size_t i = 0; i < nodes; i++)
         net->nodes[i].rate = rate;
-    *ret_id = swarm_net_put(net, SEED, 1, CHUNKS * MIB - 5);
+    *ret_id = put_content(net, SEED);
     return net;
 }
 
@@ -94,7 +102,7 @@ static void wrong_chunks_inside_a_run_come_from_another_holder(void **state)
     struct replica_content_id id;
     struct swarm_net *net = begin(3, FAST, &id);
     (void)state;
-    swarm_net_put(net, OTHER, 1, CHUNKS * MIB - 5);
+    put_content(net, OTHER);
     net->nodes[OTHER].lies_in_runs = true;
     swarm_net_want(net, RECEIVER, &id, OTHER, 0);
     assert_true(swarm_net_run_until_filled(net, RECEIVER, &id, MINUTE));

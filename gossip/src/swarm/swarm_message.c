@@ -390,7 +390,7 @@ static int on_turn(struct gossip_swarm *swarm, const struct gossip_principal *fr
     turn.run = fields > 4 ? (uint32_t)read_later_field(reader, fields, 4, GOSSIP_RUN_MAX) : 1;
     read_news(reader, fields > 5, &turn.content, &news);
     skip_fields(reader, fields, 6);
-    if (replica_pack_reader_finish(reader) != 0 || __builtin_popcount(turn.run) != 1)
+    if (replica_pack_reader_finish(reader) != 0 || turn.run == 0 || (turn.run & (turn.run - 1)) != 0)
         return REPLICA_E_MALFORMED;
     swarm_peer_heard(swarm, &from->store);
     if (news.n > 0)

@@ -137,11 +137,12 @@ void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
                         const struct replica_content_id *content, struct gossip_update *update)
 {
     replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 4);
+    replica_pack_array(&swarm->payload, 5);
     replica_pack_id(&swarm->payload, &swarm->self);
     replica_pack_content_id(&swarm->payload, content);
     replica_pack_uint(&swarm->payload, 0);
     swarm_news_pack(swarm, to, content);
+    replica_pack_bool(&swarm->payload, false);
     send(swarm, to, SWARM_WISH, update);
 }
 

@@ -378,8 +378,10 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         return;
     if (event->code == 0) {
         swarm->sent_bytes += event->bytes;
-        /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
-        if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
+        /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. If the receiver wishes for
+         * no more, its place goes to another at once. */
+        if (upload->turn && upload->following == 0 && upload->peer->wishes_n > 0 && !upload->slow &&
+            !upload->heard) {
             upload->left = true;
             leave_slot(swarm, upload);
             swarm_link_remove(&upload->link);

@@ -60,5 +60,5 @@ void node_bench_link_heard(struct node_bench_link *link, const struct gossip_pri
 bool node_bench_link_take_filler(struct node_bench_link *link, const struct gossip_principal *from,
                                  const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
 {
-    return bench_flow_meter_count(&link->meter, &from->store, head, n);
+    return link != NULL && bench_flow_meter_count(&link->meter, &from->store, head, n);
 }

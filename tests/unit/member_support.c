@@ -226,13 +226,15 @@ static void pack_claim(struct replica_buffer *out, const struct gossip_member_re
 {
     struct replica_buffer about;
     replica_buffer_init(&about);
-    replica_pack_array(&about, extra ? 7 : 6);
+    replica_pack_array(&about, extra ? 9 : 8);
     replica_pack_uint(&about, record->generation);
     replica_pack_uint(&about, record->roles);
     replica_pack_cstr(&about, record->name);
     replica_pack_cstr(&about, record->zone == NULL ? "" : record->zone);
     replica_pack_cstr(&about, record->endpoint);
     replica_pack_cstr(&about, record->version == NULL ? "" : record->version);
+    replica_pack_cstr(&about, record->group == NULL ? "" : record->group);
+    replica_pack_uint(&about, record->weight >> 20);
     if (extra)
         replica_pack_cstr(&about, "of a newer version");
     replica_pack_array(out, extra ? 7 : 6);

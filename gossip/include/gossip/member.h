@@ -12,9 +12,11 @@
 
 #include "gossip/step.h"
 
-#define GOSSIP_ZONE_MAX    63
-#define GOSSIP_NAME_MAX    63
-#define GOSSIP_VERSION_MAX 31
+#define GOSSIP_ZONE_MAX       63
+#define GOSSIP_NAME_MAX       63
+#define GOSSIP_VERSION_MAX    31
+#define GOSSIP_GROUP_MAX      63
+#define GOSSIP_WEIGHT_MIB_MAX (1u << 26) /* A larger cache than 64 TiB counts as one of this size. */
 /* The design goal is 10,000 nodes, and this is beyond it. Whoever is gone longest gives his place to a new
  * one; if all are up, further members are refused. */
 #define GOSSIP_MEMBERS_MAX 16384
@@ -41,6 +43,8 @@ struct gossip_member_record {
     const char *zone;
     const char *endpoint; /* control address: tcp://host:port; data is on port + 1 */
     const char *version;  /* of the software */
+    const char *group;    /* its cache group (gossip/group.h); empty: none */
+    uint64_t weight;      /* in a group: the bytes of its cache, rounded down to MiB and at least one */
 };
 
 /* Descriptions of members: what does not change while one lives (all of a record but incarnation, state and

@@ -8,10 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DESCRIPTION_ITEMS 6 /* of ours; a newer version may append more */
+#define DESCRIPTION_ITEMS 6 /* of older versions */
+#define GROUP_ITEMS       2 /* follow these; a newer version may append more */
 #define ITEMS_MAX         32
-#define TEXTS_MAX         (GOSSIP_NAME_MAX + GOSSIP_ZONE_MAX + GOSSIP_ENDPOINT_MAX + GOSSIP_VERSION_MAX + 4)
-#define SLOTS_FIRST       16 /* a power of two: also the number of hash chains */
+#define TEXTS_MAX                                                                                            \
+    (GOSSIP_NAME_MAX + GOSSIP_ZONE_MAX + GOSSIP_ENDPOINT_MAX + GOSSIP_VERSION_MAX + GOSSIP_GROUP_MAX + 5)
+#define SLOTS_FIRST 16 /* a power of two: also the number of hash chains */
 
 struct slot {
     struct replica_id store;
@@ -29,8 +31,8 @@ struct gossip_directory {
 /* What a description says; the texts, ended by NUL, are in `texts`. */
 struct parsed {
     uint64_t generation;
-    uint32_t roles;
-    size_t name, zone, endpoint, version, texts_n;
+    uint32_t roles, weight_mib;
+    size_t name, zone, endpoint, version, group, texts_n;
     char texts[TEXTS_MAX];
 };
 
@@ -142,6 +144,19 @@ static size_t read_text(struct replica_pack_reader *reader, size_t max, struct p
     return at;
 }
 
+/* Older nodes relay these fields without checking them, and their messages must not be refused for that. So invalid fields
+ * mean that the member is in no group. */
+static void read_group(struct replica_pack_reader reader, struct parsed *parsed)
+{
+    uint64_t weight_mib = 0;
+    const size_t group = read_text(&reader, GOSSIP_GROUP_MAX, parsed);
+    replica_pack_read_uint(&reader, GOSSIP_WEIGHT_MIB_MAX, &weight_mib);
+    if (reader.failed || weight_mib == 0)
+        return;
+    parsed->group = group;
+    parsed->weight_mib = (uint32_t)weight_mib;
+}
+
 static int parse(const struct replica_id *store, const uint8_t *bytes, size_t size, struct parsed *ret_parsed)
 {
     struct parsed *parsed = ret_parsed;
@@ -158,6 +173,10 @@ static int parse(const struct replica_id *store, const uint8_t *bytes, size_t si
     parsed->zone = read_text(&reader, GOSSIP_ZONE_MAX, parsed);
     parsed->endpoint = read_text(&reader, GOSSIP_ENDPOINT_MAX, parsed);
     parsed->version = read_text(&reader, GOSSIP_VERSION_MAX, parsed);
+    parsed->group = parsed->texts_n - 1; /* the version's NUL */
+    parsed->weight_mib = 0;
+    if (n >= DESCRIPTION_ITEMS + GROUP_ITEMS)
+        read_group(reader, parsed);
     for (size_t i = DESCRIPTION_ITEMS; i < n; i++)
         replica_pack_skip(&reader);
     if (n < DESCRIPTION_ITEMS || replica_pack_reader_finish(&reader) != 0 || size > DESCRIPTION_SIZE_MAX ||
@@ -203,6 +222,7 @@ static struct description *new_description(const struct replica_id *store, const
                                  .generation = parsed->generation,
                                  .hash = hash_of(store, parsed->generation + 1),
                                  .roles = parsed->roles,
+                                 .weight_mib = parsed->weight_mib,
                                  .size = (uint32_t)size};
     memcpy(made->bytes, bytes, size);
     texts = (char *)made->bytes + size;
@@ -211,6 +231,7 @@ static struct description *new_description(const struct replica_id *store, const
     made->zone = texts + parsed->zone;
     made->endpoint = texts + parsed->endpoint;
     made->version = texts + parsed->version;
+    made->group = texts + parsed->group;
     return made;
 }
 
@@ -265,19 +286,29 @@ static void pack_text(struct replica_buffer *out, const char *text)
     replica_pack_cstr(out, text == NULL ? "" : text);
 }
 
+static uint64_t weight_mib_of(const struct gossip_member_record *record)
+{
+    const uint64_t mib = record->weight >> 20;
+    if (record->group == NULL || record->group[0] == '\0')
+        return 0;
+    return mib == 0 ? 1 : mib < GOSSIP_WEIGHT_MIB_MAX ? mib : GOSSIP_WEIGHT_MIB_MAX;
+}
+
 int directory_describe(struct gossip_directory *directory, const struct gossip_member_record *record,
                        const struct description **ret_description)
 {
     struct replica_buffer bytes;
     int rv;
     replica_buffer_init(&bytes);
-    replica_pack_array(&bytes, DESCRIPTION_ITEMS);
+    replica_pack_array(&bytes, DESCRIPTION_ITEMS + GROUP_ITEMS);
     replica_pack_uint(&bytes, record->generation);
     replica_pack_uint(&bytes, record->roles);
     pack_text(&bytes, record->name);
     pack_text(&bytes, record->zone);
     pack_text(&bytes, record->endpoint);
     pack_text(&bytes, record->version);
+    pack_text(&bytes, record->group);
+    replica_pack_uint(&bytes, weight_mib_of(record));
     rv = bytes.failed ? REPLICA_E_NOMEM
                       : directory_take(directory, &record->store, bytes.data, bytes.size, ret_description);
     replica_buffer_close(&bytes);

@@ -44,7 +44,7 @@ static int add_self(struct gossip_member *member, const struct gossip_member_rec
     member->entries[member->self].capacity_free = record->capacity_free;
     member->entries[member->self].vouched = true;
     member_table_sum_in(member, &member->entries[member->self]);
-    return 0;
+    return group_add(member, &member->entries[member->self]);
 }
 
 int gossip_member_new(const struct gossip_member_options *options, struct gossip_directory *directory,
@@ -86,6 +86,7 @@ void gossip_member_destroy(struct gossip_member **ref)
     free(member->order);
     free(member->suspicions);
     free(member->joins);
+    free(member->group);
     free(member);
     *ref = NULL;
 }
@@ -271,7 +272,9 @@ static void describe_member(const struct member_entry *entry, struct gossip_memb
                                                 .name = about->name,
                                                 .zone = about->zone,
                                                 .endpoint = about->endpoint,
-                                                .version = about->version};
+                                                .version = about->version,
+                                                .group = about->group,
+                                                .weight = (uint64_t)about->weight_mib << 20};
 }
 
 bool gossip_member_find(const struct gossip_member *member, const struct replica_id *store,

@@ -173,6 +173,12 @@ struct member_pull {
     bool mutual; /* the other is asked to pull from here too */
 };
 
+/* A live member of this node's cache group. */
+struct group_member {
+    uint64_t key; /* a hash of its store */
+    uint32_t weight_mib, slot;
+};
+
 struct gossip_member {
     struct gossip_member_options options;
     struct gossip_directory *directory;
@@ -206,6 +212,8 @@ struct gossip_member {
     uint64_t doubt_ms;                            /* … and until when an answer may come */
     struct member_heard heard[MEMBER_HEARD_KEPT]; /* a ring */
     size_t heard_next;
+    struct group_member *group; /* in no order, including this node */
+    size_t group_n, group_capacity;
 };
 
 static inline bool member_is_up(const struct member_entry *entry)
@@ -235,6 +243,11 @@ size_t member_table_pick(struct gossip_member *member, const struct replica_id *
  * are in no sum: each node forgets them at another time */
 void member_table_sum_out(struct gossip_member *member, const struct member_entry *entry);
 void member_table_sum_in(struct gossip_member *member, const struct member_entry *entry);
+
+/* group.c: an entry is removed before it changes, and added afterwards. Both do nothing unless it is a live member of this
+ * node's cache group. Errors: NOMEM. */
+void group_remove(struct gossip_member *member, const struct member_entry *entry);
+int group_add(struct gossip_member *member, const struct member_entry *entry);
 
 /* Suspicion. Errors: NOMEM. */
 int member_suspicion_begin(struct gossip_member *member, uint32_t slot, const struct replica_id *suspectors,

@@ -1,4 +1,5 @@
 /* What must hold between any two steps of membership. Looks through the whole table. */
+#include "gossip/group.h"
 #include "member/member.h"
 
 #include <assert.h>
@@ -6,7 +7,7 @@
 
 void member_check_invariants(const struct gossip_member *member)
 {
-    uint32_t known = 0, telling = 0, suspects = 0;
+    uint32_t known = 0, telling = 0, suspects = 0, grouped = 0;
     uint64_t sums[MEMBER_SUMS] = {0};
     for (uint32_t slot = 0; slot < member->entries_n; slot++) {
         const struct member_entry *entry = &member->entries[slot];
@@ -14,6 +15,8 @@ void member_check_invariants(const struct gossip_member *member)
             continue;
         assert(entry->about->slot == slot);
         known += slot != member->self;
+        grouped += slot == member->self ? entry->about->group[0] != '\0'
+                                        : gossip_group_has(member, &entry->about->store);
         telling += entry->left > 0;
         if (member_is_up(entry))
             sums[member_sum_of(&entry->about->store)] +=
@@ -23,6 +26,7 @@ void member_check_invariants(const struct gossip_member *member)
             suspects++;
         }
     }
+    assert(grouped == member->group_n);
     assert(suspects == member->suspicions_n);
     assert(member->batch.n <= MEMBER_PROBES_MAX);
     for (size_t i = 0; i < member->batch.n; i++) {

@@ -60,8 +60,10 @@ static enum member_topic change(struct gossip_member *member, uint32_t slot, con
     bool reborn = entry->about->generation != news->about->generation;
     assert(slot != member->self); /* what this node says of itself changes in member_merge_raise_self */
     assert(news->about->slot == slot);
-    if (!is_new)
+    if (!is_new) {
         member_table_sum_out(member, entry);
+        group_remove(member, entry);
+    }
     if (!is_new && entry->state == GOSSIP_MEMBER_SUSPECT)
         member_suspicion_end(member, slot);
     if (entry->about != news->about)
@@ -79,6 +81,8 @@ static enum member_topic change(struct gossip_member *member, uint32_t slot, con
         update->failed = true;
     }
     member_table_sum_in(member, entry);
+    if (group_add(member, entry) != 0)
+        update->failed = true;
     member_table_place(member, slot, is_new);
     tell_modules(member, entry, was_up, reborn, update);
     if (was_up && member->up_n == 0)
@@ -289,12 +293,12 @@ static bool was_heard(const struct gossip_member *member, const struct member_en
 }
 
 /* Whether a member has only started again, perhaps in a new version: others may say that of it. Only the
- * member itself may say that it has another address, name, zone or role */
+ * member itself may say that it has another address, name, zone, cache group or role */
 static bool is_as_before(const struct description *before, const struct description *about)
 {
     return about->generation >= before->generation && about->roles == before->roles &&
            strcmp(about->endpoint, before->endpoint) == 0 && strcmp(about->name, before->name) == 0 &&
-           strcmp(about->zone, before->zone) == 0;
+           strcmp(about->zone, before->zone) == 0 && strcmp(about->group, before->group) == 0;
 }
 
 /* Whether hearsay claims a generation that is too high to be true: only the member itself can have started so

@@ -2,6 +2,7 @@
 #ifndef GOSSIP_SRC_PEER_H
 #define GOSSIP_SRC_PEER_H
 
+#include "gossip/group.h"
 #include "gossip/peer.h"
 #include "quorum/quorum.h"
 #include "replica/rewind.h"
@@ -195,6 +196,13 @@ void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes, uint64_t 
 /* A content came in, or (came_ms 0) was asked for: a reader is about to open it, so it is evicted last.
  * Without memory to remember that it is evicted like any other. */
 void peer_evict_touch(struct gossip_peer *peer, const struct replica_content_id *content, uint64_t came_ms);
+
+/* Whether another member of this node's cache group keeps the chunk, so that the copy here is evicted first. */
+static inline bool peer_group_is_foreign(const struct gossip_peer *peer,
+                                         const struct replica_content_id *content, uint32_t chunk)
+{
+    return gossip_group_is_foreign(peer->member, content, chunk);
+}
 
 /* release.c */
 int peer_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,

@@ -87,11 +87,12 @@ const char *api_cluster_member_state_name(enum gossip_member_state state)
 
 static void pack_member(struct replica_buffer *out, const struct gossip_member_record *record, bool self)
 {
-    replica_pack_map(out, 9);
+    replica_pack_map(out, 10);
     api_pack_id(out, "store", &record->store);
     api_pack_cstr(out, "name", record->name);
     api_pack_cstr(out, "state", api_cluster_member_state_name(record->state));
     api_pack_cstr(out, "zone", record->zone);
+    api_pack_cstr(out, "cache_group", record->group);
     api_pack_key(out, "roles");
     replica_pack_array(out, record->roles & GOSSIP_MEMBER_VOTE ? 1 : 0);
     if (record->roles & GOSSIP_MEMBER_VOTE)

@@ -82,6 +82,7 @@ void node_config_close(struct node_config *config)
     free(config->advertise);
     free(config->key);
     free(config->zone);
+    free(config->cache_group);
     free(config->name);
     free(config->allow);
     free(config->metrics);
@@ -119,6 +120,18 @@ uint64_t node_config_free_space(const struct node_config *config)
         return FREE_SPACE_MOST;
     part = (uint64_t)disk.f_blocks * disk.f_frsize / FREE_SPACE_PART;
     return part < FREE_SPACE_MOST ? part : FREE_SPACE_MOST;
+}
+
+uint64_t node_config_group_weight(const struct node_config *config)
+{
+    struct statvfs disk;
+    char path[PATH_MAX];
+    uint64_t size;
+    node_config_disk(config, path);
+    if (statvfs(path, &disk) != 0)
+        return config->cache_size;
+    size = (uint64_t)disk.f_blocks * disk.f_frsize;
+    return config->cache_size > 0 && (size == 0 || config->cache_size < size) ? config->cache_size : size;
 }
 
 #define AT(field) offsetof(struct node_config, field)
@@ -161,6 +174,9 @@ static const struct setting SETTINGS[] = {
     {"cache-size", BYTES, AT(cache_size), 0, 0, "SIZE",
      "maximum file data on a cache; on a storage node, it is added to --capacity (default 0: the whole "
      "disk)"},
+    {"cache-group", LABEL, AT(cache_group), 0, GOSSIP_GROUP_MAX, "NAME",
+     "nodes with the same name divide cached data among them, and read from each other before they ask a "
+     "voter (default: none)"},
     {"free-space", BYTES, AT(free_space), 0, 0, "SIZE",
      "disk space to keep free; below it, writes fail with exit 5 (default: 1 GiB or 5% of the disk, "
      "whichever is smaller)"},

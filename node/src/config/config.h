@@ -19,7 +19,8 @@ struct node_config {
     char *advertise;   /* NULL: listen, as bound */
     char *key;         /* key file; NULL: none */
     char *zone;
-    char *name; /* for people; the host name */
+    char *cache_group; /* NULL: none */
+    char *name;        /* for people; the host name */
     char *config_file;
     char *allow;    /* rules of policy.h; "": none */
     char *metrics;  /* ADDRESS:PORT; NULL: none are served */
@@ -75,5 +76,8 @@ void node_config_guess(const char *name, const char *before, char *ret_text, siz
 void node_config_disk(const struct node_config *config, char ret_path[PATH_MAX]);
 /* free_space, or if it was not given 1 GiB or 5 % of that disk, the smaller. */
 uint64_t node_config_free_space(const struct node_config *config);
+/* The node's weight in its cache group: cache_size, or the size of the disk if that is smaller or no size was given. It does
+ * not follow the free space, because each change would move data between the members. */
+uint64_t node_config_group_weight(const struct node_config *config);
 
 #endif

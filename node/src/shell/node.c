@@ -107,6 +107,8 @@ static int make_peer(struct node *node, char **ret_message)
     options.contents_limit = capacity.limit > 0 ? capacity.limit : 1;
     self->name = node->config->name;
     self->zone = node->config->zone;
+    self->group = node->config->cache_group;
+    self->weight = node_config_group_weight(node->config);
     self->endpoint = node->endpoint;
     self->version = REMORA_VERSION;
     rv = gossip_directory_new(&node->directory);

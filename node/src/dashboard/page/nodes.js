@@ -36,7 +36,7 @@ export function field(store) {
 
 /** @param {import("./main.js").Store} store @returns {import("./main.js").View} */
 export function nodes(store) {
-  const { element, body } = table("Nodes", [["Name"], ["State"], ["Zone"], ["Role"], ["Version"], ["In", "number"], ["Out", "number"], ["Address"]]);
+  const { element, body } = table("Nodes", [["Name"], ["State"], ["Zone"], ["Role"], ["Cache group"], ["Version"], ["In", "number"], ["Out", "number"], ["Address"]]);
   return {
     title: "Nodes",
     element: h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element)),
@@ -46,7 +46,7 @@ export function nodes(store) {
         body,
         sorted(store.members),
         (member) => member.store,
-        () => h("tr", null, h("th", { scope: "row" }), h("td"), h("td"), h("td"), h("td"), h("td.number"), h("td.number"), h("td")),
+        () => h("tr", null, h("th", { scope: "row" }), h("td"), h("td"), h("td"), h("td"), h("td"), h("td.number"), h("td.number"), h("td")),
         (row, member) => {
           const figure = /** @type {any} */ (figures.get(member.store));
           const texts = [
@@ -54,6 +54,7 @@ export function nodes(store) {
             WORDS[member.state] ?? member.state,
             shown(member.zone),
             member.roles.includes("vote") ? "storage" : "cache",
+            shown(member.cache_group),
             member.version,
             figure?.answered ? rate(figure.receive_rate) : "",
             figure?.answered ? rate(figure.send_rate) : "",

@@ -479,8 +479,6 @@ class Full(unittest.TestCase):
             self.until(cache, "cat", "v", f"/f{i}")
         self.assertLess(disk.free(), 12 * MIB)
         disk.fill()
-        self.until(cache, "mkdir", "v", "/never", code=5)
-        disk.empty()
         self.until(cache, "mkdir", "v", "/again")
 
     def test_a_cache_makes_room_for_what_is_read(self):

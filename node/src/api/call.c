@@ -44,6 +44,7 @@ void api_call_destroy(struct api_call *call)
     close_fds(call->api, call->fds, call->fds_n);
     api_request_free_all(call);
     node_mounts_wait_cancel(&call->mount_waiter);
+    node_make_space_cancel(&call->space_waiter);
     replica_buffer_close(&call->held_reply);
     replica_buffer_close(&call->message);
     free(call);
@@ -425,18 +426,22 @@ static int read_timeout(struct api_call *call)
     return code;
 }
 
-/* 0, or the call is answered. */
-static int check_space(struct api_call *call)
+/* Runs the method if the disk has the space for its effect. space_code: the result of the last wait for that. */
+static void admit(struct api_call *call, int space_code)
 {
     enum api_effect effect = call->method->effect;
     char text[MESSAGE_TEXT_MAX];
-    int code;
-    if (effect == API_READS)
-        return 0;
-    code = node_space_refuses(api_node(call->api), effect == API_GROWS, text, sizeof text);
-    if (code != 0)
+    const int code = effect == API_READS
+                         ? 0
+                         : node_space_refuses(api_node(call->api), effect == API_GROWS, text, sizeof text);
+    if (code == 0) {
+        api_call_reset_space(call);
+        call->method->run(call);
+    } else if (code == REPLICA_E_NOSPACE && space_code == 0) {
+        api_call_make_space(call, 0, false, admit);
+    } else {
         api_call_fail(call, code, "%s", text);
-    return code;
+    }
 }
 
 /* Every message takes those that it names, so that no other one finds them. */
@@ -495,8 +500,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
                       call->method->name);
     else if (!has_params)
         api_call_fail(call, REPLICA_E_INVALID, "%s: params is an array of one map", call->method->name);
-    else if (read_timeout(call) == 0 && check_space(call) == 0)
-        call->method->run(call);
+    else if (read_timeout(call) == 0)
+        admit(call, 0);
 }
 
 int api_call_make(struct node_api *api, const char *method, const struct replica_id *kept,

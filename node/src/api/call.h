@@ -15,6 +15,7 @@
 #include "gossip/peer.h"
 #include "mount/mount.h"
 #include "process/guess.h"
+#include "shell/node_make_space.h"
 
 #include <stdatomic.h>
 #include <sys/types.h>
@@ -104,6 +105,9 @@ struct api_call {
     /* fs.c: the edit under way */
     int (*edit)(void *state, struct replica_view *view, struct replica_kv_batch *log);
     uint64_t edit_told_ms, edit_steps; /* when progress was last said */
+    /* call_wait.c: while cached data is evicted for the call */
+    struct node_space_waiter space_waiter;
+    void (*space_done)(struct api_call *call, int code);
     /* call_wait.c: the content whose sync the call waits for */
     struct replica_content_id complete_content;
     uint64_t complete_from_ms;
@@ -174,6 +178,12 @@ void api_request_free_all(struct api_call *call);   /* the node has ended */
  * and `again` is called in a moment. False: there is nothing to wait for. */
 bool api_call_wait_for_space(struct api_call *call, struct node_space_wait *wait, int code,
                              void (*again)(struct api_call *call));
+/* After NOSPACE: evicts cached data until `bytes` fit, as node_make_space does. Then done is called with 0 (try again) or
+ * NOSPACE, the latter perhaps at once. It is not called if the client has gone. */
+void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity,
+                         void (*done)(struct api_call *call, int code));
+/* The call has made progress, so its next api_call_make_space is a first attempt. */
+void api_call_reset_space(struct api_call *call);
 /* Calls done once content is COMPLETE here (0), or with a code: it was filled and waits for the next sync.
  * ABSENT: a cache has let go of it since. */
 void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content,

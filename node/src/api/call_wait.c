@@ -3,6 +3,8 @@
 
 #include "process/loop.h"
 
+#include <assert.h>
+
 #define COMPLETE_MS      2     /* between looks whether a sync has come */
 #define COMPLETE_MS_MAX  100   /* the same, once it takes long */
 #define COMPLETE_WAIT_MS 60000 /* a sync that takes longer has failed */
@@ -18,6 +20,33 @@ bool api_call_wait_for_space(struct api_call *call, struct node_space_wait *wait
         return false;
     api_call_later(call, NODE_SPACE_AGAIN_MS, again);
     return true;
+}
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    struct api_call *call = waiter->context;
+    if (api_call_goes_on(call))
+        call->space_done(call, code);
+}
+
+void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity,
+                         void (*done)(struct api_call *call, int code))
+{
+    struct node_space_waiter *waiter = &call->space_waiter;
+    waiter->bytes = bytes;
+    waiter->needs_capacity = needs_capacity;
+    waiter->timeout_ms = call->timeout_ms;
+    waiter->done = on_space;
+    waiter->context = call;
+    call->space_done = done;
+    if (!node_make_space(api_node(call->api), waiter))
+        done(call, REPLICA_E_NOSPACE);
+}
+
+void api_call_reset_space(struct api_call *call)
+{
+    assert(call->space_waiter.at == NULL);
+    call->space_waiter = (struct node_space_waiter){0};
 }
 
 /* A sync */

@@ -76,11 +76,10 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
     struct gossip_member_record self;
     char usage[NODE_FULL_TEXT];
     if (refused != NULL)
-        doctor_say(
-            report, "reads", DOCTOR_WRONG,
-            "let go of what is pinned and not needed (`remora unpin`), or raise --cache-size (of a voter "
-            "--capacity); programs that read through a mount are told ENOSPC meanwhile",
-            "in the last ten minutes there was %s", refused);
+        doctor_say(report, "reads", DOCTOR_WRONG,
+                   "see docs/troubleshooting.md, \"A full disk\"; meanwhile programs that read through a "
+                   "mount get ENOSPC",
+                   "in the last ten minutes there was %s", refused);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
         (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))

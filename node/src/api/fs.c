@@ -60,10 +60,6 @@ static const char *advice(int code)
         return "not permitted: directories have no hard links, and volumes of version 1 have none at all";
     case REPLICA_E_TOOBIG:
         return "too large: a file has at most 1 TiB, a path 4096 bytes, its attributes 24 KiB";
-    case REPLICA_E_NOSPACE:
-        return "no space left on the node's disk, or over its --capacity or --cache-size; make room, let go "
-               "of "
-               "what is pinned (`remora pin` lists it), or raise the limit";
     case REPLICA_E_ABSENT:
         return "no node that could be reached has its bytes";
     case REPLICA_E_UNAVAILABLE:
@@ -85,17 +81,25 @@ static void show(struct replica_path path, char ret_text[SHOWN_TEXT])
              path.size > SHOWN_MAX ? "…" : "");
 }
 
+static void fail_no_space(struct api_call *call, const char *path)
+{
+    char why[NODE_SPACE_TEXT], history[GOSSIP_SPACE_ADVICE_SIZE];
+    node_space_advise(api_node(call->api), call->method->effect != API_READS, why, sizeof why);
+    node_full_advise(api_node(call->api), history);
+    api_call_fail(call, REPLICA_E_NOSPACE, "%s: no space left: %s%s", path, why, history);
+}
+
 void api_fs_fail_path(struct api_call *call, struct replica_path path, int code, const uint8_t *result,
                       size_t n)
 {
-    char text[SHOWN_TEXT], history[GOSSIP_SPACE_ADVICE_SIZE] = "";
+    char text[SHOWN_TEXT];
     show(path, text);
-    if (code == REPLICA_E_NOSPACE)
-        node_full_advise(api_node(call->api), history);
     if (n > 0)
         api_call_fail_answer(call, text, code, result, n);
+    else if (code == REPLICA_E_NOSPACE)
+        fail_no_space(call, text);
     else
-        api_call_fail(call, code, "%s: %s%s", text, advice(code), history);
+        api_call_fail(call, code, "%s: %s", text, advice(code));
 }
 
 void api_fs_fail_space(struct api_call *call, struct replica_path path,

@@ -26,6 +26,7 @@
 #define PUT_ENTRIES_MAX 4096        /* of a message; 4 MiB hold few more */
 #define SLICE_BYTES     (64u << 20) /* read before they are named */
 #define SLICE_ENTRIES   256
+#define BLOCK_SIZE      512 /* the unit of stx_blocks */
 
 struct item {
     struct replica_path path; /* in the arena */
@@ -33,7 +34,8 @@ struct item {
     struct replica_buffer xattrs;
     const uint8_t *data; /* of a file given as bytes, in the message */
     size_t data_n;
-    int fd; /* -1: none; the call's */
+    int fd;         /* -1: none; the call's */
+    uint64_t takes; /* The bytes that it is expected to take in the store. */
     uint8_t inlined[REPLICA_INLINE_MAX];
 };
 
@@ -51,8 +53,7 @@ struct putting {
     size_t first, next; /* the slice */
     size_t at;          /* the item in hand */
     uint64_t bytes, total;
-    bool filled;                  /* something of it lies in contents */
-    struct node_space_wait space; /* that others have */
+    bool filled; /* something of it lies in contents */
     int code;
 };
 
@@ -113,14 +114,15 @@ static int invalid(struct api_call *call, const char *path, const char *what)
 /* As the kernel knows it: the loop does not wait for the file system of an app. */
 static int look_at_fd(int fd, struct statx *ret_status)
 {
-    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_SIZE, ret_status);
+    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_SIZE | STATX_BLOCKS,
+                 ret_status);
 }
 
 /* What a descriptor stands for is checked before anything is read from any. */
-static int check_fd(struct putting *putting, const char *path, int fd)
+static int check_fd(struct putting *putting, const char *path, struct item *item)
 {
     struct statx status;
-    if (look_at_fd(fd, &status) != 0)
+    if (look_at_fd(item->fd, &status) != 0)
         return invalid(putting->call, path, "its descriptor cannot be looked at");
     if (S_ISDIR(status.stx_mode))
         return invalid(
@@ -135,6 +137,8 @@ static int check_fd(struct putting *putting, const char *path, int fd)
         return REPLICA_E_TOOBIG;
     }
     putting->total += status.stx_size;
+    item->takes =
+        status.stx_blocks * BLOCK_SIZE < status.stx_size ? status.stx_blocks * BLOCK_SIZE : status.stx_size;
     return 0;
 }
 
@@ -147,13 +151,14 @@ static int read_source(struct putting *putting, const char *path, const struct r
     if (has_data && replica_pack_read_bin(&value, API_DATA_MAX, &item->data, &item->data_n) != 0)
         return invalid(putting->call, path, "`data` must be binary data of at most 1 MiB");
     putting->total += item->data_n;
+    item->takes = item->data_n;
     if (replica_pack_find(map, "fd", &value)) {
         if (has_data)
             return invalid(putting->call, path, "has `data` and `fd`; one of them is enough");
         if (replica_pack_read_uint(&value, API_FDS_MAX - 1, &number) != 0 || number >= putting->call->fds_n)
             return invalid(putting->call, path, "`fd` names a descriptor that did not come with the message");
         item->fd = putting->call->fds[number];
-        return check_fd(putting, path, item->fd);
+        return check_fd(putting, path, item);
     }
     if (!has_data && (!replica_pack_find(map, "size", &value) ||
                       replica_pack_read_uint(&value, UINT64_MAX, &number) != 0 || number != 0))
@@ -313,10 +318,12 @@ static void run_slice(struct api_call *call)
         putting->code = api_call_is_gone(call)                  ? REPLICA_E_CANCELLED
                         : item->entry.kind == REPLICA_KIND_FILE ? take_bytes(putting, item)
                                                                 : 0;
-        if (putting->code != 0) {
-            putting->bytes = begun; /* it may be tried again */
-            return;
+        if (putting->code == REPLICA_E_NOSPACE && i > putting->first) {
+            putting->code = 0; /* What was read is named first; the next slice waits for space. */
+            break;
         }
+        if (putting->code != 0)
+            return;
         putting->bytes += item->entry.kind == REPLICA_KIND_FILE ? item->entry.size : 0;
     }
     putting->next = i;
@@ -418,6 +425,7 @@ static void on_named(struct api_call *call, void *context, int code, const uint8
     }
     assert(putting->at == putting->next);
     putting->first = putting->next;
+    api_call_reset_space(call);
     if (putting->first < putting->n) {
         begin_slice(call);
         return;
@@ -468,33 +476,25 @@ static bool slice_has_contents(const struct putting *putting)
     return false;
 }
 
-static void on_space(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void on_space(struct api_call *call, int code)
 {
-    struct putting *putting = call->state;
-    (void)context;
-    if (code == 0)
+    if (code == 0) {
         begin_slice(call);
-    else if (!api_call_wait_for_space(call, &putting->space, code, begin_slice)) {
-        node_full_note_put(api_node(call->api));
-        fail_put(call, REPLICA_E_NOSPACE, result, n);
+        return;
     }
+    node_full_note_put(api_node(call->api));
+    fail_put(call, code, NULL, 0);
 }
 
-/* A cache may be full, but only of what others have, too: then the peer lets go of some. */
 static void ask_for_space(struct api_call *call)
 {
     const struct putting *putting = call->state;
     const struct item *item = &putting->items[putting->at];
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_MAKE_SPACE, .bytes = item->data_n};
-    struct statx status;
     assert(putting->at < putting->n);
-    if (item->fd >= 0 && look_at_fd(item->fd, &status) == 0)
-        request.bytes = status.stx_size;
-    if (node_oversize_take(api_node(call->api), item, request.bytes, false)) {
+    if (node_oversize_take(api_node(call->api), item, item->takes, false))
         begin_slice(call);
-        return;
-    }
-    api_request(call, &request, on_space, NULL);
+    else
+        api_call_make_space(call, item->takes, true, on_space);
 }
 
 static void on_slice(struct api_call *call)

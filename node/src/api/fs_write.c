@@ -73,6 +73,8 @@ static void fail_writing(struct api_call *call, int code, const uint8_t *result,
         api_call_fail(call, code, "/%s: is not a regular file", writing->path.text);
     else if (code == REPLICA_E_BUSY && n == 0)
         api_call_fail(call, code, "/%s: others keep writing it; try again", writing->path.text);
+    else if (code == REPLICA_E_NOSPACE && n == 0 && writing->blob.kind == REPLICA_BLOB_CONTENT)
+        api_fs_fail_space(call, writing->path.path, &writing->blob.content, false);
     else if (writing->file != NULL && writing->blob.kind == REPLICA_BLOB_CONTENT)
         api_fs_fail_content(call, writing->path.path, &writing->blob.content, code, result, n);
     else
@@ -188,9 +190,21 @@ static void on_progress(struct node_file_beginning *beginning, uint64_t bytes, u
     api_call_progress_now(beginning->context, bytes, total);
 }
 
+static void change_again(struct api_call *call, int code)
+{
+    if (code == 0)
+        change(call);
+    else
+        api_fs_fail_path(call, ((struct writing *)call->state)->path.path, code, NULL, 0);
+}
+
 static void on_changed(struct api_call *call)
 {
     struct writing *writing = call->state;
+    if (writing->code == REPLICA_E_NOSPACE) {
+        api_call_make_space(call, writing->n, false, change_again);
+        return;
+    }
     if (writing->code == REPLICA_E_AGAIN) {
         writing->is_changing = false;
         writing->beginning =
@@ -247,11 +261,23 @@ static int edit_create(void *state, struct replica_view *view, struct replica_kv
     return rv;
 }
 
+static void create_again(struct api_call *call, int code)
+{
+    struct writing *writing = call->state;
+    node_files_release(&writing->file);
+    if (code == 0)
+        attempt(call);
+    else
+        fail_writing(call, code, NULL, 0);
+}
+
 static void on_created(struct api_call *call)
 {
     struct writing *writing = call->state;
     if (writing->code == 0)
         api_fs_run_edit(call, &writing->origin.view, edit_create, on_written);
+    else if (writing->code == REPLICA_E_NOSPACE)
+        api_call_make_space(call, writing->n, false, create_again);
     else
         on_written(call, NULL, writing->code, NULL, 0);
 }

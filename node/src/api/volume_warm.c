@@ -297,12 +297,11 @@ static void pin_next(struct warming *warming)
 
 /* Free space */
 
-/* Whether what is missing fits, if so many bytes of what is here were let go of. What is cached may fill all
- * of the limit but a part, which is kept free. The call holds its own files, so they are not among the evictable. */
+/* Whether what is missing fits, if so many bytes of what is here were let go of. The call holds its own files, so they are not among the evictable. */
 static bool fits(const struct warming *warming, uint64_t evictable, uint64_t *ret_space)
 {
     const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
-    const uint64_t limit = capacity.limit - capacity.limit / GOSSIP_PEER_SPARE;
+    const uint64_t limit = capacity.target;
     const uint64_t usable = evictable + warming->claimed_bytes;
     const uint64_t stays = capacity.held > usable ? capacity.held - usable : 0;
     *ret_space = limit > stays ? limit - stays : 0;
@@ -317,6 +316,7 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     struct replica_pack_reader reader;
     uint64_t contents, evictable, others, alone, space;
     size_t items;
+    char advice[NODE_SPACE_TEXT];
     if (code == REPLICA_E_BUSY && node_now_ms() < warming->space_from_ms + SPACE_WAIT_MS) {
         api_call_later(call, SPACE_AGAIN_MS, look_for_space);
         return;
@@ -328,16 +328,15 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     for (int i = 0; i < 3; i++)
         replica_pack_read_uint(&reader, UINT64_MAX, &others);
     replica_pack_read_uint(&reader, UINT64_MAX, &alone); /* goes, too, when space is needed */
-    if (fits(warming, evictable + alone, &space))
+    if (fits(warming, evictable + alone, &space)) {
         pin_next(warming);
-    else
-        api_call_fail(
-            call, REPLICA_E_NOSPACE,
-            "%s: the files that are to come take %llu MiB, and this node has room for %llu MiB, beside a "
-            "tenth of its cache that stays free: raise its --cache-size, make room on its disk, or let go of "
-            "what is pinned (`remora pin` lists it)",
-            warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
-            (unsigned long long)(space / MIB));
+        return;
+    }
+    node_space_advise(api_node(call->api), false, advice, sizeof advice);
+    api_call_fail(call, REPLICA_E_NOSPACE,
+                  "%s: the files that are to come take %llu MiB, and this node has room for %llu MiB: %s",
+                  warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
+                  (unsigned long long)(space / MIB), advice);
 }
 
 static void look_for_space(struct api_call *call)

@@ -12,7 +12,9 @@
 
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 #include "shell/node.h"
+#include "shell/node_make_space.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -23,7 +25,8 @@
 enum begin_state { BEGIN_WAITING, BEGIN_FETCHING, BEGIN_MAKING, BEGIN_NAMING };
 
 struct file_begin {
-    struct node_job job; /* MAKING */
+    struct node_job job;                   /* MAKING */
+    struct node_space_waiter space_waiter; /* MAKING */
     struct file_base_fetch fetch;
     bool is_fetched;                       /* the parts of the base that the change needs */
     struct node_file_beginning *beginning; /* NULL: it was cancelled */
@@ -232,6 +235,23 @@ static void run_make(struct node_job *job)
     begin->code = replica_draft_new(begin->file->files->contents, &base, &begin->draft);
 }
 
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    if (code == 0)
+        look(waiter->context);
+    else
+        finish(waiter->context, code);
+}
+
+/* A new draft starts with a copy of at most one chunk. */
+static bool wait_for_space(struct file_begin *begin)
+{
+    begin->space_waiter.bytes = REPLICA_CHUNK_SIZE;
+    begin->space_waiter.done = on_space;
+    begin->space_waiter.context = begin;
+    return node_make_space(begin->file->files->node, &begin->space_waiter);
+}
+
 static void made(struct node_job *job)
 {
     struct file_begin *begin = (struct file_begin *)job;
@@ -240,6 +260,8 @@ static void made(struct node_job *job)
                                           .edit = name_draft,
                                           .context = begin};
     assert(begin->state == BEGIN_MAKING);
+    if (begin->code == REPLICA_E_NOSPACE && begin->beginning != NULL && wait_for_space(begin))
+        return;
     if (begin->code == REPLICA_E_ABSENT && begin->beginning != NULL && ++begin->attempts < ATTEMPTS_MAX) {
         begin->is_fetched = false;
         look(begin);

@@ -4,6 +4,7 @@
  *   ask ──the loop has a draft made──▸ on_begun ──▸ begin_act ──a worker acts──▸ acted ──▸ end
  *
  * Before the worker comes to it, a commit may freeze the new draft: then it goes back to ask.
+ * A change that finds no space takes the same way, and acts again once cached data was evicted for it.
  * If the mount is left to the next node meanwhile, the change ends: the kernel asks that node for it again (carry.c).
  * Whatever happens, `done` is called once. */
 #include "mount/draft.h"
@@ -15,6 +16,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <linux/falloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,11 +59,33 @@ static struct mount_change *change_of_job(struct node_job *job)
 }
 
 static void ask(struct mount_change *change);
+static void resume(struct mount_change *change, int code);
 
 static void run_act(struct node_job *job)
 {
     struct mount_change *change = change_of_job(job);
     change->code = change->act(change);
+}
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    resume(waiter->context, code);
+}
+
+static bool is_wait_interrupted(struct node_space_waiter *waiter)
+{
+    struct mount_change *change = waiter->context;
+    return mount_interrupt_poll(&change->interrupt, change->req);
+}
+
+static bool wait_for_space(struct mount_change *change)
+{
+    struct node_space_waiter *waiter = &change->space_waiter;
+    waiter->bytes = change->mode & FALLOC_FL_PUNCH_HOLE ? 0 : change->n;
+    waiter->done = on_space;
+    waiter->is_abandoned = is_wait_interrupted;
+    waiter->context = change;
+    return node_make_space(change->mount->node, waiter);
 }
 
 static void acted(struct node_job *job)
@@ -71,7 +95,7 @@ static void acted(struct node_job *job)
         end(change, REPLICA_E_CANCELLED);
     else if (change->code == REPLICA_E_AGAIN)
         ask(change);
-    else
+    else if (change->code != REPLICA_E_NOSPACE || !wait_for_space(change))
         end(change, change->code);
 }
 
@@ -88,9 +112,9 @@ static void begin_act(struct mount_change *change)
     node_workers_submit(workers, &change->job);
 }
 
-static void on_begun(struct node_file_beginning *beginning, int code)
+/* After a wait that ended with code. */
+static void resume(struct mount_change *change, int code)
 {
-    struct mount_change *change = beginning->context;
     if (change->interrupt.is_due)
         code = EINTR;
     if (is_carried(change))
@@ -99,6 +123,11 @@ static void on_begun(struct node_file_beginning *beginning, int code)
         end(change, code);
     else
         begin_act(change);
+}
+
+static void on_begun(struct node_file_beginning *beginning, int code)
+{
+    resume(beginning->context, code);
 }
 
 static bool is_interrupted(struct node_file_beginning *beginning)
@@ -159,7 +188,7 @@ void mount_draft_change(const struct mount_change *change)
         code = REPLICA_E_STALE;
     else if (!now.takes_privileges)
         code = now.act(&now);
-    if (code != REPLICA_E_AGAIN) {
+    if (code != REPLICA_E_AGAIN && code != REPLICA_E_NOSPACE) {
         reply_to(&now, code);
         return;
     }

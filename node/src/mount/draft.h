@@ -6,6 +6,7 @@
 #include "mount/inside.h"
 #include "mount/interrupt.h"
 #include "mount/tracker.h"
+#include "shell/node_make_space.h"
 
 struct mount_change {
     struct node_mount *mount;
@@ -32,6 +33,7 @@ struct mount_change {
     struct node_file_beginning beginning;
     struct mount_interrupt interrupt;
     struct node_job job;
+    struct node_space_waiter space_waiter;
     struct mount_tracker tracker;
     int attempts, code;
     bool copied;

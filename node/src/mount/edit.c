@@ -107,6 +107,16 @@ static void answered(void *context, int code, const uint8_t *result, size_t n, b
     mount_edit_free(edit);
 }
 
+static void begin(void *context);
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    if (code == 0)
+        begin(waiter->context);
+    else
+        answered(waiter->context, code, NULL, 0, true);
+}
+
 static void begin(void *context)
 {
     struct mount_edit *edit = context;
@@ -117,18 +127,17 @@ static void begin(void *context)
                                                 .durable = edit->durable};
     char text[256];
     int code = node_space_refuses(edit->mount->node, edit->grows, text, sizeof text);
-    if (code == 0) {
+    if (code == 0)
         node_request(edit->mount->node, &request, answered, edit);
-        return;
-    }
-    edit->done(edit, code);
-    mount_edit_free(edit);
+    else if (code != REPLICA_E_NOSPACE || !node_make_space(edit->mount->node, &edit->space_waiter))
+        answered(edit, code, NULL, 0, true);
 }
 
 void mount_edit_begin(struct mount_edit *edit)
 {
     assert(edit->run != NULL && edit->done != NULL);
     assert(edit->post.call == NULL); /* once: it is freed with its answer */
+    edit->space_waiter = (struct node_space_waiter){.done = on_space, .context = edit};
     edit->post = (struct node_post){.call = begin, .context = edit};
     node_loop_post(node_get_loop(edit->mount->node), &edit->post);
 }

@@ -4,6 +4,7 @@
 #define NODE_MOUNT_EDIT_H
 
 #include "mount/inside.h"
+#include "shell/node_make_space.h"
 
 struct mount_edit {
     struct node_mount *mount;
@@ -35,6 +36,7 @@ struct mount_edit {
 
     /* private */
     struct node_post post;
+    struct node_space_waiter space_waiter;
 };
 
 /* For a request that is about `name` in the directory `parent`, which is held; or about an inode (name NULL).

@@ -228,7 +228,7 @@ void mounts_count_space(struct node_mount *mount)
     struct statvfs figures = {.f_bsize = BLOCK, .f_frsize = BLOCK, .f_namemax = REPLICA_NAME_MAX};
     if (volume != NULL)
         totals = replica_volume_state(volume)->totals;
-    figures.f_bfree = figures.f_bavail = capacity.free / BLOCK;
+    figures.f_bfree = figures.f_bavail = capacity.writable / BLOCK;
     figures.f_blocks = (totals.bytes + BLOCK - 1) / BLOCK + figures.f_bfree;
     figures.f_ffree = !mount->options.no_links ? INODES_MORE
                       : totals.inodes < GOSSIP_VERSION1_INODES_MAX

@@ -104,7 +104,7 @@ static int make_peer(struct node *node, char **ret_message)
     self->state = GOSSIP_MEMBER_ALIVE;
     self->roles = node_votes(node) ? GOSSIP_MEMBER_VOTE : 0;
     self->capacity_free = capacity.free;
-    options.contents_limit = capacity.limit > 0 ? capacity.limit : 1;
+    options.contents_limit = capacity.target > 0 ? capacity.target : 1;
     self->name = node->config->name;
     self->zone = node->config->zone;
     self->group = node->config->cache_group;
@@ -220,6 +220,8 @@ static int build(struct node *node, char **ret_message)
         rv = open_store(node, ret_message);
     if (rv == 0)
         rv = node_space_init(node);
+    if (rv == 0)
+        rv = node_make_space_init(node);
     if (rv == 0)
         rv = start_threads(node);
     if (rv == 0)
@@ -408,6 +410,7 @@ void node_destroy(struct node **node)
     }
     if (gone->api != NULL)
         node_api_destroy(&gone->api);
+    node_make_space_end(gone);
     node_request_end(gone);
     node_mounts_destroy(&gone->mounts);
     node_files_destroy(&gone->files);
@@ -426,6 +429,7 @@ void node_destroy(struct node **node)
         node_gather_close(gone);
         node_notice_close(gone);
         node_tick_close(gone);
+        node_make_space_close(gone);
         node_loop_timer_destroy(&gone->resolve);
         node_shutdown_close(gone);
         node_step_close(gone);

@@ -77,6 +77,11 @@ struct node_capacity {
     uint64_t held;
     uint64_t limit; /* as many as there may be; less than held if that was lowered */
     uint64_t free;  /* may still come in without letting go of any */
+    uint64_t
+        target; /* Cached data is evicted down to this: the limit, or less to keep headroom on the disk. */
+    uint64_t
+        writable; /* What programs can write. On a cache that includes what is held, which would be evicted. */
+    bool is_disk_bound; /* The limit comes from the disk, and not from a setting. */
 };
 struct node_capacity node_space_measure(struct node *node);
 const struct gossip_peer *node_get_peer(struct node *node);
@@ -112,6 +117,8 @@ uint16_t node_join_bulk_port(const struct node *node, const char *endpoint);
  * is asked makes the store larger; what does not may use what is left. */
 int node_space_refuses(struct node *node, bool grows, char *ret_text, size_t n);
 #define NODE_SPACE_TEXT 320
+/* Why a write or a read found no space, and what helps: the second half of a sentence. */
+void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t n);
 /* Why a content of that length finds no space here, or not even a few chunks of it at a time (whole: false),
  * and what helps: the second half of a sentence. */
 void node_space_explain(struct node *node, uint64_t length, bool whole, char *ret_text, size_t n);

@@ -311,7 +311,7 @@ int node_drafts_end(struct node *node)
 
 struct unnamed {
     struct node_job job;
-    struct replica_contents *contents;
+    struct node *node;
     uint64_t batch; /* with which that is durable */
     uint64_t *drafts;
     size_t n, capacity;
@@ -338,12 +338,14 @@ static void run_remove(struct node_job *job)
 {
     const struct unnamed *unnamed = (struct unnamed *)job;
     for (size_t i = 0; i < unnamed->n; i++)
-        (void)replica_draft_files_remove(unnamed->contents, unnamed->drafts[i]);
+        (void)replica_draft_files_remove(unnamed->node->store->contents, unnamed->drafts[i]);
 }
 
 static void removed(struct node_job *job)
 {
-    free_unnamed((struct unnamed *)job);
+    struct unnamed *unnamed = (struct unnamed *)job;
+    unnamed->node->removing--;
+    free_unnamed(unnamed);
 }
 
 /* After an error they are only found, and removed, at the next start. */
@@ -354,7 +356,7 @@ static void find_unnamed(struct node *node)
     if (unnamed == NULL)
         return; /* the next look tries again */
     unnamed->job = (struct node_job){.run = run_remove, .done = removed};
-    unnamed->contents = node->store->contents;
+    unnamed->node = node;
     unnamed->batch = node->written;
     (void)replica_view_draft_each_unnamed(gossip_peer_views(node->peer), &node->lost_names, add_unnamed,
                                           unnamed);
@@ -368,6 +370,7 @@ void node_drafts_look(struct node *node)
         return;
     if (unnamed != NULL && unnamed->batch <= node->synced) {
         node->unnamed = NULL;
+        node->removing++;
         node_workers_submit(node->workers, &unnamed->job);
     }
     if (node->unnamed == NULL && node->lost_names.size > 0)

@@ -22,11 +22,10 @@ uint64_t node_full_refusals(const struct node *node)
 void node_full_describe(struct node *node, char ret_text[NODE_FULL_TEXT])
 {
     const struct node_capacity capacity = node_space_measure(node);
-    const bool by_setting = capacity.limit == node_space_limit(node->config, true);
     snprintf(ret_text, NODE_FULL_TEXT,
              "it stores %llu MiB of the %llu MiB that %s allows, and history takes up to %llu MiB",
              (unsigned long long)(capacity.held / MIB), (unsigned long long)(capacity.limit / MIB),
-             by_setting ? "--capacity" : "its disk",
+             capacity.is_disk_bound ? "its disk" : "--capacity",
              (unsigned long long)((gossip_space_status(node->peer).history_bytes + MIB - 1) / MIB));
 }
 

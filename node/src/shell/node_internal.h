@@ -24,6 +24,7 @@
  *   node_page.c      the page for browsers
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
+ *   node_make_space.c  operations that wait while cached data is evicted for them
  *   node_full.c      reports that this voter refuses commits for lack of space
  *   node_tick.c      what is looked after every second
  *   node_shutdown.c  signals, the last commits */
@@ -174,13 +175,33 @@ struct node_full {
 void node_full_check(struct node *node);
 
 struct node_space {
-    uint64_t kept_free; /* bytes to leave free on the disk */
-    uint64_t reserve;   /* bytes of the reserve */
-    uint64_t looked_ms; /* when, last */
+    uint64_t kept_free;  /* bytes to leave free on the disk */
+    uint64_t reserve;    /* bytes of the reserve */
+    uint64_t looked_ms;  /* when, last */
+    uint64_t watched_ms; /* When node_space_watch last measured. */
+    uint64_t target;     /* The size that the peer was last told to evict down to. */
+    bool is_watch_posted;
+    struct node_post watch;
     bool low, critical;
     bool restoring; /* a job makes the reserve anew */
     bool no_files;  /* none can be opened: the process has as many open as it may */
     struct node_full full;
+};
+
+/* The disk and the store at one moment, in bytes. */
+struct node_usage {
+    uint64_t held;       /* by contents, reservations included */
+    uint64_t configured; /* The limit that the settings put on `held`; 0: none. */
+    uint64_t available;  /* free on the disk, and not reserved */
+    uint64_t releasing;  /* evicted or removed, and still on the disk */
+    uint64_t floor;      /* Writes leave this much free. */
+    uint64_t headroom;   /* Eviction frees this much more, so that writers seldom wait for it. */
+};
+
+struct node_make_space {
+    struct node_space_waiter *waiters; /* the newest first */
+    struct node_timer *timer;          /* of the next round */
+    bool is_busy;                      /* A round is due or under way. */
 };
 
 /* node_history.c, as of its last check */
@@ -258,6 +279,7 @@ struct node {
         lost_names; /* that drafts have lost since node_drafts_look last asked which have none left */
     struct retiring *retiring; /* derived contents that are about to be retired; NULL: none */
     struct unnamed *unnamed;   /* drafts whose files go once that is durable; NULL: none */
+    unsigned removing;         /* jobs that are removing such files */
 
     /* damage */
     struct node_damages damages;
@@ -283,6 +305,7 @@ struct node {
 
     struct node_timer *every_second; /* node_tick.c */
     struct node_space space;
+    struct node_make_space make_space;
     bool reopens; /* the loop was stopped for the store to be opened anew */
 
     /* notice */
@@ -440,10 +463,20 @@ int node_space_init(struct node *node);
 void node_space_look(struct node *node);                  /* once a millisecond: a disk fills no faster */
 void node_space_tell(struct node *node, uint64_t now_ms); /* others, if what can be taken in has changed */
 void node_space_tell_now(struct node *node);              /* … whether it has or not; not within a step */
+struct node_usage node_space_usage(struct node *node);    /* also updates the states low and critical */
+/* Starts eviction soon if the disk has filled. It is cheap enough for every step. */
+void node_space_watch(struct node *node);
+/* Whether files of deleted or committed drafts are about to leave the disk. */
+bool node_space_is_returning(const struct node *node);
 /* The limit on contents that the configuration means; 0: what the disk has. */
 uint64_t node_space_limit(const struct node_config *config, bool votes);
 /* After a failure: whether there is space to open the store again; then the loop ends. */
 void node_space_reopen(struct node *node);
+
+/* node_make_space.c */
+int node_make_space_init(struct node *node);
+void node_make_space_end(struct node *node); /* ends all waiters with CANCELLED */
+void node_make_space_close(struct node *node);
 
 /* node_oversize.c */
 /* Whether a cache may exceed its limit for what `who` brings in: once for each time that he begins. */

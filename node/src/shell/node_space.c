@@ -7,10 +7,12 @@
  *             read (gossip/peer.h). Once there is space the store is closed, opened and verified again, as at
  *             a start
  *
- * All of it ends by itself when there is space again. */
+ * All of it ends by itself when there is space again. Cached data is evicted before any of these states refuses an
+ * operation (node_make_space.c), and in the background as soon as the free space comes near the floor. */
 #include "process/descriptors.h"
 #include "shell/node_internal.h"
 
+#include "replica/contents_files.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -31,6 +33,10 @@
 #define REFUSALS_MAX 3
 /* That opening the databases takes besides their logs: descriptors, manifests. */
 #define REOPEN_SPACE (2 * MIB)
+/* The headroom is this part of the space that contents may take on the disk … */
+#define HEADROOM_PART 16
+#define HEADROOM_MAX  (1024 * MIB) /* … and at most what a fast writer writes in a second. */
+#define WATCH_MS      10           /* between measurements while the node is busy */
 
 /* On a worker: some file systems can only reserve space by writing zeros. */
 struct reserve_job {
@@ -66,7 +72,12 @@ static void enter_critical(struct node *node, uint64_t free_bytes)
 {
     assert(!node->space.restoring); /* that job would take the space back */
     node->space.critical = true;
-    node_store_reserve_release(node->store);
+    /* The program that is filling the disk may take the released space too, before anything was evicted. A cache keeps
+     * half of its reserve for that case: with it, node_space_reopen gets a store that can evict again. */
+    if (!node_votes(node) && node_store_reserve_is_made(node->store))
+        (void)node_store_reserve_make(node->store, node->space.reserve / 2);
+    else
+        node_store_reserve_release(node->store);
     node_log(NODE_LOG_ERROR, "disk_full",
              "free=%llu data=\"%s\" text=\"nothing is taken in and nothing committed here until there is "
              "room; reading goes on\"",
@@ -86,16 +97,11 @@ static void look_at_descriptors(struct node_space *space)
     space->no_files = none;
 }
 
-void node_space_look(struct node *node)
+static void update_states(struct node *node, uint64_t free_bytes, uint64_t releasing)
 {
     struct node_space *space = &node->space;
-    uint64_t free_bytes, now_ms = node_now_ms();
-    bool was_low = space->low;
-    assert(node_loop_is_here(node->loop));
-    if (now_ms == space->looked_ms)
-        return;
-    space->looked_ms = now_ms;
-    free_bytes = node_store_space(node->store);
+    const bool was_low = space->low;
+    space->looked_ms = node_now_ms();
     look_at_descriptors(space);
     if (!space->critical && !space->restoring && free_bytes < space->reserve / 2)
         enter_critical(node, free_bytes);
@@ -106,10 +112,22 @@ void node_space_look(struct node *node)
         node_log(NODE_LOG_INFO, "disk_has_room", "free=%llu data=\"%s\"", (unsigned long long)free_bytes,
                  node->config->data);
     }
-    space->low = space->critical || free_bytes < space->kept_free;
+    space->low = space->critical || free_bytes + releasing < space->kept_free;
     if (space->low && !was_low && !space->critical)
         node_log(NODE_LOG_WARNING, "disk_low", "free=%llu floor=%llu data=\"%s\"",
                  (unsigned long long)free_bytes, (unsigned long long)space->kept_free, node->config->data);
+}
+
+static uint64_t releasing_bytes(const struct node *node)
+{
+    return replica_contents_files_releasing(node->store->contents);
+}
+
+void node_space_look(struct node *node)
+{
+    assert(node_loop_is_here(node->loop));
+    if (node_now_ms() != node->space.looked_ms)
+        update_states(node, node_store_space(node->store), releasing_bytes(node));
 }
 
 /* Makes the reserve if there is none: this is the first start, or an earlier one had to let go of it. */
@@ -117,18 +135,19 @@ int node_space_init(struct node *node)
 {
     struct node_space *space = &node->space;
     uint64_t free_bytes = node_store_space(node->store);
+    struct node_capacity capacity;
     space->kept_free = node_config_free_space(node->config);
     space->reserve = node_store_reserve_size(node->store);
-    if (!node_store_reserve_is_made(node->store)) {
-        if (free_bytes < NODE_SPACE_ENOUGH * space->reserve)
-            enter_critical(node, free_bytes);
-        else
-            (void)node_store_reserve_make(
-                node->store, space->reserve); /* some file systems cannot; then the node runs without */
-    }
+    if (free_bytes >=
+        NODE_SPACE_ENOUGH * space->reserve) /* Some file systems cannot; then the node runs without. */
+        (void)node_store_reserve_make(node->store, space->reserve);
+    else if (!node_store_reserve_is_made(node->store))
+        enter_critical(node, free_bytes);
     node_space_look(node);
     node->capacity_told_ms = node_now_ms();
-    node->capacity_told = node_space_measure(node).free;
+    capacity = node_space_measure(node);
+    node->capacity_told = capacity.free;
+    space->target = capacity.target;
     return 0;
 }
 
@@ -214,24 +233,63 @@ uint64_t node_space_limit(const struct node_config *config, bool votes)
                                                             : config->capacity + config->cache_size;
 }
 
-struct node_capacity node_space_measure(struct node *node)
+static uint64_t excess(uint64_t a, uint64_t b)
 {
-    bool votes = node_votes(node);
-    uint64_t limit = node_space_limit(node->config, votes), floor = node_config_free_space(node->config),
-             space = node_store_space(node->store);
+    return a > b ? a - b : 0;
+}
+
+/* The bytes that contents may take on the disk if `floor` bytes stay free. */
+static uint64_t disk_limit(const struct node_usage *usage, uint64_t floor)
+{
+    return excess(usage->held + usage->available + usage->releasing, floor);
+}
+
+static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
+{
+    const struct node_space *space = &node->space;
+    struct node_usage usage = {.configured = node_space_limit(node->config, node_votes(node)),
+                               .available = free_bytes,
+                               .releasing = releasing_bytes(node),
+                               .floor = space->kept_free};
     struct replica_contents_totals totals;
     assert(node_loop_is_here(node->loop));
-    if (node->space.critical && floor < NODE_SPACE_ENOUGH * node->space.reserve)
-        /* Then a cache evicts until there is space for the reserve again. */
-        floor = NODE_SPACE_ENOUGH * node->space.reserve;
-    if (limit > 0)
-        limit += node->oversize_bytes;
     replica_contents_totals(node->store->contents, &totals);
-    space = totals.bytes + (space > floor ? space - floor : 0);
-    if (limit == 0 || limit > space)
-        limit = space;
+    usage.held = totals.bytes;
+    if (usage.configured > 0)
+        usage.configured += node->oversize_bytes;
+    if (space->critical && usage.floor < NODE_SPACE_ENOUGH * space->reserve)
+        usage.floor = NODE_SPACE_ENOUGH * space->reserve; /* Only so much ends that state. */
+    usage.headroom = disk_limit(&usage, usage.floor) / HEADROOM_PART;
+    if (usage.headroom > HEADROOM_MAX)
+        usage.headroom = HEADROOM_MAX;
+    /* With a low --free-space, cached data alone would otherwise lead to the critical state. */
+    usage.headroom += excess(space->reserve, usage.floor);
+    return usage;
+}
+
+struct node_usage node_space_usage(struct node *node)
+{
+    const uint64_t free_bytes = node_store_space(node->store);
+    update_states(node, free_bytes, releasing_bytes(node));
+    return measure_usage(node, free_bytes);
+}
+
+static uint64_t within_configured(const struct node_usage *usage, uint64_t bytes)
+{
+    return usage->configured > 0 && usage->configured < bytes ? usage->configured : bytes;
+}
+
+struct node_capacity node_space_measure(struct node *node)
+{
+    const struct node_usage usage = measure_usage(node, node_store_space(node->store));
+    const uint64_t of_disk = disk_limit(&usage, usage.floor), limit = within_configured(&usage, of_disk);
     return (struct node_capacity){
-        .held = totals.bytes, .limit = limit, .free = limit > totals.bytes ? limit - totals.bytes : 0};
+        .held = usage.held,
+        .limit = limit,
+        .free = excess(limit, usage.held),
+        .writable = node_votes(node) ? excess(limit, usage.held) : of_disk,
+        .is_disk_bound = limit != usage.configured || limit == 0,
+        .target = within_configured(&usage, disk_limit(&usage, usage.floor + usage.headroom))};
 }
 
 static bool has_pins(const struct node *node)
@@ -267,37 +325,56 @@ void node_space_name_pins(struct node *node, char *ret_text, size_t n)
         snprintf(ret_text + at, n - at, "%s%zu more", named > 0 ? " and " : "", others);
 }
 
+void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t n)
+{
+    const struct node_capacity capacity = node_space_measure(node);
+    const bool votes = node_votes(node);
+    const char *unpin =
+        has_pins(node) ? "release pinned data (`remora pin` lists it, `remora unpin` releases it), or " : "";
+    if (!capacity.is_disk_bound && (votes || !is_write))
+        snprintf(ret_text, n,
+                 "the node may store %llu MiB, and eviction cannot free enough of that; %sraise its %s",
+                 (unsigned long long)(capacity.limit / MIB), unpin, votes ? "--capacity" : "--cache-size");
+    else
+        snprintf(ret_text, n,
+                 "the node's disk has %llu MiB free, of which --free-space keeps %llu MiB, and eviction "
+                 "cannot free "
+                 "enough; %sfree disk space",
+                 (unsigned long long)(node_store_space(node->store) / MIB),
+                 (unsigned long long)(node->space.kept_free / MIB), unpin);
+}
+
 void node_space_explain(struct node *node, uint64_t length, bool whole, char *ret_text, size_t n)
 {
-    const uint64_t limit = node_space_measure(node).limit,
-                   configured = node_space_limit(node->config, node_votes(node)) + node->oversize_bytes;
-    const char *setting = node_votes(node) ? "--capacity" : "--cache-size";
-    const unsigned long long mib = (length + MIB - 1) / MIB, limit_mib = limit / MIB;
-    if (whole && length > limit && limit == configured)
+    const bool votes = node_votes(node);
+    const uint64_t configured = node_space_limit(node->config, votes);
+    const unsigned long long mib = (length + MIB - 1) / MIB;
+    char advice[NODE_SPACE_TEXT];
+    if (whole && configured > 0 && length > configured) {
         snprintf(
             ret_text, n,
             "it has %llu MiB, and this node keeps no more than %llu MiB: raise its %s, or read it piece by "
             "piece, as `remora cat`, `get` and a mount do",
-            mib, limit_mib, setting);
-    else if (whole && length > limit)
-        snprintf(ret_text, n,
-                 "it has %llu MiB, and the disk of this node has room for %llu MiB: make room there, or read "
-                 "it piece by piece, as `remora cat`, `get` and a mount do",
-                 mib, limit_mib);
-    else if (length > limit)
-        snprintf(
-            ret_text, n,
-            "it has %llu MiB, and this node keeps no more than %llu MiB, of which too little is free to read "
-            "it piece by piece; raise its %s, or read it on another node",
-            mib, limit_mib, setting);
-    else
-        snprintf(ret_text, n,
-                 "it has %llu MiB, and too much of the %llu MiB that this node keeps is %s; raise its %s, or "
-                 "read it on "
-                 "another node",
-                 mib, limit_mib,
-                 has_pins(node) ? "pinned (`remora pin` lists it, `remora unpin` lets go of it)" : "in use",
-                 setting);
+            mib, (unsigned long long)(configured / MIB), votes ? "--capacity" : "--cache-size");
+        return;
+    }
+    node_space_advise(node, false, advice, sizeof advice);
+    snprintf(ret_text, n, "it has %llu MiB, and %.250s, or read it on another node", mib, advice);
+}
+
+bool node_space_is_returning(const struct node *node)
+{
+    return node->lost_names.size > 0 || node->unnamed != NULL || node->removing > 0 || node->retiring != NULL;
+}
+
+/* They would otherwise leave with the next tick, or the one after it. */
+static void hasten_returns(struct node *node)
+{
+    node_drafts_look(node);
+    if (node->retiring != NULL)
+        node_derived_look(node);
+    if (node->written > node->synced)
+        node_step_contents_filled(node);
 }
 
 bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int code, uint32_t patience_ms)
@@ -311,6 +388,10 @@ bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int c
     if (gets_on)
         wait->progress_ms = now_ms;
     wait->received = swarm.received_bytes;
+    if (code == REPLICA_E_NOSPACE && node_space_is_returning(node)) {
+        hasten_returns(node);
+        code = REPLICA_E_BUSY;
+    }
     /* Of two that see the same space, one takes it, and the other is refused though there may be more. So he
      * asks again before he believes it. */
     if (code == REPLICA_E_NOSPACE)
@@ -327,22 +408,55 @@ static bool changed_much(uint64_t before, uint64_t after)
     return (after > before ? after - before : before - after) > before / 8;
 }
 
+/* The peer passes capacity_told on to other nodes if it has changed. */
+static void tell_peer(struct node *node, uint64_t target)
+{
+    const uint64_t usual = node_space_limit(node->config, node_votes(node));
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_CAPACITY,
+                                      .bytes = node->capacity_told,
+                                      .size = target,
+                                      .exceeding = usual > 0 ? excess(target, usual) : 0};
+    node->space.target = target;
+    node_step(node, &event);
+}
+
 void node_space_tell_now(struct node *node)
 {
     const struct node_capacity capacity = node_space_measure(node);
-    const uint64_t usual = node_space_limit(node->config, node_votes(node));
-    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_CAPACITY,
-                                      .bytes = capacity.free,
-                                      .size = capacity.limit,
-                                      .exceeding =
-                                          usual > 0 && capacity.limit > usual ? capacity.limit - usual : 0};
     node->capacity_told_ms = node_now_ms();
     node->capacity_told = capacity.free;
-    node_step(node, &event);
+    tell_peer(node, capacity.target);
+}
+
+/* The target moves with every write to the disk. That matters only if the old or the new one makes the peer evict. */
+static void update_target(void *context)
+{
+    struct node *node = context;
+    struct node_capacity capacity;
+    node->space.is_watch_posted = false;
+    if (node->ending)
+        return;
+    capacity = node_space_measure(node);
+    if (capacity.target != node->space.target &&
+        (capacity.held > capacity.target || capacity.held > node->space.target))
+        tell_peer(node, capacity.target);
+}
+
+void node_space_watch(struct node *node)
+{
+    struct node_space *space = &node->space;
+    const uint64_t now_ms = node_now_ms();
+    if (space->is_watch_posted || now_ms < space->watched_ms + WATCH_MS)
+        return;
+    space->watched_ms = now_ms;
+    space->is_watch_posted = true;
+    space->watch = (struct node_post){.call = update_target, .context = node};
+    node_loop_post(node->loop, &space->watch);
 }
 
 void node_space_tell(struct node *node, uint64_t now_ms)
 {
+    node_space_watch(node);
     if (now_ms < node->capacity_told_ms + CHANGED_MS)
         return;
     if (now_ms >= node->capacity_told_ms + CAPACITY_MS || node->space.low ||

@@ -165,9 +165,10 @@ def parquet_column(bench):
         mounted(cache, column, memory_map=True)
 
     def through_fsspec(cache, column):
-        subprocess.run([sys.executable, "-c", "import fsspec, pyarrow.parquet, remora.fsspec\n"
+        subprocess.run([sys.executable, "-c", "import os, pyarrow.parquet, remora.fsspec\n"
                         "files = remora.fsspec.RemoraFileSystem()\n"
-                        f"pyarrow.parquet.read_table('v/table.parquet', columns=['{column}'], filesystem=files)"],
+                        f"pyarrow.parquet.read_table('v/table.parquet', columns=['{column}'], filesystem=files)\n"
+                        "os._exit(0)"],  # pyarrow's threads can abort an interpreter that shuts down.
                        env={**os.environ, "REMORA_SOCKET": cache.socket, "PYTHONPATH": PACKAGE}, cwd="/", check=True)
 
     with peers_on_disk(bench) as peers:

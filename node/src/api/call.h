@@ -69,8 +69,6 @@ struct api_call {
     size_t fds_n;
     void *state; /* of the method */
     void (*free_state)(void *state);
-    /* What becomes of progress that a request reports; NULL: it is sent on. context: the request's. */
-    void (*on_progress)(struct api_call *call, void *context, uint64_t bytes, uint64_t total);
 
     struct replica_id
         kept; /* the volume whose pins the node itself looks after by this call; zero: an app's */
@@ -93,9 +91,7 @@ struct api_call {
     struct node_job job;
     struct api_call *next_job; /* of those that wait for a worker */
     struct api_request *requests;
-    uint64_t fetched_ms;     /* when it last asked for a content, or got something of one */
-    uint64_t received_bytes; /* from peers, of the contents that it has asked for */
-    atomic_bool gone;        /* for jobs: the client has gone, stop early */
+    atomic_bool gone; /* for jobs: the client has gone, stop early */
     atomic_bool progress_posted;
     _Atomic uint64_t progress_bytes, progress_total;
     struct node_post progress_post;
@@ -166,11 +162,6 @@ void *api_call_new_state(struct api_call *call, size_t size, void (*free_state)(
  * call's state. The call's timeout is the request's. */
 void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
                  void *context);
-/* The same for a FETCH of a whole content. Holders that cannot be reached are waited for until none of the
- * call's contents has made progress for patience_ms, as for a seed that restarts; 0: for a few seconds. */
-void api_request_content(struct api_call *call, const struct replica_id *volume,
-                         const struct replica_content_id *content, uint32_t patience_ms, api_done_fn done,
-                         void *context);
 void api_request_cancel_all(struct api_call *call); /* what can be taken back: nobody waits for it any more */
 void api_request_free_all(struct api_call *call);   /* the node has ended */
 /* call_wait.c */

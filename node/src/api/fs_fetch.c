@@ -1,38 +1,28 @@
 /* fs.fetch: makes a file, or all files below a directory, complete on this node.
  *
- *   walking, while a slot is free ──a content is missing──▸ asked for, in a slot
- *      ▴                                                        │ it is here: the slot is free again
- *      └────────────────────────────────────────────────────────┘
- *   all was walked, and no slot is busy ──▸ synced ──▸ answered
+ *   walking, while the queue has room ──a content is missing──▸ in the queue
+ *      ▴                                                           │ it is here
+ *      └───────────────────────────────────────────────────────────┘
+ *   all was walked, and the queue is empty ──▸ synced ──▸ answered
  *
- * So a tree of any size has at most FETCHES_MAX contents on their way, and its walk never runs far ahead of
+ * So a tree of any size has one window of contents on their way, and its walk never runs far ahead of
  * them. With `follow`, the targets of the symbolic links in the tree are collected, and walked after it. */
 #include "api/fs.h"
 
+#include "files/fetch_queue.h"
 #include "replica/contents_files.h"
 #include "replica/path_set.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#define FETCHES_MAX  16 /* contents asked for at once by one call; each comes from several holders */
-#define PAGES_A_TURN 4  /* of the walk, before others have the loop */
+#define PAGES_A_TURN 4 /* of the walk, before others have the loop */
 #define YIELD_MS     1
 #define REPORT_MS    100 /* between words of progress: there may be many small files */
 
-struct fetching;
-
-struct slot {
-    struct fetching *fetching;
-    struct replica_content_id content;
-    struct api_path path;
-    uint64_t bytes; /* here, of the content being fetched */
-    bool busy;
-};
-
 struct fetching {
     struct api_call *call;
-    struct replica_id view, volume;
+    struct replica_id view;
     struct api_path path;
     struct api_walk walk;
     struct replica_path_set trees; /* with `follow`: path, then the targets of links */
@@ -43,8 +33,8 @@ struct fetching {
     uint64_t limit_bytes, asked_bytes;
     struct node_space_wait space; /* that others have */
     uint64_t report_at_ms;
-    struct slot slots[FETCHES_MAX];
-    size_t busy;
+    struct node_fetch_queue *queue;
+    struct replica_content_id refused; /* for lack of space, while the call waits for some */
     uint64_t files, bytes, done_bytes;
     struct replica_content_id
         last;      /* that was seen filled, and not synced: a sync that covers it covers all before it */
@@ -53,31 +43,24 @@ struct fetching {
 
 static void free_fetching(void *state)
 {
-    replica_path_set_close(&((struct fetching *)state)->trees);
-    free(state);
+    struct fetching *fetching = state;
+    node_fetch_queue_destroy(&fetching->queue);
+    replica_path_set_close(&fetching->trees);
+    free(fetching);
 }
 
 static void go_on(struct api_call *call);
 
-static void report(struct fetching *fetching)
+static void report(void *context)
 {
-    uint64_t bytes = fetching->done_bytes, now_ms = node_now_ms();
+    struct fetching *fetching = context;
+    const uint64_t now_ms = node_now_ms();
     if (now_ms < fetching->report_at_ms)
         return;
     fetching->report_at_ms = now_ms + REPORT_MS;
-    for (size_t i = 0; i < FETCHES_MAX; i++)
-        if (fetching->slots[i].busy)
-            bytes += fetching->slots[i].bytes;
-    api_call_progress_now(fetching->call, bytes, fetching->walked ? fetching->bytes : 0);
-}
-
-static void on_slot_progress(struct api_call *call, void *context, uint64_t bytes, uint64_t total)
-{
-    struct slot *slot = context;
-    (void)call;
-    (void)total;
-    slot->bytes = bytes;
-    report(slot->fetching);
+    api_call_progress_now(fetching->call,
+                          fetching->done_bytes + node_fetch_queue_status(fetching->queue).present_bytes,
+                          fetching->walked ? fetching->bytes : 0);
 }
 
 static void note_filled(struct fetching *fetching, const struct replica_content_id *content)
@@ -89,47 +72,33 @@ static void note_filled(struct fetching *fetching, const struct replica_content_
     fetching->unsynced = true;
 }
 
-static void ask_again(struct api_call *call);
-
-static void on_slot(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct slot *slot = context;
-    struct fetching *fetching = slot->fetching;
-    assert(slot->busy && fetching->busy > 0);
-    if (code != 0 && !fetching->recursive && api_call_wait_for_space(call, &fetching->space, code, ask_again))
-        return;
-    slot->busy = false;
-    fetching->busy--;
-    if (code != 0) { /* the others are taken back */
-        api_fs_fail_content(call, slot->path.path, &slot->content,
-                            code == REPLICA_E_BUSY ? REPLICA_E_NOSPACE : code, result, n);
-        return;
-    }
-    note_filled(fetching, &slot->content);
-    report(fetching);
-    go_on(call);
-}
-
-static void ask_for_content(struct fetching *fetching, struct slot *slot)
-{
-    struct api_call *call = fetching->call;
-    api_request_content(call, &fetching->volume, &slot->content, call->timeout_ms, on_slot, slot);
-}
-
 /* Of a single file. */
 static void ask_again(struct api_call *call)
 {
     struct fetching *fetching = call->state;
-    assert(!fetching->recursive && fetching->slots[0].busy);
-    ask_for_content(fetching, &fetching->slots[0]);
+    assert(!fetching->recursive);
+    if (node_fetch_queue_add(fetching->queue, &fetching->refused, fetching->path.path) != 0)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
 }
 
-static struct slot *free_slot(struct fetching *fetching)
+static void on_fetched(void *context, const struct node_fetch_result *result)
 {
-    for (size_t i = 0; i < FETCHES_MAX; i++)
-        if (!fetching->slots[i].busy)
-            return &fetching->slots[i];
-    return NULL;
+    struct fetching *fetching = context;
+    struct api_call *call = fetching->call;
+    const int code = result->code;
+    if (!api_call_goes_on(call))
+        return;
+    if (code == 0) {
+        note_filled(fetching, &result->content);
+        report(fetching);
+        go_on(call);
+    } else if (!fetching->recursive && api_call_wait_for_space(call, &fetching->space, code, ask_again)) {
+        fetching->refused = result->content;
+    } else {
+        api_fs_fail_content(call, result->path, &result->content,
+                            code == REPLICA_E_BUSY ? REPLICA_E_NOSPACE : code, result->reason,
+                            result->reason_n);
+    }
 }
 
 /* A link that cannot be followed has nothing to fetch. Reading it reports the reason. */
@@ -150,7 +119,6 @@ static int fetch_file(void *context, struct replica_path path, const struct repl
 {
     struct fetching *fetching = context;
     const struct replica_entry *entry = &version->entry;
-    struct slot *slot = free_slot(fetching);
     bool missing;
     if (replica_path_set_covers(&fetching->trees, fetching->tree, path))
         return 0; /* An earlier tree included it. */
@@ -164,7 +132,7 @@ static int fetch_file(void *context, struct replica_path path, const struct repl
     missing =
         entry->blob.kind == REPLICA_BLOB_CONTENT &&
         replica_contents_state(api_contents(fetching->call), &entry->blob.content) < REPLICA_CONTENTS_FILLED;
-    if (missing && slot == NULL)
+    if (missing && !node_fetch_queue_has_room(fetching->queue))
         return WALK_HOLD;
     if (missing)
         fetching->asked_bytes += entry->blob.content.length;
@@ -179,14 +147,7 @@ static int fetch_file(void *context, struct replica_path path, const struct repl
             fetching->done_bytes += entry->size;
         return 0;
     }
-    slot->fetching = fetching;
-    slot->content = entry->blob.content;
-    api_fs_path_set(&slot->path, path.text, path.size);
-    slot->bytes = 0;
-    slot->busy = true;
-    fetching->busy++;
-    ask_for_content(fetching, slot);
-    return 0;
+    return node_fetch_queue_add(fetching->queue, &entry->blob.content, path);
 }
 
 static void on_complete(struct api_call *call, int code)
@@ -221,7 +182,7 @@ static int next_tree(struct fetching *fetching, struct replica_view *view)
     replica_version_init(&version);
     for (size_t i = 0; rv == 0 && fetching->tree + 1 < fetching->trees.n; i++) {
         const struct replica_path path = replica_path_set_at(&fetching->trees, fetching->tree + 1);
-        if (i == EDIT_ENTRIES_MAX || fetching->busy == FETCHES_MAX) {
+        if (i == EDIT_ENTRIES_MAX || !node_fetch_queue_has_room(fetching->queue)) {
             rv = REPLICA_E_AGAIN;
             break;
         }
@@ -250,7 +211,7 @@ static int walk_some(struct fetching *fetching, struct replica_view *view)
     return next_tree(fetching, view);
 }
 
-/* Walks as far as there are slots, a few pages a turn. */
+/* Walks as far as the queue has room, a few pages a turn. */
 static void go_on(struct api_call *call)
 {
     struct fetching *fetching = call->state;
@@ -262,11 +223,10 @@ static void go_on(struct api_call *call)
         api_call_fail(call, REPLICA_E_NOTFOUND, "fs.fetch: the view was closed meanwhile");
         return;
     }
-    for (int i = 0;
-         i < PAGES_A_TURN && !fetching->walked && rv == REPLICA_E_AGAIN && fetching->busy < FETCHES_MAX; i++)
+    for (int i = 0; i < PAGES_A_TURN && !fetching->walked && rv == REPLICA_E_AGAIN &&
+                    node_fetch_queue_has_room(fetching->queue);
+         i++)
         rv = walk_some(fetching, view);
-    if (!api_call_goes_on(call))
-        return; /* there was no memory for a request */
     if (rv == 0)
         fetching->walked = true;
     if (rv == REPLICA_E_LIMIT) {
@@ -276,10 +236,10 @@ static void go_on(struct api_call *call)
             fetching->path.text);
     } else if (!fetching->walked && rv != REPLICA_E_AGAIN) {
         api_fs_fail_path(call, fetching->walk.at.path, rv, NULL, 0);
-    } else if (!fetching->walked && fetching->busy < FETCHES_MAX) {
+    } else if (!fetching->walked && node_fetch_queue_has_room(fetching->queue)) {
         fetching->turning = true;
         api_call_later(call, YIELD_MS, on_turn);
-    } else if (fetching->walked && fetching->busy == 0) {
+    } else if (fetching->walked && node_fetch_queue_status(fetching->queue).in_flight == 0) {
         if (fetching->unsynced)
             api_call_wait_for_complete(call, &fetching->last, on_complete);
         else
@@ -309,7 +269,7 @@ static void begin_fetching(struct api_call *call, struct fetching *fetching, str
     if (code == 0 && directory && (!fetching->recursive || at.given))
         code = REPLICA_E_ISDIR;
     if (code == 0 && !directory) {
-        (void)fetch_file(fetching, fetching->path.path, &version);
+        code = fetch_file(fetching, fetching->path.path, &version);
         fetching->walked = true;
     }
     replica_version_close(&version);
@@ -328,6 +288,8 @@ void api_fs_fetch(struct api_call *call)
 {
     struct replica_view *view;
     struct fetching *fetching;
+    struct node_fetch_queue_options options = {
+        .timeout_ms = call->timeout_ms, .is_timeout_strict = true, .done = on_fetched, .progress = report};
     if (api_params_get_view(call, &view) != 0)
         return;
     fetching = api_call_new_state(call, sizeof *fetching, free_fetching);
@@ -335,14 +297,17 @@ void api_fs_fetch(struct api_call *call)
         return;
     fetching->call = call;
     fetching->view = replica_view_info(view)->options.id;
-    fetching->volume = replica_view_info(view)->options.volume;
     fetching->limit_bytes = node_space_measure(api_node(call->api)).limit;
-    call->on_progress = on_slot_progress;
     if (api_params_get_path(call, "path", true, &fetching->path) != 0 ||
         api_params_get_bool(call, "recursive", &fetching->recursive) != 0 ||
         api_params_get_bool(call, "follow", &fetching->follow) != 0)
         return;
     fetching->walk.context = fetching;
     fetching->walk.enter = fetch_file;
-    begin_fetching(call, fetching, view);
+    options.volume = replica_view_info(view)->options.volume;
+    options.context = fetching;
+    if (node_fetch_queue_new(api_node(call->api), &options, &fetching->queue) != 0)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    else
+        begin_fetching(call, fetching, view);
 }

@@ -247,6 +247,8 @@ static void fetch_missing(struct api_call *call)
                                                     .done = on_fetched,
                                                     .context = call};
     node_file_fetch(&reading->fetching);
+    if (!reading->verify)
+        node_files_note_miss(reading->file, reading->offset);
 }
 
 /* The buffer is made here: many calls may wait for a worker. */

@@ -1,26 +1,9 @@
 /* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
- * goes on in `done`, unless it was answered or its client has gone meanwhile. It ends with the peer's answer,
- * but for an awaited content, which is asked for again while the call is patient. */
+ * goes on in `done`, unless it was answered or its client has gone meanwhile. */
 #include "api/api_internal.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-#define TRY_MS_MIN 1000 /* a fetch that fails sooner has waited for no holder, and would fail again at once */
-/* Patience is looked at with each word of progress, once a second. One that comes a moment early must not
- * leave it to the next. */
-#define EARLY_MS 100
-
-/* A content whose holders are waited for. The swarm gives up on them within seconds, so it is asked again. */
-struct awaited {
-    struct replica_id volume;
-    struct replica_content_id content;
-    uint32_t patience_ms; /* 0: the request is no such fetch */
-    uint64_t asked_ms;
-    uint64_t present;  /* bytes */
-    uint64_t received; /* bytes of the current attempt that the call has counted */
-    bool unreached;    /* the swarm has given up, and nothing has come since */
-};
 
 struct api_request {
     struct api_call *call;
@@ -29,7 +12,6 @@ struct api_request {
     bool cancelable; /* no pointer of ours is with the peer */
     api_done_fn done;
     void *context;
-    struct awaited awaited;
 };
 
 static void remove_request(struct api_request *request)
@@ -71,34 +53,8 @@ static void finish(struct api_request *request, int code, const uint8_t *result,
         done(call, context, code, result, n);
 }
 
-static bool is_patient(const struct api_request *request)
-{
-    return request->awaited.patience_ms > 0 &&
-           node_now_ms() + EARLY_MS < request->call->fetched_ms + request->awaited.patience_ms;
-}
-
-/* A try may last many seconds longer than the call's patience. A caller who has said how long he waits is
- * answered before he gives up on the node; for others only a try that follows a failed one is cut short. */
-static bool has_waited_enough(const struct api_request *request)
-{
-    const struct api_call *call = request->call;
-    return request->awaited.patience_ms > 0 && !is_patient(request) &&
-           (request->awaited.unreached || (call->session != NULL && call->timeout_ms != 0));
-}
-
-/* The next item of reader says how many bytes the current attempt has received from peers. */
-static void count_received(struct api_request *request, struct replica_pack_reader *reader)
-{
-    uint64_t received;
-    if (request->awaited.content.length == 0 || replica_pack_read_uint(reader, UINT64_MAX, &received) != 0)
-        return;
-    request->call->received_bytes += received - request->awaited.received;
-    request->awaited.received = received;
-}
-
 static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
 {
-    struct api_call *call = request->call;
     struct replica_pack_reader reader;
     uint64_t bytes = 0, total = 0;
     size_t items = 0;
@@ -107,53 +63,16 @@ static void on_progress(struct api_request *request, const uint8_t *result, size
     if (items >= 2) {
         replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
         replica_pack_read_uint(&reader, UINT64_MAX, &total);
-        count_received(request, &reader);
     }
-    if (request->awaited.patience_ms > 0 && bytes > request->awaited.present) {
-        request->awaited.present = bytes;
-        request->awaited.unreached = false;
-        call->fetched_ms = node_now_ms();
-    }
-    if (has_waited_enough(request)) {
-        node_request_cancel(api_node(call->api), request->token);
-        finish(request, REPLICA_E_UNAVAILABLE, NULL, 0);
-    } else if (call->session != NULL && call->on_progress != NULL) {
-        call->on_progress(call, request->context, bytes, total);
-    } else {
-        api_call_progress_now(call, bytes, total);
-    }
+    api_call_progress_now(request->call, bytes, total);
 }
-
-static void ask_for_content(struct api_request *request);
 
 static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
-    struct api_request *request = context;
-    struct replica_pack_reader reader;
-    size_t items;
-    if (!final) {
-        on_progress(request, result, n);
-    } else if (code == REPLICA_E_UNAVAILABLE && is_patient(request) &&
-               node_now_ms() >= request->awaited.asked_ms + TRY_MS_MIN) {
-        request->awaited.unreached = true;
-        ask_for_content(request);
-    } else {
-        if (code == 0)
-            request->call->fetched_ms = node_now_ms();
-        replica_pack_reader_init(&reader, result, n);
-        if (code == 0 && replica_pack_read_array(&reader, 1, &items) == 0)
-            count_received(request, &reader);
-        finish(request, code, result, n);
-    }
-}
-
-static void ask_for_content(struct api_request *request)
-{
-    const struct gossip_peer_request fetch = {
-        .kind = GOSSIP_PEER_FETCH, .volume = request->awaited.volume, .content = request->awaited.content};
-    request->awaited.asked_ms = node_now_ms();
-    request->awaited.received = 0;
-    request->token = node_request(api_node(request->call->api), &fetch, on_answer, request);
+    if (final)
+        finish(context, code, result, n);
+    else
+        on_progress(context, result, n);
 }
 
 /* NULL: the call is answered. */
@@ -187,17 +106,4 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
                        (request->kind == GOSSIP_PEER_PIN && request->held);
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
-}
-
-void api_request_content(struct api_call *call, const struct replica_id *volume,
-                         const struct replica_content_id *content, uint32_t patience_ms, api_done_fn done,
-                         void *context)
-{
-    struct api_request *request = add_request(call, done, context);
-    if (request == NULL)
-        return;
-    request->cancelable = true;
-    request->awaited = (struct awaited){.volume = *volume, .content = *content, .patience_ms = patience_ms};
-    call->fetched_ms = node_now_ms();
-    ask_for_content(request);
 }

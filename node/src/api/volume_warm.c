@@ -12,6 +12,7 @@
 #include "api/fs.h"
 #include "api/pin_keeper.h"
 #include "api/selection.h"
+#include "files/fetch_queue.h"
 #include "process/log.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
@@ -20,7 +21,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FETCHES_MAX    16 /* contents asked for at once by one call; each comes from several holders */
 #define MISSING_MAX    (1u << 20) /* contents of one call: 40 bytes each */
 #define STRANGERS_MAX  (4u << 20) /* contents of all calls by others than the node's own users */
 #define REPORT_MS      100        /* between words of progress: there may be many small files */
@@ -29,15 +29,6 @@
 /* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
 #define PATIENCE_MS 30000
 #define MIB         ((uint64_t)1 << 20)
-
-struct warming;
-
-struct slot {
-    struct warming *warming;
-    struct replica_content_id content;
-    uint64_t bytes; /* here */
-    bool busy;
-};
 
 struct warming {
     struct api_call *call;
@@ -55,10 +46,9 @@ struct warming {
     uint64_t missing_bytes;           /* of total_bytes, those that were not here in the beginning … */
     uint64_t claimed_bytes;           /* … and those that had their space already */
     uint64_t space_from_ms;
-    size_t pinned; /* paths whose pins are made */
-    struct slot slots[FETCHES_MAX];
-    size_t busy;
-    struct node_space_wait space; /* that others have */
+    size_t pinned;                  /* paths whose pins are made */
+    struct node_fetch_queue *queue; /* NULL: FETCHING has not begun */
+    struct node_space_wait space;   /* that others have */
     bool awaits_space;
     uint64_t report_at_ms;
     uint64_t absent; /* contents that nobody has, and the first of them */
@@ -71,12 +61,18 @@ static void free_warming(void *state)
     struct warming *warming = state;
     assert(warming->call->api->warm_contents >= warming->found);
     warming->call->api->warm_contents -= warming->found;
+    node_fetch_queue_destroy(&warming->queue);
     api_selection_close(&warming->selection);
     free(warming->missing);
     free(warming);
 }
 
 /* The end */
+
+static uint64_t fetched_bytes(const struct warming *warming)
+{
+    return warming->queue == NULL ? 0 : node_fetch_queue_status(warming->queue).received_bytes;
+}
 
 static void pack_result(const struct warming *warming, struct replica_buffer *reply)
 {
@@ -85,7 +81,7 @@ static void pack_result(const struct warming *warming, struct replica_buffer *re
     api_pack_uint(reply, "files", warming->files);
     api_pack_uint(reply, "bytes", warming->bytes);
     api_pack_uint(reply, "missing", warming->missing_bytes);
-    api_pack_uint(reply, "fetched", warming->call->received_bytes);
+    api_pack_uint(reply, "fetched", fetched_bytes(warming));
     api_pack_uint(reply, "broken_links", warming->selection.broken_links);
     api_pack_cstr(reply, "warning",
                   warming->selection.broken_links > 0 ? warming->selection.first_broken : "");
@@ -95,7 +91,7 @@ static void succeed(struct warming *warming)
 {
     struct api_call *call = warming->call;
     struct replica_buffer reply;
-    assert(warming->busy == 0 && !warming->awaits_space);
+    assert(!warming->awaits_space);
     if (!replica_id_is_zero(&call->kept))
         api_pin_keeper_found_all(call->api, &call->kept, warming->seq);
     if (!call->detached) {
@@ -105,7 +101,7 @@ static void succeed(struct warming *warming)
     }
     if (warming->missing_bytes > 0)
         node_log(NODE_LOG_INFO, "warmed", "volume=%s files=%llu fetched=%llu", warming->name,
-                 (unsigned long long)warming->files, (unsigned long long)call->received_bytes);
+                 (unsigned long long)warming->files, (unsigned long long)fetched_bytes(warming));
     api_call_end(call);
 }
 
@@ -161,25 +157,16 @@ static void on_complete(struct api_call *call, int code)
 
 static void fetch(struct api_call *call);
 
-static void report(struct warming *warming)
+static void report(void *context)
 {
-    uint64_t bytes = warming->done_bytes, now_ms = node_now_ms();
+    struct warming *warming = context;
+    const uint64_t now_ms = node_now_ms();
     if (now_ms < warming->report_at_ms)
         return;
     warming->report_at_ms = now_ms + REPORT_MS;
-    for (size_t i = 0; i < FETCHES_MAX; i++)
-        if (warming->slots[i].busy)
-            bytes += warming->slots[i].bytes;
-    api_call_progress_now(warming->call, bytes, warming->total_bytes);
-}
-
-static void on_slot_progress(struct api_call *call, void *context, uint64_t bytes, uint64_t total)
-{
-    struct slot *slot = context;
-    (void)call;
-    (void)total;
-    slot->bytes = bytes;
-    report(slot->warming);
+    api_call_progress_now(warming->call,
+                          warming->done_bytes + node_fetch_queue_status(warming->queue).present_bytes,
+                          warming->total_bytes);
 }
 
 static void fetch_again(struct api_call *call)
@@ -201,48 +188,40 @@ static bool is_put_off(struct warming *warming, const struct replica_content_id 
     return true;
 }
 
-static void on_slot(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void on_fetched(void *context, const struct node_fetch_result *result)
 {
-    struct slot *slot = context;
-    struct warming *warming = slot->warming;
-    assert(slot->busy && warming->busy > 0);
-    slot->busy = false;
-    warming->busy--;
+    struct warming *warming = context;
+    const int code = result->code;
+    if (!api_call_goes_on(warming->call))
+        return;
     if (code == REPLICA_E_ABSENT) { /* the others are worth having */
         if (warming->absent++ == 0)
-            warming->first_absent = slot->content;
-    } else if (is_put_off(warming, &slot->content, code)) {
+            warming->first_absent = result->content;
+    } else if (is_put_off(warming, &result->content, code)) {
         return;
     } else if (code != 0) {
-        fail_for(warming, &slot->content, code == REPLICA_E_BUSY ? REPLICA_E_NOSPACE : code, result, n);
+        fail_for(warming, &result->content, code == REPLICA_E_BUSY ? REPLICA_E_NOSPACE : code, result->reason,
+                 result->reason_n);
         return;
     } else {
-        warming->last = slot->content;
+        warming->last = result->content;
     }
-    warming->done_bytes += slot->content.length;
+    warming->done_bytes += result->content.length;
     report(warming);
-    fetch(call);
-}
-
-static void ask_for_content(struct warming *warming, const struct replica_content_id *content)
-{
-    struct api_call *call = warming->call;
-    struct slot *slot = warming->slots;
-    assert(warming->busy < FETCHES_MAX); /* so one is free */
-    while (slot->busy)
-        slot++;
-    *slot = (struct slot){.warming = warming, .content = *content, .busy = true};
-    warming->busy++;
-    api_request_content(call, &warming->selection.volume, content,
-                        call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS, on_slot, slot);
+    fetch(warming->call);
 }
 
 static void fetch(struct api_call *call)
 {
     struct warming *warming = call->state;
-    while (!warming->awaits_space && warming->next < warming->missing_n && warming->busy < FETCHES_MAX)
-        ask_for_content(warming, &warming->missing[warming->next++]);
-    if (warming->busy > 0 || warming->awaits_space)
+    while (!warming->awaits_space && warming->next < warming->missing_n &&
+           node_fetch_queue_has_room(warming->queue))
+        if (node_fetch_queue_add(warming->queue, &warming->missing[warming->next++],
+                                 (struct replica_path){"", 0}) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+    if (node_fetch_queue_status(warming->queue).in_flight > 0 || warming->awaits_space)
         return;
     if (warming->last.length > 0)
         api_call_wait_for_complete(call, &warming->last, on_complete);
@@ -252,6 +231,14 @@ static void fetch(struct api_call *call)
 
 static void begin_fetching(struct warming *warming)
 {
+    struct api_call *call = warming->call;
+    struct node_fetch_queue_options options = {.volume = warming->selection.volume,
+                                               .is_warm = true,
+                                               .timeout_ms =
+                                                   call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS,
+                                               .done = on_fetched,
+                                               .progress = report,
+                                               .context = warming};
     struct replica_buffer reply;
     if (!warming->waits && !warming->call->detached) {
         pack_result(warming, &reply);
@@ -262,7 +249,11 @@ static void begin_fetching(struct warming *warming)
         if (!api_call_reply_and_go_on(warming->call, &reply))
             return;
     }
-    fetch(warming->call);
+    options.is_timeout_strict = call->timeout_ms != 0 && call->session != NULL;
+    if (node_fetch_queue_new(api_node(call->api), &options, &warming->queue) != 0)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    else
+        fetch(call);
 }
 
 /* Pins that last */
@@ -535,7 +526,6 @@ static void on_refreshed(struct api_call *call, int code)
     warming = api_call_new_state(call, sizeof *warming, free_warming); /* in the place of the refresh's */
     if (warming == NULL)
         return;
-    call->on_progress = on_slot_progress;
     warming->call = call;
     warming->is_strangers = replica_id_is_zero(&call->kept) && !api_is_own(call);
     warming->selection.volume = id;

@@ -204,6 +204,8 @@ static const struct setting SETTINGS[] = {
      "run as a storage node, which can become a voter and store whole volumes"},
     {"data-plain", BOOL, AT(data_plain), 0, 0, NULL,
      "transfer file data unencrypted (it is still verified); must be the same on all nodes"},
+    {"no-prefetch", BOOL, AT(no_prefetch), 0, 0, NULL,
+     "do not prefetch the other files of a directory that a program reads through"},
     {"log-json", BOOL, AT(log_json), 0, 0, NULL, "write the log as JSON lines"},
     {"log-level", LEVEL, AT(log_level), 0, 0, "LEVEL", "debug, info, warning or error (default info)"},
 };

@@ -42,6 +42,7 @@ struct node_config {
     uint32_t background_commit_s; /* of AUTO views; 5 */
     bool vote;
     bool data_plain;
+    bool no_prefetch;
     bool log_json;
     int log_level;
 };

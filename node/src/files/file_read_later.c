@@ -88,6 +88,7 @@ static void read_on_loop(void *context)
                                                   .is_abandoned = is_abandoned,
                                                   .context = later};
     node_file_fetch(&later->fetching);
+    node_files_note_miss(file, reading->offset);
     file_ahead_fetch(file, reading->offset, reading->offset + reading->n);
 }
 

@@ -91,6 +91,10 @@ struct node_file_reading {
 };
 void node_file_read_later(struct node_file_reading *reading);
 
+/* Loop only. A program waits for the file's bytes from `offset` on, which may start the prefetching of other files.
+ * node_file_read_later calls this itself. */
+void node_files_note_miss(struct node_file *file, uint64_t offset);
+
 /* Brings bytes of a file to this node, for whoever reads them himself afterwards. Loop only. */
 struct node_file_fetching {
     /* the caller's; all of it lives until done */

@@ -5,6 +5,7 @@
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
  *   file_ahead.c  fetching what a reader in order will want next
+ *   prefetch.h    fetching the other files of a directory
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
  *   file_base.c   fetching the parts of a file that a change needs
@@ -38,8 +39,9 @@ struct node_files {
     unsigned backlog_threads_n;
     struct file_begin *begins;
     struct node_file_fetch *fetches;
-    struct node_timer *timer; /* of these */
-    uint64_t look_at_ms;      /* when it is set to */
+    struct prefetch *prefetch; /* NULL: it is switched off */
+    struct node_timer *timer;  /* of the fetches */
+    uint64_t look_at_ms;       /* when it is set to */
     unsigned round;
     uint64_t refused_ms;              /* when the log last had that a read found no space; 0: never … */
     char refused[FILES_REFUSED_TEXT]; /* … and what it said */

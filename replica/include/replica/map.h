@@ -162,6 +162,9 @@ typedef int (*replica_map_file_fn)(void *context, struct replica_path path,
 int replica_map_files(const struct replica_map *map, struct replica_path path,
                       struct replica_buffer *position, size_t max, size_t *reads, replica_map_file_fn visit,
                       void *context);
+/* Sets a position of replica_map_files to that path, which need not exist. Errors: NOMEM. */
+int replica_map_files_seek(const struct replica_map *map, struct replica_path path,
+                           struct replica_buffer *position);
 
 /* Visits each name that has exactly these bytes now; visit's non-zero result ends it and is returned. */
 typedef int (*replica_map_name_fn)(void *context, struct replica_path path);

@@ -125,3 +125,13 @@ int replica_map_files(const struct replica_map *map, struct replica_path path,
     }
     return replica_kv_cursor_end(&cursor, rv);
 }
+
+int replica_map_files_seek(const struct replica_map *map, struct replica_path path,
+                           struct replica_buffer *position)
+{
+    struct map_key key;
+    map_key_start(&key, 'e', &map->volume);
+    map_key_append_target(&key, &(struct replica_target_name){.target = REPLICA_TARGET_PATH, .path = path});
+    replica_buffer_clear(position);
+    return replica_buffer_append(position, key.bytes, key.size);
+}

@@ -95,6 +95,13 @@ struct node_bulk_unreported {
     uint64_t due_ms;
 };
 
+/* Single pieces are sent and reported in batches, so that small files share system calls and wake-ups. A batch ends at
+ * one of these limits, or when no further piece is at hand. */
+#define NODE_BULK_BATCH_MAX   32
+#define NODE_BULK_BATCH_BYTES NODE_BULK_RECORD_MAX
+/* Writes up to this size are collected during a batch. Copying a larger one would cost more than a system call. */
+#define NODE_BULK_COLLECTED_MAX ((size_t)32 << 10)
+
 struct node_bulk_stream {
     struct node_bulk *bulk;
     struct node_bulk_stream *next;
@@ -105,7 +112,11 @@ struct node_bulk_stream {
     bool ended;                       /* its thread has nothing to do any more, and is to be joined */
     struct node_bulk_cipher *out, *in;
     struct node_turn *turn;
-    struct node_bulk_unreported unreported;
+    struct node_bulk_unreported unreported;                   /* a run */
+    struct node_bulk_unreported singles[NODE_BULK_BATCH_MAX]; /* a batch */
+    size_t singles_n, singles_bytes;
+    uint8_t *collected; /* Only where it sends: NODE_BULK_BATCH_BYTES for what a batch has not sent yet. */
+    size_t collected_n;
     bool accepts_runs;        /* Of the peer that a sending stream is connected to. */
     uint8_t *bytes, *scratch; /* the latter only where it sends */
     int waits_for;            /* bytes that the kernel gathers before it wakes the thread */
@@ -174,6 +185,9 @@ int node_bulk_stream_ready(struct node_bulk_stream *stream);
 /* Reads and writes through its socket, as fast as the limits let it. Errors: UNAVAILABLE (it has ended, or
  * moved nothing for too long), CANCELLED. */
 struct node_bulk_wire node_bulk_stream_wire(struct node_bulk_stream *stream);
+/* The same, but small writes are collected until node_bulk_stream_flush or the next other write. */
+struct node_bulk_wire node_bulk_stream_collecting_wire(struct node_bulk_stream *stream);
+int node_bulk_stream_flush(struct node_bulk_stream *stream);
 /* n bytes of a file, from offset. Errors: UNAVAILABLE (likewise, or the file is shorter). */
 int node_bulk_stream_send_file(struct node_bulk_stream *stream, int fd, uint64_t offset, size_t n);
 /* Sleeps, but not longer than the node runs. */
@@ -183,6 +197,8 @@ void node_bulk_stream_sleep(const struct node_bulk *bulk, uint64_t us);
 int node_bulk_receive(struct node_bulk *bulk, int fd, const uint8_t opening[NODE_BULK_OPENING_SIZE]);
 /* Reports the stream's unreported pieces, if there are any. Blocks until the stream has a free turn. */
 void node_bulk_receive_report(struct node_bulk_stream *stream);
+/* The same for its batch of single pieces alone. The stream calls this before it waits. */
+void node_bulk_receive_report_singles(struct node_bulk_stream *stream);
 
 /* bulk_peer.c. Under the lock: */
 struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk,

@@ -1,5 +1,5 @@
 /* Streams that peers opened. Each stream's thread passes every piece to the handler as it arrives, and reports the
- * chunks of a run together. */
+ * chunks of a run together. So are single pieces that arrive without a pause. */
 #include "transport/bulk.h"
 
 #include "process/loop.h"
@@ -26,25 +26,40 @@ static int find_sender(struct node_bulk_stream *stream, struct gossip_principal 
     return code;
 }
 
-/* A stopping transport posts the semaphore once, so the wait passes that wake-up on to the next call. */
-static void report(struct node_bulk_stream *stream, struct node_bulk_unreported *unreported, int code)
+/* n reports share one turn. A stopping transport posts the semaphore once, so the wait passes that wake-up on to the next
+ * call. */
+static void report(struct node_bulk_stream *stream, const struct node_bulk_unreported *reports, size_t n,
+                   int code)
 {
     const struct node_transport_handler *handler = &stream->bulk->transport->handler;
-    const uint64_t bytes = unreported->bytes;
-    unreported->bytes = 0;
-    if (bytes == 0 || handler->on_received == NULL)
+    if (n == 0 || handler->on_received == NULL)
         return;
     while (sem_wait(&stream->turn->free) != 0)
         ;
     if (atomic_load(&stream->bulk->stopping))
         sem_post(&stream->turn->free);
     atomic_fetch_add(&stream->turn->references, 1);
-    handler->on_received(handler->context, &unreported->from, stream->turn, &unreported->run, bytes, code);
+    for (size_t i = 0; i < n; i++)
+        handler->on_received(handler->context, &reports[i].from, i + 1 == n ? stream->turn : NULL,
+                             &reports[i].run, reports[i].bytes, code);
+}
+
+void node_bulk_receive_report_singles(struct node_bulk_stream *stream)
+{
+    report(stream, stream->singles, stream->singles_n, 0);
+    stream->singles_n = stream->singles_bytes = 0;
+}
+
+static void report_run(struct node_bulk_stream *stream, int code)
+{
+    node_bulk_receive_report_singles(stream);
+    report(stream, &stream->unreported, stream->unreported.bytes > 0, code);
+    stream->unreported.bytes = 0;
 }
 
 void node_bulk_receive_report(struct node_bulk_stream *stream)
 {
-    report(stream, &stream->unreported, 0);
+    report_run(stream, 0);
 }
 
 /* The bytes of that piece were wrong: its head goes back, sealed, to whoever sent it. */
@@ -56,24 +71,36 @@ static int complain(struct node_bulk_stream *stream, const uint8_t head[NODE_PIE
     return code == 0 ? wire.write(wire.context, sealed, sizeof sealed, false) : code;
 }
 
+static void add_single(struct node_bulk_stream *stream, const struct gossip_principal *from,
+                       const struct node_bulk_head *head)
+{
+    struct node_bulk_unreported *single = &stream->singles[stream->singles_n++];
+    *single = (struct node_bulk_unreported){.from = *from, .bytes = head->size};
+    memcpy(single->run.head, head->piece, sizeof head->piece);
+    stream->singles_bytes += head->size;
+    if (stream->singles_n == NODE_BULK_BATCH_MAX || stream->singles_bytes >= NODE_BULK_BATCH_BYTES)
+        node_bulk_receive_report_singles(stream);
+}
+
 /* Adds a piece to the unreported run, or reports that run and starts another. A single piece between two chunks of a run
- * is reported alone, and the run stays unreported. code is the handler's result. */
+ * leaves the run unreported. code is the handler's result. */
 static void add_piece(struct node_bulk_stream *stream, const struct gossip_principal *from,
                       const struct node_bulk_head *head, int code)
 {
-    struct node_bulk_unreported single, *unreported = &stream->unreported;
+    struct node_bulk_unreported *unreported = &stream->unreported;
     if (code != 0 || unreported->bytes == 0 || !node_run_extend(&unreported->run, head->piece)) {
-        if (code == 0 && !head->continues)
-            unreported = &single;
-        else
-            node_bulk_receive_report(stream);
+        if (code == 0 && !head->continues) {
+            add_single(stream, from, head);
+            return;
+        }
+        node_bulk_receive_report(stream);
         *unreported =
             (struct node_bulk_unreported){.from = *from, .due_ms = node_now_ms() + NODE_RUN_REPORT_MS};
         memcpy(unreported->run.head, head->piece, sizeof head->piece);
     }
     unreported->bytes += head->size;
     if (code != 0 || !head->continues)
-        report(stream, unreported, code);
+        report_run(stream, code);
 }
 
 /* The credential is checked once for each run, so that streams do not contend for the transport's lock. */

@@ -23,7 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PARCELS_MAX     128   /* that wait for one peer: all uploads of the swarm, and as many resends */
+#define PARCELS_MAX     256   /* that wait for one peer: all uploads of the swarm, and as many resends */
 #define IDLE_MS         15000 /* without a parcel */
 #define HEAR_MS         250   /* between looks for complaints while there is none */
 #define BACKOFF_MS      1000  /* after a failure, doubled … */
@@ -164,32 +164,30 @@ static int carry_file(struct node_bulk_stream *stream, struct node_parcel *parce
 static int carry_bytes(struct node_bulk_stream *stream, struct node_parcel *parcel, bool plain,
                        struct node_bulk_head *head, int *ret_failed)
 {
-    struct node_bulk_wire wire = node_bulk_stream_wire(stream);
+    struct node_bulk_wire wire = node_bulk_stream_collecting_wire(stream);
     *ret_failed = parcel->load(parcel, stream->bytes, &head->size);
     return *ret_failed != 0 ? 0
                             : node_bulk_record_write_piece(&wire, plain ? NULL : stream->out, head,
                                                            stream->bytes, stream->scratch);
 }
 
-static void remember_piece(struct node_bulk_stream *stream, const struct node_parcel *parcel)
+static void note_sent(struct node_bulk_stream *stream, struct node_parcel *parcel, size_t n)
 {
     struct node_bulk_recent *recent = &stream->recent[stream->pieces++ % NODE_BULK_RECENT_MAX];
+    parcel->sent_bytes += n;
     recent->to = parcel->to;
     recent->end = stream->written;
     memcpy(recent->head, parcel->run.head, sizeof recent->head);
 }
 
-/* Sends the first piece of the parcel's run. Complaints come first, because this may be the very piece, requested
- * again. Only the first and the last piece of a run take the lock. Errors: as for carry_bytes. */
-static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parcel, bool is_first,
+/* Writes the first piece of the parcel's run, perhaps only into the stream's collected bytes. Errors: as for
+ * carry_bytes. */
+static int write_piece(struct node_bulk_stream *stream, struct node_parcel *parcel, size_t *ret_n,
                        int *ret_failed)
 {
     const bool plain = stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain;
     struct node_bulk_head head = {.continues = parcel->run.following > 0 && stream->accepts_runs};
-    int code = hear_complaint(stream);
-    const uint64_t began_us = node_now_us();
-    if (code != 0)
-        return code;
+    int code;
     if (atomic_load(&parcel->is_recalled)) {
         *ret_failed = REPLICA_E_BUSY;
         return 0;
@@ -198,33 +196,70 @@ static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parc
     code = plain ? carry_file(stream, parcel, &head) : REPLICA_E_INVALID;
     if (code == REPLICA_E_INVALID)
         code = carry_bytes(stream, parcel, plain, &head, ret_failed);
+    if (code == 0 && *ret_failed == 0)
+        *ret_n = head.size;
+    return code;
+}
+
+/* Sends the next chunk of a run. Complaints come first, because this may be the very piece, requested again. Only the
+ * first and the last piece of a run take the lock. Errors: as for carry_bytes. */
+static int carry_piece(struct node_bulk_stream *stream, struct node_parcel *parcel, bool is_first,
+                       int *ret_failed)
+{
+    int code = hear_complaint(stream);
+    const uint64_t began_us = node_now_us();
+    size_t n = 0;
+    if (code == 0)
+        code = write_piece(stream, parcel, &n, ret_failed);
+    if (code == 0)
+        code = node_bulk_stream_flush(stream);
     if (code != 0 || *ret_failed != 0)
         return code;
-    remember_piece(stream, parcel);
-    parcel->sent_bytes += head.size;
+    note_sent(stream, parcel, n);
     if (is_first || parcel->run.following == 0)
-        note_speed(stream, head.size, node_now_us() - began_us);
+        note_speed(stream, n, node_now_us() - began_us);
     return 0;
 }
 
-static int carry_single(struct node_bulk_stream *stream, struct node_parcel *parcel)
+struct batched {
+    struct node_parcel *parcel;
+    size_t n;
+    int failed;
+};
+
+/* Sends a single piece, and those that wait behind it, up to max pieces or about max_bytes. */
+static int carry_singles(struct node_bulk_stream *stream, struct node_parcel *parcel, size_t max,
+                         size_t max_bytes)
 {
-    int failed = 0, code = carry_piece(stream, parcel, true, &failed);
-    parcel->sent(parcel, code == 0 ? failed : REPLICA_E_UNAVAILABLE);
+    struct batched batch[NODE_BULK_BATCH_MAX];
+    const uint64_t began_us = node_now_us();
+    size_t n = 0, bytes = 0;
+    int code;
+    assert(max <= NODE_BULK_BATCH_MAX);
+    do {
+        struct batched *item = &batch[n++];
+        *item = (struct batched){.parcel = parcel};
+        code = stream->collected_n == 0 ? hear_complaint(stream) : 0;
+        if (code == 0)
+            code = write_piece(stream, parcel, &item->n, &item->failed);
+        bytes += item->n;
+    } while (code == 0 && n < max && bytes <= max_bytes && (parcel = take_single(stream)) != NULL);
+    if (code == 0)
+        code = node_bulk_stream_flush(stream);
+    if (code == 0 && bytes > 0)
+        note_speed(stream, bytes, node_now_us() - began_us);
+    for (const struct batched *item = batch; item < batch + n; item++) {
+        if (code == 0 && item->failed == 0)
+            note_sent(stream, item->parcel, item->n);
+        item->parcel->sent(item->parcel, code == 0 ? item->failed : REPLICA_E_UNAVAILABLE);
+    }
     return code;
 }
 
 static int carry_overtaking(struct node_bulk_stream *stream)
 {
-    const uint64_t end = stream->written + NODE_PIECE_SIZE_MAX;
-    int code = 0;
-    for (int i = 0; code == 0 && i < OVERTAKING_MAX && stream->written < end; i++) {
-        struct node_parcel *parcel = take_single(stream);
-        if (parcel == NULL)
-            break;
-        code = carry_single(stream, parcel);
-    }
-    return code;
+    struct node_parcel *parcel = take_single(stream);
+    return parcel == NULL ? 0 : carry_singles(stream, parcel, OVERTAKING_MAX, NODE_PIECE_SIZE_MAX - 1);
 }
 
 static int carry_run(struct node_bulk_stream *stream, struct node_parcel *parcel)
@@ -299,7 +334,9 @@ static void *run(void *context)
     int code = node_bulk_connect(stream);
     const bool connected = code == 0;
     while (code == 0 && (code = next_parcel(stream, &parcel)) == 0 && parcel != NULL)
-        code = parcel->run.following == 0 ? carry_single(stream, parcel) : carry_run(stream, parcel);
+        code = parcel->run.following == 0
+                   ? carry_singles(stream, parcel, NODE_BULK_BATCH_MAX, NODE_BULK_BATCH_BYTES)
+                   : carry_run(stream, parcel);
     if (connected && code != 0) {
         end_sibling_streams(stream);
         report_undelivered(stream);

@@ -83,6 +83,7 @@ void node_bulk_stream_end(struct node_bulk_stream *stream)
     node_bulk_record_cipher_destroy(&stream->in);
     free(stream->bytes);
     free(stream->scratch);
+    free(stream->collected);
     pthread_mutex_lock(&bulk->lock);
     assert(!stream->ended && *n > 0);
     if (stream->fd >= 0)
@@ -133,9 +134,12 @@ int node_bulk_stream_ready(struct node_bulk_stream *stream)
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
     stream->bytes = malloc(NODE_BULK_PIECE_SPACE);
-    if (sends)
-        stream->scratch = malloc(NODE_BULK_SCRATCH_SIZE);
-    return stream->bytes != NULL && (!sends || stream->scratch != NULL) ? 0 : REPLICA_E_NOMEM;
+    if (!sends)
+        return stream->bytes != NULL ? 0 : REPLICA_E_NOMEM;
+    stream->scratch = malloc(NODE_BULK_SCRATCH_SIZE);
+    stream->collected = malloc(NODE_BULK_BATCH_BYTES);
+    return stream->bytes != NULL && stream->scratch != NULL && stream->collected != NULL ? 0
+                                                                                         : REPLICA_E_NOMEM;
 }
 
 void node_bulk_stream_sleep(const struct node_bulk *bulk, uint64_t us)
@@ -165,6 +169,8 @@ static size_t wait_share(struct node_bulk_stream *stream, struct node_bucket *li
     wait_us = node_bucket_take(limit, n);
     if (stream->unreported.bytes > 0 && wait_us / 1000 >= (uint64_t)until_report_ms(stream))
         node_bulk_receive_report(stream);
+    if (wait_us > 0)
+        node_bulk_receive_report_singles(stream);
     node_bulk_stream_sleep(stream->bulk, wait_us);
     return n;
 }
@@ -176,6 +182,7 @@ static bool wait_for(struct node_bulk_stream *stream, size_t n)
 {
     struct pollfd polled = {.fd = stream->fd, .events = POLLIN};
     const int bytes = (int)(n < GATHER_MAX ? n : GATHER_MAX);
+    node_bulk_receive_report_singles(stream);
     if (stream->waits_for != bytes) {
         stream->waits_for = bytes;
         setsockopt(stream->fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
@@ -192,9 +199,12 @@ static bool wait_for(struct node_bulk_stream *stream, size_t n)
 static int read_share(struct node_bulk_stream *stream, uint8_t *at, size_t n)
 {
     struct node_transport *transport = stream->bulk->transport;
+    /* Between runs, a short record has often arrived with the previous one. */
+    bool waits = n >= NODE_BULK_RECORD_MAX || stream->unreported.bytes > 0;
     while (n > 0) {
-        bool in_time = wait_for(stream, n);
+        bool in_time = !waits || wait_for(stream, n);
         ssize_t got = recv(stream->fd, at, n, MSG_DONTWAIT); /* on a very slow link, what is there by now */
+        waits = true;
         if (got < 0 && in_time && (errno == EINTR || errno == EAGAIN))
             continue;
         if (got <= 0)
@@ -244,9 +254,8 @@ static int write_share(struct node_bulk_stream *stream, const uint8_t *at, size_
     return 0;
 }
 
-static int write_all(void *context, const void *bytes, size_t n, bool more)
+static int write_limited(struct node_bulk_stream *stream, const void *bytes, size_t n, bool more)
 {
-    struct node_bulk_stream *stream = context;
     const uint8_t *at = bytes;
     int code = 0;
     while (code == 0 && n > 0) {
@@ -255,6 +264,37 @@ static int write_all(void *context, const void *bytes, size_t n, bool more)
         at += share;
         n -= share;
     }
+    return code;
+}
+
+static int write_collected(struct node_bulk_stream *stream, bool more)
+{
+    const size_t n = stream->collected_n;
+    stream->collected_n = 0;
+    return write_limited(stream, stream->collected, n, more);
+}
+
+int node_bulk_stream_flush(struct node_bulk_stream *stream)
+{
+    return write_collected(stream, false);
+}
+
+static int write_all(void *context, const void *bytes, size_t n, bool more)
+{
+    const int code = write_collected(context, true);
+    return code != 0 ? code : write_limited(context, bytes, n, more);
+}
+
+static int collect(void *context, const void *bytes, size_t n, bool more)
+{
+    struct node_bulk_stream *stream = context;
+    int code = 0;
+    if (n > NODE_BULK_COLLECTED_MAX)
+        return write_all(stream, bytes, n, more);
+    if (stream->collected_n + n > NODE_BULK_BATCH_BYTES)
+        code = write_collected(stream, true);
+    memcpy(stream->collected + stream->collected_n, bytes, n);
+    stream->collected_n += n;
     return code;
 }
 
@@ -275,7 +315,7 @@ static int send_file_share(struct node_bulk_stream *stream, int fd, off_t *at, s
 int node_bulk_stream_send_file(struct node_bulk_stream *stream, int fd, uint64_t offset, size_t n)
 {
     off_t at = (off_t)offset;
-    int code = 0;
+    int code = write_collected(stream, true);
     while (code == 0 && n > 0) {
         size_t share = wait_share(stream, stream->bulk->transport->upload, n);
         code = send_file_share(stream, fd, &at, share);
@@ -287,4 +327,9 @@ int node_bulk_stream_send_file(struct node_bulk_stream *stream, int fd, uint64_t
 struct node_bulk_wire node_bulk_stream_wire(struct node_bulk_stream *stream)
 {
     return (struct node_bulk_wire){.context = stream, .read = read_all, .write = write_all};
+}
+
+struct node_bulk_wire node_bulk_stream_collecting_wire(struct node_bulk_stream *stream)
+{
+    return (struct node_bulk_wire){.context = stream, .read = read_all, .write = collect};
 }

@@ -78,7 +78,7 @@ struct node_transport_handler {
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n);
     /* Reports what on_piece has stored (code 0; bytes is the sum), or one piece that it refused. Stored chunks are
      * reported when their run ends, after NODE_RUN_REPORT_MS, before an error, and when the connection ends. Called
-     * on the connection's thread; turn is taken. May be NULL. */
+     * on the connection's thread. turn is taken; of a batch of single pieces, only the last has one. May be NULL. */
     void (*on_received)(void *context, const struct gossip_principal *from, struct node_turn *turn,
                         const struct node_run *run, uint64_t bytes, int code);
     /* Whoever was sent that piece says that its bytes were wrong: perhaps the disk has lost them, perhaps he

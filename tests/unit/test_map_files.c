@@ -104,6 +104,24 @@ static void a_visit_that_ends_a_walk_sees_the_file_again(void **state)
     replica_buffer_close(&position);
 }
 
+static void a_walk_can_begin_at_any_path(void **state)
+{
+    struct fixture *fixture = *state;
+    struct listing listing = {.n = 0};
+    struct replica_buffer position;
+    size_t reads = 0;
+    put(fixture, 1, 1, "d/a/1", support_file("x"));
+    put(fixture, 2, 2, "d/a/2", support_file("x"));
+    put(fixture, 3, 3, "d/b/1", support_file("x"));
+    put(fixture, 4, 4, "e/1", support_file("x"));
+    replica_buffer_init(&position);
+    assert_int_equal(replica_map_files_seek(&fixture->map, support_path("d/a/2"), &position), 0);
+    assert_int_equal(
+        replica_map_files(&fixture->map, support_path("d"), &position, 10, &reads, add_path, &listing), 0);
+    assert_string_equal(listing.text, "d/a/2 d/b/1 ");
+    replica_buffer_close(&position);
+}
+
 /* Names that had these bytes once do not count, nor those of another content; all names of a hard link do. */
 static void names_of_a_content(void **state)
 {
@@ -137,6 +155,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(files_below_a_path, setup, teardown),
         cmocka_unit_test_setup_teardown(a_file_with_others_below_it_counts_among_them, setup, teardown),
         cmocka_unit_test_setup_teardown(a_visit_that_ends_a_walk_sees_the_file_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_walk_can_begin_at_any_path, setup, teardown),
         cmocka_unit_test_setup_teardown(names_of_a_content, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -50,7 +50,7 @@ foreach(source ${UNIT_TESTS})
   set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${UNIT_TIMEOUT} LABELS unit)
 endforeach()
 
-target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=files_read_all LINKER:--wrap=fsync
+target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=replica_file_read_all LINKER:--wrap=fsync
                     LINKER:--wrap=sync_file_range)
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)

@@ -54,7 +54,7 @@ static void use(struct replica_contents *contents, const struct replica_content_
         size_t n = 0;
         if (replica_contents_read(contents, &ids[i], 0, got, SIZES[i], &n) == 0)
             assert(n == SIZES[i] && memcmp(got, bytes + SIZE - n, n) == 0);
-        (void)replica_contents_files_verify(contents, &ids[i], NULL, NULL);
+        (void)replica_contents_verify(contents, &ids[i], NULL, NULL);
     }
     (void)replica_contents_sync(contents);
     for (size_t i = 0; i < CONTENTS; i++)

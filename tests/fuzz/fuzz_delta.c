@@ -1,7 +1,7 @@
 /* Delta records: what is decoded packs to what is decoded again, and a volume takes it, or not, without harm.
  */
+#include "memory_contents.h"
 #include "replica/closure.h"
-#include "replica/contents_memory.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -23,7 +23,7 @@ static void scan(const uint8_t *data, size_t n)
     static struct replica_closure closure; /* large */
     size_t seen = 0;
     int rv;
-    if (contents == NULL && replica_contents_memory_new(&contents) != 0)
+    if (contents == NULL && memory_contents_new(&contents) != 0)
         abort();
     if (replica_closure_init(&closure, data, n) != 0)
         return;

@@ -1,6 +1,6 @@
 /* Parts of an image, from any voter, and positions, from anybody: a replica takes them, or not, without harm,
  * and nothing of what it took is shown before it adopts the whole. First byte: which of the two. */
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/error.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
@@ -34,7 +34,7 @@ static void open_replica(struct replica *replica)
 {
     memset(replica, 0, sizeof *replica);
     if (replica_kv_memory_new(&replica->log) != 0 || replica_kv_memory_new(&replica->map) != 0 ||
-        replica_contents_memory_new(&replica->contents) != 0)
+        memory_contents_new(&replica->contents) != 0)
         abort();
     replica_kv_batch_init(&replica->log_batch);
     replica_kv_batch_init(&replica->map_batch);

@@ -9,8 +9,8 @@
 #include "control/control.h"
 #include "damage.h"
 #include "gossip/peer.h"
+#include "memory_contents.h"
 #include "peer/peer.h"
-#include "replica/contents_memory.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
 
@@ -212,7 +212,7 @@ static void open_world(struct world *world, const uint8_t *data, size_t n)
         world->principals[i].every_volume = i < 4;
     }
     assert(replica_kv_memory_new(&world->log) == 0 && replica_kv_memory_new(&world->map) == 0);
-    assert(replica_contents_memory_new(&world->contents) == 0);
+    assert(memory_contents_new(&world->contents) == 0);
     gossip_update_init(&world->update);
     for (size_t i = 0; i < PIECES; i++)
         replica_buffer_init(&world->pieces[i]);

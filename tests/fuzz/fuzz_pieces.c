@@ -1,7 +1,7 @@
 /* Pieces of contents as peers send them: roots, pages and chunks of any bytes, in any order, for contents of
  * several shapes. Nothing is stored that does not hash to its id. First the shape, then [kind, index, length
  * / 32 or the true bytes, bytes] for each piece. */
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     static struct replica_content_id whole;
     struct replica_contents *contents;
     struct replica_content_id id;
-    if (n == 0 || replica_contents_memory_new(&contents) != 0)
+    if (n == 0 || memory_contents_new(&contents) != 0)
         return 0;
     if (whole.length == 0)
         replica_merkle_content(bytes, SIZE, &whole);

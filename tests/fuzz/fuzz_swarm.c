@@ -1,7 +1,7 @@
 /* Messages to the swarm room, as any member of the cluster may send them: the first byte is the type. The
  * room fetches one content, has another, and must stay sound. */
 #include "gossip/swarm.h"
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"
 
@@ -59,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     gossip_swarm_options_default(&options);
     gossip_update_init(&update);
-    if (replica_contents_memory_new(&contents) != 0 ||
+    if (memory_contents_new(&contents) != 0 ||
         gossip_swarm_new(&options, contents, NULL, &directory, &self, 1, &swarm) != 0)
         abort();
     if (replica_contents_ingest(contents, bytes, 100000, &event.content) != 0)

@@ -1,6 +1,6 @@
 /* Records of a volume as a damaged disk may give them back, all but checksummed: loading it, applying and
  * looking at it end in an error or in order. The input is a list of [which record, length, bytes]. */
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/error.h"
 #include "replica/kv_memory.h"
 #include "volume/volume.h"
@@ -91,7 +91,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct replica_volume *volume = NULL;
     int rv;
     if (replica_kv_memory_new(&options.log) != 0 || replica_kv_memory_new(&options.map) != 0 ||
-        replica_contents_memory_new(&options.contents) != 0)
+        memory_contents_new(&options.contents) != 0)
         abort();
     write_records(options.log, data, n);
     rv = replica_volume_new(&options, &volume);

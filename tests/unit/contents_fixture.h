@@ -4,10 +4,10 @@
 #define TESTS_UNIT_CONTENTS_FIXTURE_H
 
 #include "contents/files.h"
+#include "memory_contents.h"
 #include "replica/contents.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_hash.h"
-#include "replica/contents_memory.h"
 #include "replica/kv_memory.h"
 #include "replica/merkle.h"
 #include "replica_support.h"
@@ -59,7 +59,7 @@ static inline void expect_checksum(const struct fixture *fixture, const struct r
     uint64_t sum = 0;
     for (uint32_t i = 0; i < replica_merkle_chunks(id->length); i++)
         sum += replica_chunk_checksum(i, bytes + i * MIB, replica_merkle_chunk_size(id->length, i));
-    assert_true(sum != 0 && replica_contents_files_index_checksum(fixture->contents, id) == sum);
+    assert_true(sum != 0 && replica_contents_checksum(fixture->contents, id) == sum);
 }
 
 static inline int setup(void **state, bool on_files)
@@ -73,11 +73,11 @@ static inline int setup(void **state, bool on_files)
     support_random_fill(&random, fixture->bytes, 4 * MIB);
     scratch_make(fixture->path);
     assert_int_equal(replica_kv_memory_new(&fixture->log), 0);
-    assert_int_equal(replica_contents_memory_new(&fixture->source), 0);
+    assert_int_equal(memory_contents_new(&fixture->source), 0);
     if (on_files)
         open_files(fixture);
     else
-        assert_int_equal(replica_contents_memory_new(&fixture->contents), 0);
+        assert_int_equal(memory_contents_new(&fixture->contents), 0);
     *state = fixture;
     return 0;
 }

@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_STORE_FIXTURE_H
 #define TESTS_UNIT_STORE_FIXTURE_H
 
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/kv_memory.h"
 #include "replica/volume.h"
 #include "replica_support.h"
@@ -41,7 +41,7 @@ static inline void store_open(struct store *store)
     memset(store, 0, sizeof *store);
     assert_int_equal(replica_kv_memory_new(&store->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&store->map_kv), 0);
-    assert_int_equal(replica_contents_memory_new(&store->contents), 0);
+    assert_int_equal(memory_contents_new(&store->contents), 0);
     replica_kv_batch_init(&store->log);
     replica_kv_batch_init(&store->map);
     store_load(store);

@@ -178,7 +178,7 @@ struct swarm_net *swarm_net_new(size_t n, size_t voters_n, const struct gossip_s
     gossip_random_init(&net->random, n, 98);
     for (size_t i = 0; i < n; i++) {
         struct swarm_net_node *node = &net->nodes[i];
-        if (replica_contents_memory_new(&node->contents) != 0)
+        if (memory_contents_new(&node->contents) != 0)
             abort();
         node->principal = (struct gossip_principal){
             .store = swarm_net_store(i), .role = GOSSIP_ROLE_VOTER, .every_volume = true};

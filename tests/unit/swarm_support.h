@@ -5,7 +5,7 @@
 #define TESTS_SWARM_SUPPORT_H
 
 #include "gossip/swarm.h"
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/error.h"
 
 #define SWARM_NODES_MAX  64

@@ -1,6 +1,6 @@
 /* Closures: what a delta needs, found in bounded pieces, crossed off as it arrives. */
+#include "memory_contents.h"
 #include "replica/closure.h"
-#include "replica/contents_memory.h"
 #include "replica/merkle.h"
 #include "replica_support.h"
 
@@ -18,7 +18,7 @@ static int setup(void **state)
 {
     struct fixture *fixture = calloc(1, sizeof *fixture);
     assert_non_null(fixture);
-    assert_int_equal(replica_contents_memory_new(&fixture->contents), 0);
+    assert_int_equal(memory_contents_new(&fixture->contents), 0);
     fixture->delta.volume = support_id(1, 1);
     fixture->delta.commit = support_id(2, 2);
     *state = fixture;
@@ -89,7 +89,7 @@ static void everything_missing_is_found_and_crossed_off(void **state)
     struct replica_contents *elsewhere;
     struct replica_closure closure;
     struct replica_content_id id, unknown = {.root = {9}, .length = 400};
-    assert_int_equal(replica_contents_memory_new(&elsewhere), 0);
+    assert_int_equal(memory_contents_new(&elsewhere), 0);
     for (unsigned i = 0; i < 500; i++)
         add_file(fixture, i, i % 4 == 0 ? fixture->contents : elsewhere, i % 100); /* contents repeat */
     finish(fixture);
@@ -120,7 +120,7 @@ static void an_op_list_that_is_a_content_comes_first(void **state)
     struct replica_contents *elsewhere;
     struct replica_closure closure;
     struct replica_content_id list;
-    assert_int_equal(replica_contents_memory_new(&elsewhere), 0);
+    assert_int_equal(memory_contents_new(&elsewhere), 0);
     for (unsigned i = 0; i < 20; i++)
         add_file(fixture, i, elsewhere, i);
     replica_merkle_content(fixture->ops.data, fixture->ops.size, &list);

@@ -4,8 +4,8 @@
  * content of its own where it is large), pass a voter's checks (the closure with everything missing at first,
  * then the limits), and are applied by a second replica from the minted record alone. Both replicas must then
  * have the same state, and it must be what the view showed before the commit. */
+#include "memory_contents.h"
 #include "replica/closure.h"
-#include "replica/contents_memory.h"
 #include "replica/kv_memory.h"
 #include "replica/limit.h"
 #include "replica/merkle.h"
@@ -43,7 +43,7 @@ static void side_open(struct replica_side *side, uint64_t store)
     struct replica_volume_options options = {.volume = support_id(9, 9), .store = support_id(1, store)};
     assert_int_equal(replica_kv_memory_new(&side->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&side->map_kv), 0);
-    assert_int_equal(replica_contents_memory_new(&side->contents), 0);
+    assert_int_equal(memory_contents_new(&side->contents), 0);
     options.log = side->log_kv;
     options.map = side->map_kv;
     options.contents = side->contents;

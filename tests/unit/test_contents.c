@@ -273,7 +273,7 @@ static void memory_fails_and_loses_as_told(void **state)
     replica_buffer_init(&data);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     filled = ingest(fixture->contents, fixture->bytes, 100);
-    replica_contents_memory_disk_fail(fixture->contents, REPLICA_E_NOSPACE);
+    memory_contents_fill(fixture->contents, true);
     assert_int_equal(replica_contents_ingest(fixture->contents, "x", 1, &id), REPLICA_E_NOSPACE);
     assert_int_equal(replica_contents_begin(fixture->contents, &id), REPLICA_E_NOSPACE);
     assert_int_equal(replica_contents_sync(fixture->contents), REPLICA_E_NOSPACE);

@@ -38,7 +38,7 @@ static void only_what_differs_has_to_come(void **state)
     assert_int_equal(replica_contents_state(fixture->contents, &after), REPLICA_CONTENTS_FILLED);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     expect_bytes(fixture->contents, &after, bytes);
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     expect_checksum(fixture, &after, bytes);
     expect_bytes(fixture->contents, &before, fixture->bytes);
     free(bytes);

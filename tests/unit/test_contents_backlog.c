@@ -36,8 +36,8 @@ static struct subject *interrupted;
 static bool syncs_fail, next_writeback_fails, waits_are_unsupported;
 static ino_t failed_inode; /* has a writeback error that no call has returned yet; 0: none */
 
-int __real_files_read_all(int fd, void *data, size_t n, uint64_t offset);
-int __wrap_files_read_all(int fd, void *data, size_t n, uint64_t offset);
+int __real_replica_file_read_all(int fd, void *data, size_t n, uint64_t offset);
+int __wrap_replica_file_read_all(int fd, void *data, size_t n, uint64_t offset);
 int __real_fsync(int fd);
 int __wrap_fsync(int fd);
 int __real_sync_file_range(int fd, off_t offset, off_t n, unsigned flags);
@@ -81,9 +81,9 @@ int __wrap_sync_file_range(int fd, off_t offset, off_t n, unsigned flags)
     return -1;
 }
 
-int __wrap_files_read_all(int fd, void *data, size_t n, uint64_t offset)
+int __wrap_replica_file_read_all(int fd, void *data, size_t n, uint64_t offset)
 {
-    const int rv = __real_files_read_all(fd, data, n, offset);
+    const int rv = __real_replica_file_read_all(fd, data, n, offset);
     void (*hook)(struct subject *) = after_next_read;
     atomic_fetch_add(&bytes_read, n);
     if (hook != NULL) {
@@ -224,7 +224,7 @@ static struct commit commit(struct subject *subject)
     assert_true(replica_content_id_equal(&result.id, &expected));
     assert_int_equal(replica_contents_sync(contents), 0);
     if (n > REPLICA_CONTENTS_PACKED_MAX && !replica_is_zero(bytes, n)) {
-        assert_int_equal(replica_contents_files_gather(contents, &result.id, NULL, NULL), 0);
+        assert_int_equal(replica_contents_gather(contents, &result.id, NULL, NULL), 0);
         expect_checksum(subject->fixture, &result.id, bytes);
         expect_bytes(contents, &result.id, bytes);
     }

@@ -91,8 +91,8 @@ static void assert_set_aside(struct fixture *f, const struct replica_content_id 
     assert_int_equal(f->damages, 1);
     assert_true(replica_content_id_equal(&f->damaged, id));
     assert_memory_equal(f->where, where, strlen(where));
-    assert_true(replica_contents_files_damage_known(f->contents, id));
-    assert_int_equal(replica_contents_files_damage_next(f->contents, NULL, &next), 0);
+    assert_true(replica_contents_is_damaged(f->contents, id));
+    assert_int_equal(replica_contents_damaged_next(f->contents, NULL, &next), 0);
     assert_true(replica_content_id_equal(&next, id));
     replica_contents_totals(f->contents, &totals);
     assert_int_equal(totals.count, 0);
@@ -105,7 +105,7 @@ static void assert_heals(struct fixture *f, const struct replica_content_id *id)
     struct replica_content_id again = make(f, (size_t)id->length);
     assert_true(replica_content_id_equal(&again, id));
     assert_int_equal(replica_contents_state(f->contents, id), REPLICA_CONTENTS_COMPLETE);
-    assert_false(replica_contents_files_damage_known(f->contents, id));
+    assert_false(replica_contents_is_damaged(f->contents, id));
     assert_int_equal(read_at(f, id, 0, (size_t)id->length), 0);
     assert_int_equal(f->damages, 1);
     next_life(f);
@@ -173,7 +173,7 @@ static void test_a_file_that_is_missing_or_cut_off(void **state)
     int fd;
     path_of(f, "whole", &id, path);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(replica_contents_files_damage_glance(f->contents, &id), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_glance(f->contents, &id), REPLICA_E_CORRUPT);
     assert_set_aside(f, &id, "whole/");
     assert_heals(f, &id);
     assert_int_equal(chmod(path, 0600), 0);
@@ -214,7 +214,7 @@ static void test_the_open_pack_is_removed(void **state)
     assert_int_equal(unlink(path), 0);
     assert_int_equal(read_at(f, &filled, 0, SMALL + 1), 0);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(replica_contents_files_damage_glance(f->contents, &before), 0);
+    assert_int_equal(replica_contents_glance(f->contents, &before), 0);
     assert_int_equal(unlink(path), 0);
     after = make(f, SMALL + 2);
     next_life(f);
@@ -267,7 +267,7 @@ static void test_what_is_put_again_heals(void **state)
         assert_int_equal(read_at(f, &id, 0, n), 0);
         next_life(f);
         assert_int_equal(read_at(f, &id, 0, n), 0);
-        assert_false(replica_contents_files_damage_known(f->contents, &id));
+        assert_false(replica_contents_is_damaged(f->contents, &id));
         assert_int_equal(replica_contents_remove(f->contents, &id), 0);
         assert_int_equal(replica_contents_sync(f->contents), 0);
     }
@@ -347,7 +347,7 @@ static void test_a_touched_file_is_read_through_once(void **state)
     close(fd);
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
     assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), REPLICA_E_STALE);
-    assert_int_equal(replica_contents_files_verify(f->contents, &id, NULL, NULL), 0);
+    assert_int_equal(replica_contents_verify(f->contents, &id, NULL, NULL), 0);
     assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), 0);
     close(fd);
     next_life(f);
@@ -357,7 +357,7 @@ static void test_a_touched_file_is_read_through_once(void **state)
     times[0].tv_sec = times[1].tv_sec = 2;
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
     assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), REPLICA_E_STALE);
-    assert_int_equal(replica_contents_files_verify(f->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_verify(f->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
     assert_set_aside(f, &id, "whole/");
 }
 
@@ -368,19 +368,19 @@ static void test_verify_finds_what_no_time_tells(void **state)
     struct replica_content_id large = make(f, LARGE), small = make(f, SMALL);
     char path[512];
     int fd;
-    assert_int_equal(replica_contents_files_verify(f->contents, &large, NULL, NULL), 0);
-    assert_int_equal(replica_contents_files_verify(f->contents, &small, NULL, NULL), 0);
+    assert_int_equal(replica_contents_verify(f->contents, &large, NULL, NULL), 0);
+    assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), 0);
     path_of(f, "whole", &large, path);
     flip(path, LARGE - 1);
     assert_int_equal(replica_contents_files_fd(f->contents, &large, &fd), 0);
     close(fd);
-    assert_int_equal(replica_contents_files_verify(f->contents, &large, NULL, NULL), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_verify(f->contents, &large, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_state(f->contents, &large), REPLICA_CONTENTS_ABSENT);
     pack_path(f, path);
     flip(path, 0);
-    assert_int_equal(replica_contents_files_verify(f->contents, &small, NULL, NULL), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(f->damages, 2);
-    assert_int_equal(replica_contents_files_verify(f->contents, &small, NULL, NULL), REPLICA_E_ABSENT);
+    assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), REPLICA_E_ABSENT);
 }
 
 /* All of contents/ gone: noticed at the start, without a word for each. */
@@ -389,14 +389,14 @@ static void test_directories_that_are_missing(void **state)
     struct fixture *f = *state;
     struct replica_content_id large = make(f, LARGE), small = make(f, SMALL);
     struct replica_contents_totals totals;
-    assert_int_equal(replica_contents_files_damage_missing(f->contents), 0);
+    assert_int_equal(replica_contents_status(f->contents).missing, 0);
     scratch_remove_below(f->path);
     next_life(f);
-    assert_int_equal(replica_contents_files_damage_missing(f->contents), 2);
+    assert_int_equal(replica_contents_status(f->contents).missing, 2);
     assert_int_equal(f->damages, 0);
     assert_int_equal(replica_contents_state(f->contents, &large), REPLICA_CONTENTS_ABSENT);
     assert_int_equal(replica_contents_state(f->contents, &small), REPLICA_CONTENTS_ABSENT);
-    assert_true(replica_contents_files_damage_known(f->contents, &small));
+    assert_true(replica_contents_is_damaged(f->contents, &small));
     replica_contents_totals(f->contents, &totals);
     assert_int_equal(totals.count, 0);
     make(f, LARGE);
@@ -415,7 +415,7 @@ static void test_a_directory_that_is_missing(void **state)
     *strrchr(path, '/') = '\0';
     scratch_remove_below(path);
     next_life(f);
-    assert_int_equal(replica_contents_files_damage_missing(f->contents), 1);
+    assert_int_equal(replica_contents_status(f->contents).missing, 1);
     assert_int_equal(replica_contents_state(f->contents, &large), REPLICA_CONTENTS_ABSENT);
     assert_int_equal(read_at(f, &small, 0, SMALL), 0);
 }
@@ -434,7 +434,7 @@ static void test_quarantine_is_bounded(void **state)
         path_of(f, "whole", &id, path);
         assert_int_equal(chmod(path, 0600), 0);
         assert_int_equal(truncate(path, 1), 0);
-        assert_int_equal(replica_contents_files_damage_glance(f->contents, &id), REPLICA_E_CORRUPT);
+        assert_int_equal(replica_contents_glance(f->contents, &id), REPLICA_E_CORRUPT);
         assert_int_not_equal(access(path, F_OK), 0);
     }
     snprintf(path, sizeof path, "%s/quarantine", f->path);

@@ -56,7 +56,7 @@ static void adopt_over(struct over *over, uint64_t hashed, struct replica_conten
     assert_int_equal(replica_contents_files_hashed(contents) - before, hashed);
     assert_int_equal(replica_contents_sync(contents), 0);
     expect_bytes(contents, ret_id, over->expected);
-    assert_int_equal(replica_contents_files_gather(contents, ret_id, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather(contents, ret_id, NULL, NULL), 0);
     expect_checksum(over->fixture, ret_id, over->expected);
     expect_bytes(contents, ret_id, over->expected);
 }
@@ -308,7 +308,7 @@ static void damage_of_a_base_is_not_taken_along(void **state)
     assert_int_equal(replica_contents_files_ingest_draft(fixture->contents, replica_draft_number(over.draft),
                                                          NULL, NULL, &id),
                      REPLICA_E_ABSENT);
-    assert_true(replica_contents_files_damage_known(fixture->contents, &over.base));
+    assert_true(replica_contents_is_damaged(fixture->contents, &over.base));
     assert_true(replica_draft_base_content(over.draft, &id) && replica_content_id_equal(&id, &over.base));
     ingest(fixture->contents, fixture->bytes, 4 * MIB); /* it comes again */
     adopt_over(&over, 1, &id);
@@ -323,7 +323,7 @@ static void damage_is_found_through_a_lower_draft(void **state)
     begin_next(&over);
     damage_base(&over, 2 * MIB);
     assert_int_equal(replica_draft_write(over.draft, "x", 1, 2 * MIB + 100), REPLICA_E_ABSENT);
-    assert_true(replica_contents_files_damage_known(over.fixture->contents, &over.base));
+    assert_true(replica_contents_is_damaged(over.fixture->contents, &over.base));
     end_over(&over);
 }
 

@@ -112,9 +112,9 @@ static void a_small_change_takes_a_chunk(void **state)
     expect_read(fixture, &after, bytes);
     expect_bytes(fixture->contents, &after, bytes);
     assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), REPLICA_E_AGAIN);
-    assert_int_equal(replica_contents_files_verify(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_verify(fixture->contents, &after, NULL, NULL), 0);
     assert_int_equal(counted_bytes(fixture), SIZE + MIB); /* only who wants a descriptor pays for one */
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), 0);
     close(fd);
     expect_checksum(fixture, &after, bytes);
@@ -141,13 +141,13 @@ static void a_file_of_its_own_needs_room(void **state)
     sync_all(fixture);
     after = change(fixture, &before, bytes, 7, "hello", 5);
     sync_all(fixture);
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), REPLICA_E_NOSPACE);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), REPLICA_E_NOSPACE);
     assert_int_equal(counted_bytes(fixture), SIZE + MIB);
     assert_int_equal(count_files(fixture, "partial"), 0);
     expect_bytes(fixture->contents, &after, bytes);
     fixture->capacity++;
     reopen(fixture);
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     assert_int_equal(counted_bytes(fixture), 2 * SIZE);
     assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), 0);
     close(fd);
@@ -191,11 +191,11 @@ static void what_has_its_own_file_is_not_scattered(void **state)
     assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
     move_record(fixture, "Co", &after, &lent, false);
     move_record(fixture, "Ch", &before, &kept, false);
-    assert_int_equal(replica_contents_files_gather_next(fixture->contents, NULL, &found), 0);
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), 0);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     move_record(fixture, "Co", &after, &lent, true);
     move_record(fixture, "Ch", &before, &kept, true);
-    assert_int_equal(replica_contents_files_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
     replica_buffer_close(&lent);
     replica_buffer_close(&kept);
     free(bytes);
@@ -254,7 +254,7 @@ static void who_lends_can_be_removed(void **state)
     sync_all(fixture);
     after = change(fixture, &before, bytes, 7, "hello", 5);
     sync_all(fixture);
-    assert_int_equal(replica_contents_files_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
     assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
     assert_int_equal(replica_contents_state(fixture->contents, &before), REPLICA_CONTENTS_ABSENT);
     sync_all(fixture);
@@ -262,9 +262,9 @@ static void who_lends_can_be_removed(void **state)
     sync_all(fixture);
     assert_int_equal(counted_bytes(fixture), SIZE + MIB);
     expect_bytes(fixture->contents, &after, bytes);
-    assert_int_equal(replica_contents_files_gather_next(fixture->contents, NULL, &found), 0);
+    assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), 0);
     assert_true(replica_content_id_equal(&found, &after));
-    assert_int_equal(replica_contents_files_gather(fixture->contents, &after, NULL, NULL), 0);
+    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     sync_all(fixture);
     assert_int_equal(counted_bytes(fixture), SIZE);
     assert_true(disk_bytes(fixture) <= SIZE + SLACK);
@@ -455,13 +455,13 @@ static void versions_are_as_in_memory(void **state)
             break;
         case 4:
             sync_all(fixture);
-            assert_int_equal(replica_contents_files_gather(fixture->contents, &version->id, NULL, NULL), 0);
+            assert_int_equal(replica_contents_gather(fixture->contents, &version->id, NULL, NULL), 0);
             break;
         default:
             sync_all(fixture);
-            while (replica_contents_files_gather_next(fixture->contents, NULL, &again) == 0) {
+            while (replica_contents_gather_next(fixture->contents, NULL, &again) == 0) {
                 assert_non_null(find_version(versions, &again));
-                assert_int_equal(replica_contents_files_gather(fixture->contents, &again, NULL, NULL), 0);
+                assert_int_equal(replica_contents_gather(fixture->contents, &again, NULL, NULL), 0);
             }
         }
         expect_read(fixture, &versions[0].id, versions[0].bytes);

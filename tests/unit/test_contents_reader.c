@@ -92,7 +92,7 @@ static void damage_is_let_go_of(void **state)
     fd = open(name, O_WRONLY | O_CLOEXEC);
     assert_int_equal(pwrite(fd, "damage", 6, 0), 6);
     close(fd);
-    assert_int_equal(replica_contents_files_verify(fixture->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_verify(fixture->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_reader_read(reader, data, 10, 0, &n), REPLICA_E_ABSENT);
     ingest(fixture->contents, fixture->bytes, 2 * MIB);
     expect_range(reader, fixture->bytes, 0, 10);

@@ -1,7 +1,7 @@
 /* How a volume forgets. Replicas get equal sets of deltas in any order, by logs cut anywhere and by images
  * taken at any point, while they sweep their maps and lose power: whenever two have equal vectors they have
  * equal states, and these are what the last writers made. What a view shows stays whole. */
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/history.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
@@ -501,7 +501,7 @@ static void open_replica(struct replica *replica)
 {
     assert_int_equal(replica_kv_memory_new(&replica->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&replica->map_kv), 0);
-    assert_int_equal(replica_contents_memory_new(&replica->contents), 0);
+    assert_int_equal(memory_contents_new(&replica->contents), 0);
     replica_kv_batch_init(&replica->log);
     replica_kv_batch_init(&replica->map);
     load(replica);

@@ -1,5 +1,5 @@
 /* What a store says is marked, so that it knows its own words again, and nobody else's. */
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/kv_memory.h"
 #include "replica/volume.h"
 #include "replica_support.h"
@@ -55,7 +55,7 @@ static void begin(struct store *store, uint64_t number)
                                              .secret = secret_of((uint8_t)number)};
     assert_int_equal(replica_kv_memory_new(&store->log), 0);
     assert_int_equal(replica_kv_memory_new(&store->map), 0);
-    assert_int_equal(replica_contents_memory_new(&store->contents), 0);
+    assert_int_equal(memory_contents_new(&store->contents), 0);
     options.log = store->log;
     options.map = store->map;
     options.contents = store->contents;

@@ -145,7 +145,7 @@ static uint64_t fill_beside(enum trouble trouble, uint64_t *ret_sent)
     swarm_net_want(net, 2, &id, 0, 0);
     swarm_net_run(net, 100);
     if (trouble == DISK_FULL)
-        replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE);
+        memory_contents_fill(net->nodes[1].contents, true);
     net->nodes[1].hangs = trouble == DISK_HANGS;
     assert_true(swarm_net_run_until_filled(net, 2, &id, 10 * MINUTE));
     took = net->now_ms - began;
@@ -583,18 +583,18 @@ static void no_space(void **state)
     struct replica_content_id small = swarm_net_put(net, 0, 3, 100),
                               large = swarm_net_put(net, 0, 4, 4 * MIB);
     (void)state;
-    replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE);
+    memory_contents_fill(net->nodes[1].contents, true);
     swarm_net_want(net, 1, &small, 0, 7);
     assert_int_equal(net->nodes[1].code, REPLICA_E_NOSPACE);
     swarm_net_want(net, 1, &small, 0, 0);
-    replica_contents_memory_disk_fail(net->nodes[1].contents, 0);
+    memory_contents_fill(net->nodes[1].contents, false);
     assert_true(swarm_net_run_until_filled(net, 1, &small, 2000));
     swarm_net_want(net, 1, &large, 0, 8);
     swarm_net_want(net, 1, &large, 0, 0);
-    replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE); /* while it comes in */
+    memory_contents_fill(net->nodes[1].contents, true); /* while it comes in */
     assert_true(swarm_net_run_until_answer(net, 1, 8, 2000));
     assert_int_equal(net->nodes[1].code, REPLICA_E_NOSPACE);
-    replica_contents_memory_disk_fail(net->nodes[1].contents, 0);
+    memory_contents_fill(net->nodes[1].contents, false);
     assert_true(swarm_net_run_until_filled(net, 1, &large, 20000));
     swarm_net_destroy(&net);
 }
@@ -609,9 +609,9 @@ static void room_comes_back(void **state)
     net->nodes[0].rate = MIB / 10; /* a chunk in 10 ms */
     swarm_net_want(net, 1, &id, 0, 0);
     swarm_net_run(net, 100);
-    replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE);
+    memory_contents_fill(net->nodes[1].contents, true);
     swarm_net_run(net, 10);
-    replica_contents_memory_disk_fail(net->nodes[1].contents, 0);
+    memory_contents_fill(net->nodes[1].contents, false);
     swarm_net_run(net, 15);
     swarm_net_want(net, 1, &id, 0, 7);
     assert_true(swarm_net_run_until_answer(net, 1, 7, 1000));

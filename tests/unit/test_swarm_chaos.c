@@ -130,7 +130,7 @@ static void one_act(struct chaos *chaos)
         node->rate = 1 + below(chaos, 20000);
         break;
     case 7:
-        replica_contents_memory_disk_fail(node->contents, below(chaos, 4) == 0 ? REPLICA_E_NOSPACE : 0);
+        memory_contents_fill(node->contents, below(chaos, 4) == 0);
         break;
     default:
         want_something(chaos);
@@ -148,7 +148,7 @@ static void heal(struct chaos *chaos)
             memset(chaos->wanted[i], 0, sizeof chaos->wanted[i]);
         node->dead = node->mute = node->lies = false;
         node->rate = 50 * 1024;
-        replica_contents_memory_disk_fail(node->contents, 0);
+        memory_contents_fill(node->contents, false);
     }
 }
 

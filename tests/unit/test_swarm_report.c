@@ -124,13 +124,13 @@ static void disk(void **state)
         struct swarm_net *net = swarm_net_new(2, 2, NULL);
         struct replica_content_id id = swarm_net_put(net, 0, 1, 40 * MIB);
         if (!midway)
-            replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE);
+            memory_contents_fill(net->nodes[1].contents, true);
         swarm_net_want(net, 1, &id, 0, 0);
         swarm_net_run(net, 100);
-        replica_contents_memory_disk_fail(net->nodes[1].contents, REPLICA_E_NOSPACE);
+        memory_contents_fill(net->nodes[1].contents, true);
         swarm_net_run(net, 2000);
         assert_int_equal(only(net, 1).stall, GOSSIP_STALL_DISK);
-        replica_contents_memory_disk_fail(net->nodes[1].contents, 0);
+        memory_contents_fill(net->nodes[1].contents, false);
         assert_true(swarm_net_run_until_filled(net, 1, &id, 60000));
         swarm_net_destroy(&net);
     }

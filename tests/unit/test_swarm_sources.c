@@ -179,7 +179,7 @@ static void absent_is_not_unreachable(void **state)
         struct replica_content_id id;
         struct replica_contents *elsewhere;
         uint8_t *data = calloc(1, size);
-        assert_int_equal(replica_contents_memory_new(&elsewhere), 0);
+        assert_int_equal(memory_contents_new(&elsewhere), 0);
         data[size - 1] = 1;
         assert_int_equal(replica_contents_ingest(elsewhere, data, size, &id), 0);
         swarm_net_want(net, 2, &id, NOBODY, 7);

@@ -257,7 +257,7 @@ static void an_op_list_that_is_missing_is_asked_for(void **state)
     struct replica_contents *elsewhere;
     struct replica_content_id wanted;
     size_t n, reads = 0;
-    assert_int_equal(replica_contents_memory_new(&elsewhere), 0);
+    assert_int_equal(memory_contents_new(&elsewhere), 0);
     make_records(elsewhere);
     for (size_t i = 0; i < 6; i++)
         store_record(store, i);

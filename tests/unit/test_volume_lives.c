@@ -178,7 +178,7 @@ static size_t live_through(size_t budget, size_t cut, bool truncating, struct re
     *ret_cuts = (logs + 1) * (maps + 1);
     replica_kv_memory_crash(life.store.log_kv, cut % (logs + 1));
     replica_kv_memory_crash(life.store.map_kv, cut / (logs + 1));
-    replica_contents_memory_disk_crash(life.store.contents, 0);
+    assert_int_equal(memory_contents_lose_power(&life.store.contents, REPLICA_DISK_MEMORY_LOSE_ALL, 0), 0);
     store_load(&life.store);
     recover(&life);
     *ret_totals = state_of(&life)->totals;

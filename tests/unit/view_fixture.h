@@ -3,7 +3,7 @@
 #ifndef TESTS_UNIT_VIEW_FIXTURE_H
 #define TESTS_UNIT_VIEW_FIXTURE_H
 
-#include "replica/contents_memory.h"
+#include "memory_contents.h"
 #include "replica/kv_memory.h"
 #include "replica/view.h"
 #include "replica/volume.h"
@@ -29,7 +29,7 @@ static inline int setup(void **state)
     assert_non_null(fixture);
     assert_int_equal(replica_kv_memory_new(&fixture->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&fixture->map_kv), 0);
-    assert_int_equal(replica_contents_memory_new(&fixture->contents), 0);
+    assert_int_equal(memory_contents_new(&fixture->contents), 0);
     options = (struct replica_volume_options){.log = fixture->log_kv,
                                               .map = fixture->map_kv,
                                               .contents = fixture->contents,

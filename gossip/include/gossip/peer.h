@@ -101,7 +101,8 @@ struct gossip_peer_request {
     uint32_t timeout_ms; /* CONTROL, VIEW_OPEN, COMMIT, RELOAD: without progress; 0: the module's default */
     struct replica_content_id content;
     uint32_t first, count;
-    bool ahead; /* FETCH: nobody reads it yet, so it may be less than count */
+    bool
+        is_prefetch; /* FETCH: nobody waits for it, so it displaces no data in use, and a range may be shortened */
     bool
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     uint64_t bytes;

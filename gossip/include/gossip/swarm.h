@@ -16,9 +16,8 @@
  * is refused: BUSY, and a WANT without token is dropped. */
 #define GOSSIP_SWARM_FETCHES_MAX (1u << 19)
 #define GOSSIP_SWARM_SOURCES_MAX 16 /* sources of one content */
-/* Of a content that is too large to be here whole, and whose chunks may take so many bytes at a time: the most chunks that a range may
- * have. More is NOSPACE. */
-uint32_t gossip_swarm_narrow_chunks(uint64_t space);
+/* The most chunks that are prefetched for one reader in a cache of that size (0: unlimited). */
+uint32_t gossip_swarm_window_chunks(uint64_t cache_bytes);
 
 struct gossip_swarm_options {
     uint32_t upload_slots; /* single pieces being sent at once, beside runs; 10 */
@@ -56,11 +55,15 @@ struct gossip_swarm_directory {
     /* A store's zone, as a number. The links between zones are slow, or cost money, and a content is to pass them
      * once, not once for each receiver. NULL: there is one zone. */
     uint64_t (*zone)(void *context, const struct replica_id *store);
+    /* Evicts about so many bytes of cached data, and calls gossip_swarm_note_evicted for it. is_prefetch: nobody waits for
+     * the space. Returns 0 if anything was freed. Errors: BUSY (a later attempt may succeed), NOSPACE. NULL: nothing is
+     * ever evicted. */
+    int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
 };
 
 struct gossip_swarm;
 
-/* contents is read for states and presence only (begin and remove too); borrowed, as member. Errors: NOMEM. */
+/* contents is read for states and presence only (it is also begun, and space is reserved in it); borrowed, as member. Errors: NOMEM. */
 int gossip_swarm_new(const struct gossip_swarm_options *options, struct replica_contents *contents,
                      const struct gossip_member *member, const struct gossip_swarm_directory *directory,
                      const struct replica_id *self, uint64_t seed, struct gossip_swarm **ret_swarm);
@@ -94,10 +97,8 @@ struct gossip_swarm_event {
     bool is_buffered; /* PIECE: the piece waited in memory before it was written, as on the data channel */
     uint32_t first, count;
     bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
-    /* Of a WANT whose content is too large to be here whole: bytes that its chunks may take at a time. A
-     * short range gets them then, and pushes out what was read; whoever wants more is told NOSPACE if all of
-     * it takes more. */
-    uint64_t space;
+    bool
+        is_prefetch; /* WANT with a token, WANT_RANGE: nobody waits for it, so it must not displace data in use */
     int code;
     uint64_t bytes;
     uint64_t token;
@@ -110,6 +111,14 @@ int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_even
 
 /* Whether somebody waits for content: what is here of it is somebody's work. */
 bool gossip_swarm_is_fetching(const struct gossip_swarm *swarm, const struct replica_content_id *content);
+
+/* Whether somebody wants all of the content. Then none of it may be evicted. */
+bool gossip_swarm_is_wanted_whole(const struct gossip_swarm *swarm, const struct replica_content_id *content);
+/* Chunks of that range may have been evicted. This may be called at any time, also from make_space. */
+void gossip_swarm_note_evicted(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                               struct replica_range range);
+/* Prefetching adapts to the size of the cache; 0, the default, is unlimited. */
+void gossip_swarm_set_cache_size(struct gossip_swarm *swarm, uint64_t bytes);
 
 struct gossip_swarm_status {
     size_t fetches, waiting, stalled;

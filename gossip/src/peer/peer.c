@@ -20,6 +20,11 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 
 /* What swarm asks about volumes */
 
+static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
+{
+    return peer_evict_for(context, bytes, is_prefetch, update);
+}
+
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
 {
     struct gossip_peer *peer = context;
@@ -103,6 +108,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
 {
     struct gossip_swarm_directory directory = {.context = peer,
                                                .holders = holders,
+                                               .make_space = make_space,
                                                .former = former_voters,
                                                .may_read = may_read,
                                                .belongs = belongs,
@@ -123,6 +129,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     if (rv == 0)
         rv = gossip_swarm_new(&options->swarm, peer->contents, peer->member, &directory, &peer->self,
                               options->seed, &peer->swarm);
+    if (rv == 0)
+        gossip_swarm_set_cache_size(peer->swarm, options->contents_limit);
     if (rv != 0)
         return rv;
     gossip_replication_init(&peer->replication, &options->replication, &peer->table, peer->member,
@@ -178,7 +186,6 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     free((*peer)->readiness);
     free((*peer)->collect.before);
     free((*peer)->collect.now);
-    free((*peer)->evict.recent);
     peer_pins_close(*peer);
     replica_buffer_close(&(*peer)->forget.position);
     free(*peer);

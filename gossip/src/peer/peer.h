@@ -38,30 +38,13 @@ struct peer_collect {
     size_t before_n, before_capacity, now_n, now_capacity;
 };
 
-#define EVICT_RECENT 256 /* contents that came in last, and go last: a reader may be about to open them */
-
-struct peer_recent {
-    struct replica_content_id content;
-    uint64_t came_ms; /* 0: it was asked for, and has not come yet */
-    bool spared;      /* came_ms is when a new version of its file was asked for, which may be like it */
-};
-
-/* Letting go of cached contents. */
+/* Eviction of cached data. */
 struct peer_evict {
-    uint64_t limit;     /* bytes of contents; 0: never evict */
-    uint64_t exceeding; /* of these, what is there only until some commits are done */
+    uint64_t limit; /* bytes of contents; 0: never evict */
     uint64_t at_ms;
     struct peer_pass pass;
-    bool found;                 /* this pass let go of something */
-    struct peer_recent *recent; /* up to EVICT_RECENT, the oldest first; NULL until something came in */
-    size_t recent_n, recent_at; /* at: which is looked at next */
-    bool pressed;               /* nothing more can be taken: others want the space */
-    /* A round begins when something went, and is over once all contents were looked at. Of this one: */
-    uint64_t looked;        /* how many of all contents … */
-    uint64_t recent_looked; /* … and of those that came in last, which the others' turn leaves out */
-    bool awaited;           /* something would have gone, had not somebody waited for it */
-    bool unnamed;           /* collection will take something */
-    uint64_t full_ms;       /* when it was over, and nothing will go; 0: not so */
+    uint64_t looked; /* contents that were examined since something was freed */
+    bool is_forced, may_help;
 };
 
 /* Letting go of all that this store need not hold, for an operator. */
@@ -174,28 +157,10 @@ int peer_collect_is_left(const struct gossip_peer *peer, const struct replica_co
 
 /* Lets go of cached contents while there are too many bytes, a few per step. */
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
-/* How many bytes of a content that is larger than the limit are here at a time, while it is read; 0: all of
- * it may be. */
-uint64_t peer_evict_room(const struct gossip_peer *peer, const struct replica_content_id *content);
-/* Evicts cached contents until this one fits (or its room), as far as that can be done in one step. spared:
- * an earlier version of its file is here (peer_evict_spare_former), so it is not known yet how much is new.
- * Errors: BUSY, the space is taken by contents that others wait for, and will be free once they have them. */
-int peer_evict_make_space(struct gossip_peer *peer, const struct replica_content_id *content, bool spared,
-                          uint64_t now_ms, struct gossip_update *update);
-/* Whether an earlier version of a file whose bytes nobody has asked for yet is here: the store finds in it
- * what did not change, and says then for how much there is no space. So it is evicted last. Errors: IO,
- * NOMEM. */
-int peer_evict_spare_former(struct gossip_peer *peer, const struct replica_id *volume,
-                            const struct replica_content_id *content, uint64_t now_ms, bool *ret_spared);
-/* The same for so many bytes that were refused: 0 if something was evicted, so that they may fit now. Errors:
- * NOSPACE, nothing of what this step looked at is only cached; BUSY. */
-int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, uint64_t now_ms, struct gossip_update *update);
+/* As make_space of gossip_swarm_directory. */
+int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
-void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes, uint64_t exceeding_bytes,
-                       uint64_t free_bytes);
-/* A content came in, or (came_ms 0) was asked for: a reader is about to open it, so it is evicted last.
- * Without memory to remember that it is evicted like any other. */
-void peer_evict_touch(struct gossip_peer *peer, const struct replica_content_id *content, uint64_t came_ms);
+void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
 
 /* Whether another member of this node's cache group keeps the chunk, so that the copy here is evicted first. */
 static inline bool peer_group_is_foreign(const struct gossip_peer *peer,

@@ -21,8 +21,6 @@ static void check_contents(const struct gossip_peer *peer)
     if (collect->now_n > 1) /* it is searched by halves in the next pass */
         assert(replica_content_id_compare(&collect->now[collect->now_n - 2],
                                           &collect->now[collect->now_n - 1]) < 0);
-    assert(peer->evict.recent_n <= EVICT_RECENT);
-    assert(peer->evict.recent_at <= peer->evict.recent_n);
     assert(pins->lasting_n <= pins->n);
     for (size_t i = 0; i < pins->n; i++)
         assert((pins->items[i]->token == 0) == (i < pins->lasting_n));

@@ -2,7 +2,6 @@
 #include "peer/peer.h"
 
 #include "replica/error.h"
-#include "replica/merkle.h"
 #include "replica/rewind.h"
 
 #include <assert.h>
@@ -162,20 +161,6 @@ static int withdraw(struct gossip_peer *peer, const struct gossip_peer_event *ev
     return gossip_quorum_step(&peer->quorum, &e, update);
 }
 
-/* Of a content that is larger than the limit: what is not read yet is brought as far as its space goes; of
- * what somebody reads all has to be here at once. False: its space is too small for that, as he will be
- * told. */
-static bool make_narrow(const struct gossip_peer *peer, const struct gossip_peer_request *request,
-                        struct gossip_swarm_event *event)
-{
-    uint32_t most;
-    event->space = peer_evict_room(peer, &request->content);
-    most = gossip_swarm_narrow_chunks(event->space);
-    if (event->space > 0 && (request->ahead || request->kind == GOSSIP_PEER_WAS_READ) && event->count > most)
-        event->count = most;
-    return event->space == 0 || (event->count > 0 && event->count <= most);
-}
-
 static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -190,19 +175,11 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .first = request->first,
                                    .count = was_read && request->count == 0 ? 1 : request->count,
                                    .is_exact = request->is_exact,
+                                   .is_prefetch = request->is_prefetch,
                                    .token = request->token};
-    bool fits = make_narrow(peer, request, &e), spared = false;
-    int rv = 0;
-    if (fits && peer->failed == 0)
-        rv = peer_evict_spare_former(peer, &request->volume, &request->content, event->time.now_ms, &spared);
-    if (rv == 0 && fits && peer->failed == 0)
-        rv = peer_evict_make_space(peer, &request->content, spared, event->time.now_ms, update);
-    if (rv == REPLICA_E_BUSY) {
-        gossip_update_answer(update, request->token, rv, NULL, false);
-        return 0;
-    }
-    peer_evict_touch(peer, &request->content, 0);
-    return rv != 0 ? rv : gossip_swarm_step(peer->swarm, &e, update);
+    if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->evict.limit))
+        e.count = gossip_swarm_window_chunks(peer->evict.limit);
+    return gossip_swarm_step(peer->swarm, &e, update);
 }
 
 static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -268,8 +245,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return fetch(peer, event, update);
     case GOSSIP_PEER_MAKE_SPACE:
         gossip_update_answer(update, event->request->token,
-                             peer_evict_for(peer, event->request->bytes, event->time.now_ms, update), NULL,
-                             false);
+                             peer_evict_for(peer, event->request->bytes, false, update), NULL, false);
         return 0;
     case GOSSIP_PEER_RELEASE:
         return peer_release_begin(peer, event->request, update);

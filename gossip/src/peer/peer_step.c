@@ -8,6 +8,7 @@
 
 #include "control/control.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 #include "replication/rescue.h"
 
 #include <assert.h>
@@ -161,7 +162,6 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_UNWANT:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UNWANT, event, note, update);
     case GOSSIP_NOTE_HAVE:
-        peer_evict_touch(peer, &note->content, event->time.now_ms);
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_HAVE, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_HAVE, event, note, update);
     case GOSSIP_NOTE_PIECE:
@@ -300,7 +300,7 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
                  !replica_contents_is_derived(peer->contents, &event->blob.content);
     bool exceeds = false;
     if (event->code == REPLICA_E_NOSPACE) {
-        ended.code = peer_evict_for(peer, event->size, event->time.now_ms, update);
+        ended.code = peer_evict_for(peer, event->size, false, update);
         exceeds = ended.code == REPLICA_E_NOSPACE && event->may_exceed;
         again = ended.code == 0 || exceeds;
     }
@@ -310,19 +310,13 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     return 0;
 }
 
-/* A piece of a content was written, or there was no space for it. Then space is made, so that the piece fits
- * when it is asked for again. Pages of chunk ids come first, and reserve the space for all that is new in
- * their content. */
+/* A reservation takes nothing from the disk, so a piece can still find it full. Then space is made, so that the piece fits
+ * when it is requested again. */
 static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    uint64_t bytes = event->bytes;
-    int rv = 0;
-    if (event->code == REPLICA_E_NOSPACE && event->piece.kind != REPLICA_PIECE_CHUNK &&
-        (bytes = replica_contents_lacking(peer->contents, &event->content)) == 0)
-        bytes = event->content.length;
-    if (event->code == REPLICA_E_NOSPACE && peer->failed == 0)
-        rv = peer_evict_for(peer, bytes, event->time.now_ms, update);
+    const int rv =
+        event->code == REPLICA_E_NOSPACE ? peer_evict_for(peer, REPLICA_CHUNK_SIZE, false, update) : 0;
     return rv == 0 || rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY
                ? to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update)
                : rv;
@@ -370,7 +364,7 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
         peer_forget_map_synced(peer);
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_MAP_SYNCED, event, NULL, update);
     case GOSSIP_PEER_EVENT_CAPACITY:
-        peer_evict_within(peer, event->size, event->exceeding, event->bytes);
+        peer_evict_within(peer, event->size);
         return to_member(peer, GOSSIP_MEMBER_EVENT_CAPACITY, event, update);
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);

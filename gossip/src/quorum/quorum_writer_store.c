@@ -38,8 +38,6 @@ static int write_some(struct replica_contents *contents, struct commit *commit, 
         return 0;
     if (commit->stored == 0) {
         rv = replica_contents_begin(contents, id);
-        if (rv == 0) /* somebody may have read the same bytes as a file */
-            rv = replica_contents_widen(contents, id);
         if (rv == 0 && chunks > 1)
             rv = replica_contents_write(contents, id, piece, commit->chunks, chunks * sizeof *commit->chunks);
     }
@@ -49,6 +47,8 @@ static int write_some(struct replica_contents *contents, struct commit *commit, 
         rv = replica_contents_write(contents, id, piece, commit->ops.data + piece.index * REPLICA_CHUNK_SIZE,
                                     replica_merkle_chunk_size(id->length, piece.index));
     }
+    if (rv != 0)
+        replica_contents_end(contents, id);
     return rv != 0 ? rv : commit->stored < chunks ? REPLICA_E_AGAIN : 0;
 }
 
@@ -61,9 +61,6 @@ int quorum_writer_store_list(const struct gossip_quorum *quorum, struct commit *
     rv = commit->ops_content.length > 0 ? 0 : hash_some(commit, chunks);
     if (rv == 0)
         rv = write_some(quorum->table->contents, commit, chunks);
-    if (rv == REPLICA_E_BUSY) /* others are half here, and have to be whole first: this one is, at once */
-        rv = replica_contents_ingest(quorum->table->contents, commit->ops.data, commit->ops.size,
-                                     &commit->ops_content);
     if (rv != REPLICA_E_AGAIN)
         quorum_writer_store_forget(commit);
     return rv;

@@ -157,6 +157,7 @@ int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_even
     int rv;
     if (event->time.now_ms > swarm->now_ms)
         swarm->now_ms = event->time.now_ms;
+    swarm->update = update;
     swarm_report_event(swarm, event);
     rv = dispatch(swarm, event, update);
     swarm_arrival_scan_some(swarm, update);

@@ -218,19 +218,8 @@ struct swarm_waiter {
     uint64_t received_bytes; /* of chunks that arrived from peers while it waited */
     uint16_t volume;
     bool range;
-    /* The content seems to be too large, and somebody wants all of it: once that was refused, there is space for
-     * this range */
-    bool patient;
-};
-
-/* What is here of a content that is too large to be here whole (swarm_narrow.c). */
-struct swarm_narrow {
-    uint64_t space;  /* bytes that its chunks may take at a time */
-    uint64_t *here;  /* a bit for each chunk that takes some, … */
-    uint64_t *fresh; /* … and that somebody is about to read */
-    uint32_t hand;   /* the chunk that is looked at next when one has to go */
-    uint32_t lost_n; /* chunks that went since others were told */
-    bool full;       /* all that is here is being read: the next chunk waits for that */
+    bool is_prefetch;
+    int refusal; /* why there was no space for it at the last attempt; 0: there was */
 };
 
 /* What only contents of more than one chunk need. */
@@ -264,8 +253,13 @@ struct swarm_large {
     uint32_t read_at;        /* the chunk that a reader asked for last */
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
     uint64_t slow_until_ms;  /* all that he gets beforehand was here lately: he reads slower than it comes */
-    struct swarm_narrow *narrow; /* NULL: all of it is to be here, or may be */
-    uint32_t *news;              /* chunks that arrived, and that not all were told of */
+    bool lacks_space;        /* The last run that was picked was not admitted (swarm_space.c). */
+    int refusal;             /* why there was no space for the whole content; 0: there was */
+    bool has_lost;           /* Chunks were evicted during this fetch. */
+    uint32_t lost_n;         /* those of them that others were not told of */
+    bool follows;            /* It waits for the chunks of `leader` (swarm_follow.c). */
+    struct replica_content_id leader;
+    uint32_t *news; /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
     struct swarm_link telling; /* in swarm->telling */
     uint64_t told_ms, tell_at_ms;
@@ -381,7 +375,9 @@ struct gossip_swarm {
     struct replica_id self;
     struct gossip_random random;
     uint64_t now_ms;
-    bool no_memory; /* an allocation failed: the step returns NOMEM */
+    struct gossip_update *update; /* of the running step, for directory.make_space */
+    uint64_t cache_bytes;         /* 0: unlimited */
+    bool no_memory;               /* an allocation failed: the step returns NOMEM */
 
     struct swarm_table fetches, peers, ledgers;
     struct replica_id *volumes;
@@ -477,6 +473,8 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                           uint64_t bytes, struct gossip_update *update);
 void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                  struct gossip_update *update);
+/* Takes in the chunks that the store has got by sharing. */
+void swarm_arrival_find_shared(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* The content vanished: begin anew. */
 void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                            struct gossip_update *update);
@@ -525,21 +523,21 @@ void swarm_holder_search_later(struct gossip_swarm *swarm, struct swarm_fetch *f
 void swarm_holder_look_later(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 void swarm_fetch_awake(struct gossip_swarm *swarm, struct swarm_fetch *fetch); /* no longer searching */
 
-/* swarm_narrow.c: contents that are too large to be here whole. `large` may be of any other, too: nothing
- * happens then. */
-struct swarm_narrow *swarm_narrow_new(uint32_t chunks, uint64_t space); /* NULL: no memory */
-void swarm_narrow_destroy(struct swarm_narrow **narrow);
-int swarm_narrow_begin(struct gossip_swarm *swarm,
-                       const struct swarm_fetch *fetch); /* as replica_contents_begin */
-/* Whether a range of so many chunks fits into that space. 0: all chunks, which never do */
-bool swarm_narrow_takes(uint64_t space, uint32_t count);
-void swarm_narrow_came(struct swarm_large *large, uint32_t chunk);
-void swarm_narrow_wanted(struct swarm_large *large, uint32_t first, uint32_t end);
-void swarm_narrow_was_read(struct swarm_large *large, uint32_t chunk);
-void swarm_narrow_forget(struct swarm_large *large);      /* nothing is known to be here */
-bool swarm_narrow_tells(const struct swarm_large *large); /* so much went that others are told */
-/* Whether so many further chunks may be requested. Chunks that nobody needs are evicted for them. */
-bool swarm_narrow_has_place(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunks);
+/* swarm_space.c: space for what is fetched */
+/* Begins the content in the store, and reserves the space of a small one. Errors: NOSPACE, BUSY, those of the store. */
+int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* Whether a run of chunks of a large content may be requested now. The run may be shortened. */
+bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
+/* Reports refusals to those who want the content. True: the fetch pauses until its next search. */
+bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
+/* Whether the content only passes through the cache, so that others cannot rely on its chunks staying here. */
+bool swarm_space_is_transient(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+
+/* swarm_follow.c: versions of a file that are fetched at the same time */
+/* Lets the store share chunks, and decides whether to wait for more. True: more chunks may be present. */
+bool swarm_follow_decide(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
+/* Ends the wait once the leader has ended or stalled. True: the fetch is gone. */
+bool swarm_follow_look(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 
 /* A receiver that has so many chunks more than another is far ahead of it; those that differ by less are abreast. Those
  * who begin together stay within it: it is several times what may be on its way to one of them. */

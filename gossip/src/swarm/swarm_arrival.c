@@ -41,7 +41,7 @@ static void raise_page_low(struct swarm_fetch *fetch)
         fetch->large->page_low++;
 }
 
-/* A page's ids are here: which of its chunks are (holes need no bytes). */
+/* A page's ids are here: which of its chunks are (holes and shared chunks need no transfer). */
 static void scan_page(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t page)
 {
     uint32_t first = page * REPLICA_PAGE_CHUNKS, n = replica_merkle_page_chunks(fetch->content.length, page);
@@ -49,11 +49,8 @@ static void scan_page(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uin
     for (uint32_t chunk = first; chunk < first + n; chunk++)
         if (!swarm_bit(fetch->large->have, chunk) &&
             replica_contents_has(swarm->contents, &fetch->content,
-                                 (struct replica_piece){REPLICA_PIECE_CHUNK, chunk})) {
+                                 (struct replica_piece){REPLICA_PIECE_CHUNK, chunk}))
             set_present(fetch->large, chunk);
-            if (fetch->scanning) /* else it is a hole */
-                swarm_narrow_came(fetch->large, chunk);
-        }
 }
 
 /* One page, or as many unknown ones as a page has chunks. True: all is known. */
@@ -90,6 +87,14 @@ void swarm_arrival_scan_some(struct gossip_swarm *swarm, struct gossip_update *u
     }
 }
 
+void swarm_arrival_find_shared(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    for (uint32_t page = fetch->large->page_low; page < fetch->large->pages; page++)
+        if (swarm_bit(fetch->large->pages_have, page))
+            scan_page(swarm, fetch, page);
+    raise_page_low(fetch);
+}
+
 void swarm_arrival_scan(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     assert(fetch->large != NULL);
@@ -114,7 +119,7 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
     large->root = large->pages == 1;
     large->present = large->page_low = large->ids_low = 0;
     swarm_news_forget(large);
-    swarm_narrow_forget(large);
+    large->follows = false;
     swarm_arrival_scan(swarm, fetch);
 }
 
@@ -154,9 +159,7 @@ bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, i
         next = link->next;
         if (swarm->now_ms < since + patience_ms)
             continue;
-        gossip_update_answer(update, waiter->token,
-                             code == REPLICA_E_NOSPACE && waiter->patient ? REPLICA_E_BUSY : code, NULL,
-                             false);
+        gossip_update_answer(update, waiter->token, code, NULL, false);
         swarm_fetch_waiter_free(swarm, waiter);
     }
     return swarm_fetch_destroy_unwanted(swarm, fetch, update);
@@ -192,6 +195,8 @@ static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint
                      struct gossip_update *update)
 {
     uint32_t before = fetch->large->ids_low;
+    if (swarm_follow_decide(swarm, fetch))
+        swarm_arrival_find_shared(swarm, fetch);
     scan_page(swarm, fetch, page);
     raise_page_low(fetch);
     if (fetch->large->ids_low > before)
@@ -215,14 +220,13 @@ static void take_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
     uint64_t fresh = 0;
     for (uint32_t i = 0; i <= run.following && run.index + i < large->chunks; i++) {
         const struct replica_piece chunk = {REPLICA_PIECE_CHUNK, run.index + i};
-        if (large->narrow != NULL && !replica_contents_has(swarm->contents, &fetch->content, chunk))
+        if (!replica_contents_has(swarm->contents, &fetch->content, chunk))
             continue; /* It was evicted since it came. */
         if (swarm_bit(large->have, chunk.index))
             swarm->duplicate_bytes += replica_merkle_chunk_size(fetch->content.length, chunk.index);
         else
             fresh |= (uint64_t)1 << i;
         set_present(large, chunk.index);
-        swarm_narrow_came(large, chunk.index);
     }
     if (fresh != 0)
         swarm_news_of_chunks(swarm, fetch, run.index, fresh, update);

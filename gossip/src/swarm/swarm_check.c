@@ -3,15 +3,14 @@
 
 #include <assert.h>
 
-/* What went is not offered to others. */
-static void check_narrow(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+/* What was evicted is not offered to others. */
+static void check_evicted(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
     for (uint32_t chunk = 0; chunk < large->chunks; chunk++) {
         const struct replica_piece piece = {REPLICA_PIECE_CHUNK, chunk};
         assert(!swarm_bit(large->have, chunk) ||
                replica_contents_has(swarm->contents, &fetch->content, piece));
-        assert(!swarm_bit(large->narrow->here, chunk) || swarm_bit(large->have, chunk));
     }
     for (uint32_t i = 0; i < large->news_n; i++)
         assert(swarm_bit(large->have, large->news[i]));
@@ -35,8 +34,8 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
         assert(holder->present == (holder->bits == NULL ? 0 : swarm_bit_count(holder->bits, large->chunks)));
     }
     assert(large->news_n == 0 || !swarm_link_alone(&large->telling));
-    if (large->narrow != NULL)
-        check_narrow(swarm, fetch);
+    if (large->has_lost)
+        check_evicted(swarm, fetch);
 }
 
 /* Returns the bytes asked for. */

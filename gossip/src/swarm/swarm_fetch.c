@@ -59,7 +59,7 @@ bool swarm_fetch_whole(const struct swarm_fetch *fetch)
  * chunks that come to this node only when he gets to them. */
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    return !swarm->lag.slow && (fetch->large == NULL || fetch->large->narrow == NULL) &&
+    return !swarm->lag.slow && !swarm_space_is_transient(swarm, fetch) &&
            (swarm_fetch_whole(fetch) ||
             (swarm_reader_is_in_order(swarm, fetch) && swarm->now_ms >= fetch->large->slow_until_ms));
 }
@@ -88,14 +88,12 @@ static void free_large(struct swarm_large *large)
     free(large->pages_have);
     free(large->pages_asked);
     free(large->news);
-    swarm_narrow_destroy(&large->narrow);
     free(large);
 }
 
 static struct swarm_large *make_large(const struct gossip_swarm_event *event)
 {
     const struct replica_content_id *content = &event->content;
-    const bool narrow = swarm_narrow_takes(event->space, event->count);
     struct swarm_large *large = calloc(1, sizeof *large);
     if (large == NULL)
         return NULL;
@@ -106,10 +104,7 @@ static struct swarm_large *make_large(const struct gossip_swarm_event *event)
     large->asked = calloc(swarm_bit_words(large->chunks), sizeof(uint64_t));
     large->pages_have = calloc(swarm_bit_words(large->pages), sizeof(uint64_t));
     large->pages_asked = calloc(swarm_bit_words(large->pages), sizeof(uint64_t));
-    if (narrow)
-        large->narrow = swarm_narrow_new(large->chunks, event->space);
-    if (!large->have || !large->asked || !large->pages_have || !large->pages_asked ||
-        (narrow && !large->narrow)) {
+    if (!large->have || !large->asked || !large->pages_have || !large->pages_asked) {
         free_large(large);
         return NULL;
     }
@@ -180,6 +175,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
         swarm_holder_free(swarm, holder);
     }
     swarm_fetch_awake(swarm, fetch);
+    replica_contents_end(swarm->contents, &fetch->content);
     swarm_table_remove(&swarm->fetches, &fetch->node);
     swarm_report_forget(swarm, fetch);
     if (fetch->large != NULL)
@@ -227,8 +223,6 @@ static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         const uint32_t rest = fetch->large->chunks - event->first,
                        n = event->count < rest ? event->count : rest;
         swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
-        for (uint32_t i = 0; i < n; i++)
-            swarm_narrow_was_read(fetch->large, event->first + i);
     }
     gossip_update_answer(update, event->token, 0, NULL, false);
 }
@@ -248,6 +242,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     waiter->started_ms = swarm->now_ms;
     waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
     waiter->end = UINT32_MAX;
+    waiter->is_prefetch = event->is_prefetch;
     if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL) {
         waiter->range = true;
         waiter->cursor = event->first;
@@ -258,9 +253,6 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         assert(waiter->cursor < waiter->end);
         if (!event->is_exact)
             swarm_reader_follow(swarm, fetch, waiter->cursor, true);
-        waiter->patient = fetch->large->narrow == NULL && fetch->wants == 0 &&
-                          swarm_narrow_takes(event->space, event->count);
-        swarm_narrow_wanted(fetch->large, waiter->cursor, waiter->end);
     }
     insert_waiter(fetch, waiter);
     swarm_link_append(&swarm->progress, &waiter->in_progress);
@@ -300,22 +292,6 @@ static int find_or_make(struct gossip_swarm *swarm, const struct gossip_swarm_ev
     return 0;
 }
 
-/* Who wants more of a narrow content than there is space for is refused, unless there is space for all of it by
- * now, or this store has to have it in any case: then all of it comes, and its readers get theirs from
- * that. */
-static int join(struct gossip_swarm *swarm, struct swarm_fetch *fetch, const struct gossip_swarm_event *event,
-                struct gossip_update *update)
-{
-    if (fetch->large == NULL || fetch->large->narrow == NULL ||
-        swarm_narrow_takes(fetch->large->narrow->space, event->count))
-        return 0;
-    if (event->space > 0)
-        return REPLICA_E_NOSPACE;
-    swarm_narrow_destroy(&fetch->large->narrow);
-    swarm_arrival_restart(swarm, fetch, update);
-    return 0;
-}
-
 static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                          const struct gossip_swarm_event *event, uint16_t volume, bool made,
                          struct gossip_update *update)
@@ -325,8 +301,6 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
            event->kind == GOSSIP_SWARM_EVENT_WAS_READ);
     if (!replica_id_is_zero(&event->source) && !replica_id_equal(&event->source, &swarm->self))
         holder = swarm_holder_add(swarm, fetch, &event->source, volume, SWARM_WHOLE);
-    if (made && fetch->large != NULL && fetch->large->narrow != NULL) /* before it is looked what is here */
-        (void)swarm_narrow_begin(swarm, fetch);                       /* it fails again when asking begins */
     if (made && fetch->large != NULL &&
         replica_contents_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
         swarm_arrival_scan(swarm, fetch);
@@ -361,10 +335,9 @@ void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_e
     if (rv == 0)
         rv = find_or_make(swarm, event, volume, &fetch, &made);
     if (rv == 0) {
-        rv = join(swarm, fetch, event, update);
-        if (rv == 0 && event->kind == GOSSIP_SWARM_EVENT_WAS_READ)
+        if (event->kind == GOSSIP_SWARM_EVENT_WAS_READ)
             note_read(swarm, fetch, event, update);
-        else if (rv == 0 && event->token != 0)
+        else if (event->token != 0)
             rv = add_waiter(swarm, fetch, event);
         if (rv != 0)
             swarm_fetch_destroy_unwanted(swarm, fetch, update);

@@ -399,11 +399,7 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
 {
     swarm_fetch_awake(swarm, fetch);
     if (!fetch->begun) {
-        const bool narrow = fetch->large != NULL && fetch->large->narrow != NULL;
-        int rv = narrow ? swarm_narrow_begin(swarm, fetch)
-                        : replica_contents_begin(swarm->contents, &fetch->content);
-        if (rv == 0 && !narrow)
-            rv = replica_contents_widen(swarm->contents, &fetch->content);
+        const int rv = swarm_space_begin(swarm, fetch);
         if (rv != 0) {
             swarm->no_memory = swarm->no_memory || rv == REPLICA_E_NOMEM;
             swarm_arrival_note_room(fetch, rv, update);
@@ -574,7 +570,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     assert(large != NULL);
     swarm_link_remove(&fetch->timer);
     large->looks++;
-    if (swarm_fetch_destroy_unwanted(swarm, fetch, update))
+    if (swarm_follow_look(swarm, fetch, update) || swarm_space_report(swarm, fetch, update) ||
+        swarm_fetch_destroy_unwanted(swarm, fetch, update))
         return;
     swarm_zone_tell(swarm, fetch, update);
     if (!asked && is_queued(fetch))
@@ -588,7 +585,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     if (!asked)
         doubt_wishes(swarm, fetch);
     if (!asked && !is_connecting(fetch) && !is_wishing(fetch) && !swarm_zone_waits(swarm, fetch) &&
-        swarm_narrow_has_place(swarm, fetch, 1)) {
+        !large->lacks_space && !large->follows) {
         if (swarm_arrival_finish_if_filled(swarm, fetch, update))
             return;
         if (++large->dry_rounds > 2) { /* the second look let it ask for everything */
@@ -597,6 +594,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
             return;
         }
     }
+    large->lacks_space = false; /* until the next pick finds it again */
     swarm_deadline_take_over(swarm, fetch);
     swarm_holder_ready_all(swarm, fetch);
     swarm_holder_look_later(swarm, fetch);

@@ -15,6 +15,7 @@
 #include <string.h>
 
 /* News that are of no use to a receiver at present wait for so many times what a chunk takes. */
+#define LOSS_SHARE       1024 /* A MAP that tells of evicted chunks costs at most this part of their bytes. */
 #define IDLE_NEWS_CHUNKS 2
 
 /* Half of the time that a chunk needs from being asked for until it is here: later news would keep links waiting. */
@@ -120,7 +121,7 @@ static void tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
  * a MAP instead, which replaces what he believes. */
 static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, struct gossip_update *update)
 {
-    const bool maps = swarm_narrow_tells(large);
+    const bool maps = large->lost_n > large->chunks / 8 / LOSS_SHARE;
     uint32_t told = large->news_n;
     for (struct swarm_holder *holder = large->fetch->holders; holder != NULL; holder = holder->next) {
         if (!hears_news(holder)) {
@@ -136,7 +137,7 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
             told = holder->news_told;
     }
     if (maps)
-        large->narrow->lost_n = 0;
+        large->lost_n = 0;
     drop_news(large, 0, told);
     large->told_ms = swarm->now_ms;
     swarm_link_remove(&large->telling);
@@ -185,6 +186,7 @@ void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fet
 /* Its news are withdrawn, so that nobody is offered a chunk that is not here. */
 void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk)
 {
+    large->lost_n++;
     for (uint32_t i = large->news_n; i-- > 0;)
         if (large->news[i] == chunk)
             drop_news(large, i, 1);

@@ -148,9 +148,8 @@ static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fet
               chunks_within(pace, RUN_MS_MAX + waits_ms));
     if (swarm->wanted_chunks > fetch->large->chunks)
         chunks = clamp(chunks, clamp(pace->rate / SHARED_RUNS_PER_S, 0, SHARED_RUN), UINT64_MAX);
-    if (fetch->large->narrow != NULL)
-        chunks = clamp(chunks, 0,
-                       gossip_swarm_narrow_chunks(fetch->large->narrow->space) / swarm_pace_at_once(pace));
+    if (!swarm_fetch_is_wanted_whole(fetch))
+        chunks = clamp(chunks, 0, gossip_swarm_window_chunks(swarm->cache_bytes) / swarm_pace_at_once(pace));
     return round_down(chunks);
 }
 

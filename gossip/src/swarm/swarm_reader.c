@@ -74,8 +74,8 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
     n = SWARM_AHEAD_MAX * large->scale * sources / SWARM_DEGREE;
     n = SWARM_AHEAD_FACTOR *
         count_before(large, large->read_at, (n > SWARM_AHEAD_MAX ? n : SWARM_AHEAD_MAX) / SWARM_AHEAD_FACTOR);
-    while (n > 1 && large->narrow != NULL && !swarm_narrow_takes(large->narrow->space, n))
-        n /= 2;
+    if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
+        n = gossip_swarm_window_chunks(swarm->cache_bytes);
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
 }
 
@@ -101,7 +101,8 @@ static void watch_for_jumps(struct gossip_swarm *swarm, struct swarm_fetch *fetc
         jumps->until_ms = swarm->now_ms + SWARM_READER_MS;
     }
     if (jumps->n == JUMPS_MIN && jumps->volume == fetch->volume && swarm->now_ms < jumps->until_ms &&
-        large->narrow == NULL && (large->present + LONG_READ_CHUNKS) * WHOLE_FACTOR >= large->chunks)
+        !swarm_space_is_transient(swarm, fetch) &&
+        (large->present + LONG_READ_CHUNKS) * WHOLE_FACTOR >= large->chunks)
         large->is_read_all_over = true;
 }
 

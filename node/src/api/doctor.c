@@ -36,7 +36,7 @@ static unsigned count_damaged(struct replica_contents *contents)
     struct replica_content_id content;
     unsigned n = 0;
     while (n < DAMAGED_MAX &&
-           replica_contents_files_damage_next(contents, n == 0 ? NULL : &content, &content) == 0)
+           replica_contents_damaged_next(contents, n == 0 ? NULL : &content, &content) == 0)
         n++;
     return n;
 }

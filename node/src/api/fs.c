@@ -126,7 +126,7 @@ void api_fs_fail_content(struct api_call *call, struct replica_path path,
             "the view",
             text);
     else if ((code != REPLICA_E_ABSENT && code != REPLICA_E_UNAVAILABLE) ||
-             !replica_contents_files_damage_known(api_contents(call), content))
+             !replica_contents_is_damaged(api_contents(call), content))
         api_fs_fail_path(call, path, code, result, n);
     else if (code == REPLICA_E_ABSENT)
         api_call_fail(call, code, "the content of %s is damaged on this node and no other holder has it",

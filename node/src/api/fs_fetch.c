@@ -128,7 +128,7 @@ static int fetch_file(void *context, struct replica_path path, const struct repl
         return 0;
     if (entry->blob.kind ==
         REPLICA_BLOB_CONTENT) /* if somebody has removed its file, it counts as missing from now on */
-        (void)replica_contents_files_damage_glance(api_contents(fetching->call), &entry->blob.content);
+        (void)replica_contents_glance(api_contents(fetching->call), &entry->blob.content);
     missing =
         entry->blob.kind == REPLICA_BLOB_CONTENT &&
         replica_contents_state(api_contents(fetching->call), &entry->blob.content) < REPLICA_CONTENTS_FILLED;

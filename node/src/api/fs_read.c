@@ -44,7 +44,7 @@ void api_fs_read_stat(struct api_call *call)
     if (look_up(call, &path, &version) == 0) {
         node_files_refresh(node_get_files(api_node(call->api)), &version.entry);
         if (version.entry.kind == REPLICA_KIND_FILE && version.entry.blob.kind == REPLICA_BLOB_CONTENT)
-            (void)replica_contents_files_damage_glance(api_contents(call), &version.entry.blob.content);
+            (void)replica_contents_glance(api_contents(call), &version.entry.blob.content);
         api_call_reply_begin(call, &reply);
         api_entry_pack(&reply, api_contents(call), "path", path.path, &version);
         api_call_reply(call, &reply);
@@ -274,8 +274,7 @@ static int on_verifying(void *context, uint64_t bytes)
 static void run_verify(struct api_call *call)
 {
     struct reading *reading = call->state;
-    reading->code =
-        replica_contents_files_verify(reading->contents, &reading->blob.content, on_verifying, reading);
+    reading->code = replica_contents_verify(reading->contents, &reading->blob.content, on_verifying, reading);
 }
 
 static void on_read(struct api_call *call)
@@ -316,8 +315,7 @@ static void open_descriptor(struct api_call *call)
         node_files_look(reading->file, &now); /* a draft was written until it was sealed for this */
         reading->size = now.size;
         if (reading->blob.kind == REPLICA_BLOB_CONTENT)
-            reading->checksum =
-                replica_contents_files_index_checksum(reading->contents, &reading->blob.content);
+            reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
         reply_reading(call);
     }
 }

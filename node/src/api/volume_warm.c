@@ -350,8 +350,7 @@ static int visit(void *context, struct replica_path path, const struct replica_e
     const struct replica_content_id *content = &entry->blob.content;
     (void)path;
     if (entry->blob.kind == REPLICA_BLOB_CONTENT) {
-        (void)replica_contents_files_damage_glance(contents,
-                                                   content); /* if its file was removed, it is missing */
+        (void)replica_contents_glance(contents, content); /* if its file was removed, it is missing */
         if (content->length > 0 && replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED) {
             if (warming->missing_n == MISSING_MAX)
                 return REPLICA_E_TOOBIG;

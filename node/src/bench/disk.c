@@ -206,7 +206,7 @@ void node_bench_disk_measure(const struct node_bench_options *options, const cha
     char directory[PATH_MAX];
     unsigned opened = 0;
     int code;
-    snprintf(directory, sizeof directory, "%s/contents/partial", data);
+    snprintf(directory, sizeof directory, "%s/contents/tmp", data);
     code = plan_space(&disk, directory, capacity, kept_free);
     while (code == 0 && opened < disk.threads) {
         disk.fds[opened] = open_unnamed(directory);

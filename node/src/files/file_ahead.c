@@ -57,21 +57,18 @@ static void report(struct node_file *file, const struct replica_content_id *cont
     node_loop_post(file->files->loop, &follow->post);
 }
 
-/* A content that is larger than the cache has a smaller prefetch window, which a batch must not use up. */
-static uint32_t batch_chunks(const struct node_file *file, const struct replica_content_id *content)
+/* A small cache has a smaller prefetch window, which a batch must not use up. */
+static uint32_t batch_chunks(const struct node_file *file)
 {
-    uint64_t space, taken;
-    uint32_t chunks;
-    replica_contents_room(file->files->contents, content, &space, &taken);
-    chunks = gossip_swarm_narrow_chunks(space) / 8;
-    return space == 0 || chunks > REPORT_CHUNKS ? REPORT_CHUNKS : chunks;
+    const uint32_t chunks = gossip_swarm_window_chunks(node_get_config(file->files->node)->cache_size) / 8;
+    return chunks > REPORT_CHUNKS ? REPORT_CHUNKS : chunks;
 }
 
 /* The last batch of a reader that stops is not reported. The swarm then prefetches a little less. */
 void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
                        struct file_chunks chunks)
 {
-    const uint32_t batch = batch_chunks(file, content);
+    const uint32_t batch = batch_chunks(file);
     const uint64_t now_ms = node_now_ms();
     struct file_chunks before_jump = {0}, due = {0}, *unreported = &file->unreported;
     pthread_mutex_lock(&file->lock);

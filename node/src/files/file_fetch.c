@@ -5,10 +5,10 @@
  * nothing has come in for too long. A content whose file somebody touched is read through; if that finds
  * damage, it is fetched like any other that is missing.
  *
- *   ASKING ─bytes are here─▸ done, or for a descriptor: SYNCING ─▸ done
- *     │ ▴                                    │
- *     ▾ │                                    ▾ touched
- *    WAITING for space or holders         VERIFYING ─damaged─▸ ASKING
+ *   ASKING ─bytes are here─▸ done
+ *     │ ▴          └─touched, or not whole for a descriptor─▸ VERIFYING ─▸ ASKING
+ *     ▾ │
+ *    WAITING for space or holders
  *
  * Of a draft only bytes that it rests on can be missing. Who wants a descriptor to it is to
  * have it as it is now: so it is sealed, and made whole. */
@@ -27,18 +27,9 @@
 
 #define REFUSED_AGAIN_MS 60000  /* between log lines about reads that found no space … */
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
-#define SYNC_MS          2      /* between looks whether a sync has come */
-#define SYNC_WAIT_MS     60000  /* a sync that takes longer has failed */
 #define LOOK_MS          250    /* between looks at deadlines, and before holders are tried again */
 
-enum fetch_state {
-    FETCH_BEGINNING,
-    FETCH_ASKING,
-    FETCH_WAITING,
-    FETCH_SYNCING,
-    FETCH_VERIFYING,
-    FETCH_SEALING
-};
+enum fetch_state { FETCH_BEGINNING, FETCH_ASKING, FETCH_WAITING, FETCH_VERIFYING, FETCH_SEALING };
 
 struct node_file_fetch {
     struct node_job job; /* VERIFYING, SEALING */
@@ -51,8 +42,7 @@ struct node_file_fetch {
     enum fetch_state state;
     unsigned round;                          /* of looks, in which it was looked at */
     uint64_t token;                          /* of the request to the peer; 0: none */
-    uint64_t at_ms;                          /* WAITING, SYNCING: when to look again */
-    uint64_t sync_ms;                        /* SYNCING: since when */
+    uint64_t at_ms;                          /* WAITING: when to look again */
     uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
     struct node_space_wait space;            /* WAITING */
     bool unreached; /* the swarm has given up on the holders, and nothing has come since */
@@ -119,33 +109,28 @@ static void wanted(const struct node_file_fetching *fetching, uint64_t length, u
     *ret_count = (uint32_t)((end + REPLICA_CHUNK_SIZE - 1) / REPLICA_CHUNK_SIZE) - *ret_first;
 }
 
-/* Nothing is let go of between the last look and this: both are on the loop. */
-static void hold(const struct node_file_fetch *fetch)
+/* The hold begins before the chunks arrive, so that the first ones are not evicted for the last. Without memory for it, the
+ * caller may find them missing and fetches again. */
+static void hold(const struct node_file_fetch *fetch, uint32_t first, uint32_t count)
 {
     struct node_file_fetching *fetching = fetch->fetching;
-    assert(fetching->held.length == 0); /* what it held before would stay for ever */
-    if (!fetching->keeps || !fetch->has_content || fetching->offset >= fetch->content.length)
-        return;
-    fetching->held = fetch->content;
-    wanted(fetching, fetch->content.length, &fetching->held_first, &fetching->held_n);
-    replica_contents_files_narrow_hold(fetch->file->files->contents, &fetching->held, fetching->held_first,
-                                       fetching->held_n);
+    node_file_fetch_end(fetching);
+    if (!fetching->ahead)
+        (void)replica_contents_hold(fetch->file->files->contents, &fetch->content,
+                                    (struct replica_range){first, count}, &fetching->hold);
 }
 
 void node_file_fetch_end(struct node_file_fetching *fetching)
 {
-    if (fetching->held.length > 0)
-        replica_contents_files_narrow_unhold(fetching->file->files->contents, &fetching->held,
-                                             fetching->held_first, fetching->held_n);
-    fetching->held.length = 0;
+    replica_contents_unhold(&fetching->hold);
 }
 
 static void finish(struct node_file_fetch *fetch, int code)
 {
     struct node_file_fetching *fetching = fetch->fetching;
     assert(fetching != NULL && fetching->fetch == fetch);
-    if (code == 0)
-        hold(fetch);
+    if (code != 0 || !fetching->keeps)
+        node_file_fetch_end(fetching);
     if (code == REPLICA_E_BUSY)
         code = REPLICA_E_NOSPACE;
     if (code == REPLICA_E_NOSPACE && fetch->has_content)
@@ -228,8 +213,10 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
     }
     fetch->token = 0;
     fetch->unreached = code == REPLICA_E_UNAVAILABLE;
-    if (code == 0 && fetch->fetching->ahead)
-        finish(fetch, 0);
+    if (code != 0) /* Fetches that wait for space must not keep it from each other. */
+        node_file_fetch_end(fetch->fetching);
+    if (fetch->fetching->ahead)
+        finish(fetch, code);
     else if (code == 0)
         go_on(fetch);
     else if (fetch->unreached && fetch->fetching->timeout_ms > 0 && !has_stalled(fetch))
@@ -272,7 +259,7 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
                                           .content = fetch->content,
                                           .first = first,
                                           .count = count,
-                                          .ahead = fetch->fetching->ahead,
+                                          .is_prefetch = fetch->fetching->ahead,
                                           .is_exact = fetch->fetching->is_exact};
     assert(fetch->token == 0); /* one request at a time */
     fetch->state = FETCH_ASKING;
@@ -302,8 +289,7 @@ static int on_verifying(void *context, uint64_t bytes)
 static void run_verify(struct node_job *job)
 {
     struct node_file_fetch *fetch = (struct node_file_fetch *)job;
-    fetch->code =
-        replica_contents_files_gather(fetch->file->files->contents, &fetch->content, on_verifying, fetch);
+    fetch->code = replica_contents_gather(fetch->file->files->contents, &fetch->content, on_verifying, fetch);
 }
 
 static void verified(struct node_job *job)
@@ -346,8 +332,8 @@ static void use(struct node_file_fetch *fetch)
         finish(fetch, 0);
         return;
     }
-    if (replica_contents_state(contents, id) == REPLICA_CONTENTS_COMPLETE) {
-        rv = replica_contents_files_fd(contents, id, &fd);
+    if (replica_contents_state(contents, id) >= REPLICA_CONTENTS_FILLED) {
+        rv = replica_contents_open_file(contents, id, false, &fd);
         if (rv == 0)
             close(fd);
         if (rv == REPLICA_E_STALE || (rv == REPLICA_E_AGAIN && whole))
@@ -358,15 +344,6 @@ static void use(struct node_file_fetch *fetch)
             go_on(fetch);
         else
             finish(fetch, rv);
-    } else if (whole) {
-        if (fetch->state != FETCH_SYNCING) {
-            fetch->sync_ms = node_now_ms();
-            node_step_contents_filled(fetch->file->files->node);
-        }
-        if (node_now_ms() > fetch->sync_ms + SYNC_WAIT_MS)
-            finish(fetch, REPLICA_E_IO);
-        else
-            wait(fetch, FETCH_SYNCING, SYNC_MS);
     } else
         finish(fetch, 0);
 }
@@ -416,6 +393,7 @@ static void go_on(struct node_file_fetch *fetch)
         files_content_of(fetch->version, &fetch->content); /* a commit can change a draft's base */
     if (fetch->has_content && fetching->offset < fetch->content.length) {
         wanted(fetching, fetch->content.length, &first, &count);
+        hold(fetch, first, count);
         missing = all ? replica_contents_state(fetch->file->files->contents, &fetch->content) <
                             REPLICA_CONTENTS_FILLED
                       : find_missing(fetch, &first, &count);
@@ -441,7 +419,7 @@ static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
     } else if (fetch->state == FETCH_VERIFYING) {
         if (fetching != NULL && fetching->progress != NULL)
             fetching->progress(fetching, atomic_load(&fetch->verified), fetch->content.length);
-    } else if (fetch->state == FETCH_WAITING || fetch->state == FETCH_SYNCING) {
+    } else if (fetch->state == FETCH_WAITING) {
         if (now_ms >= fetch->at_ms)
             go_on(fetch);
     } else if (fetch->token != 0 && has_stalled(fetch)) {
@@ -471,8 +449,7 @@ void file_fetch_look(void *context)
         look_one(fetch, now_ms);
     }
     for (fetch = files->fetches; fetch != NULL; fetch = fetch->next)
-        wake(files, fetch->state == FETCH_WAITING || fetch->state == FETCH_SYNCING ? fetch->at_ms
-                                                                                   : now_ms + LOOK_MS);
+        wake(files, fetch->state == FETCH_WAITING ? fetch->at_ms : now_ms + LOOK_MS);
 }
 
 /* Beginning and end */

@@ -228,8 +228,8 @@ uint64_t node_files_data_bytes(struct node_file *file)
     if (version->source == FILE_DRAFT)
         bytes = replica_draft_data_bytes(version->draft);
     else if (may_have_holes(bytes))
-        bytes = replica_contents_files_data_bytes(file->files->contents,
-                                                  replica_contents_reader_id(version->reader));
+        bytes =
+            replica_contents_data_bytes(file->files->contents, replica_contents_reader_id(version->reader));
     files_version_release(version);
     return bytes;
 }
@@ -239,7 +239,7 @@ uint64_t node_files_entry_data_bytes(struct node_files *files, const struct repl
     struct replica_draft *draft;
     uint64_t bytes = entry->size;
     if (may_have_holes(bytes) && entry->blob.kind == REPLICA_BLOB_CONTENT)
-        return replica_contents_files_data_bytes(files->contents, &entry->blob.content);
+        return replica_contents_data_bytes(files->contents, &entry->blob.content);
     if (may_have_holes(bytes) && replica_draft_open(files->contents, entry->blob.draft, &draft) == 0) {
         bytes = replica_draft_data_bytes(draft);
         replica_draft_close(&draft);

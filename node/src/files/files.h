@@ -112,11 +112,10 @@ struct node_file_fetching {
     /* Polled on the loop a few times a second; may be NULL. True ends the fetch with CANCELLED. */
     bool (*is_abandoned)(struct node_file_fetching *fetching);
     void *context;
-    bool keeps; /* they stay here until node_file_fetch_end, also of a file that is larger than the cache */
+    bool keeps; /* they stay here until node_file_fetch_end, whatever else needs the cache */
     /* private */
     struct node_file_fetch *fetch;
-    struct replica_content_id held; /* whose chunks stay here; length 0: none */
-    uint32_t held_first, held_n;
+    struct replica_contents_hold *hold;
 };
 void node_file_fetch(struct node_file_fetching *fetching);
 /* They were read, or will not be. Without effect where there is nothing to end. */

@@ -19,9 +19,6 @@
 /* Hashing a piece that comes in takes a core at 1.9 GB/s, so as many as there are cores … */
 #define MOVERS_MIN 2
 #define MOVERS_MAX 8 /* … up to what any disk takes */
-/* They look on this disk for the chunks that a page of ids names, each for as long as reading and hashing a
- * GiB takes. A second one would only take the disk from everybody else. */
-#define SEARCHERS 1
 /* They wait for locks in the kernel, and one busy mount should not delay the reloads of the others. */
 #define INVALIDATORS 3
 /* How long a start brings the map up to the log before the loop runs. If that takes longer, the node serves
@@ -66,8 +63,6 @@ static int start_threads(struct node *node)
         rv = node_workers_new(node->loop, "invalidator", INVALIDATORS, &node->invalidators);
     if (rv == 0)
         rv = node_workers_new(node->loop, "mover", movers, &node->movers);
-    if (rv == 0)
-        rv = node_workers_new(node->loop, "searcher", SEARCHERS, &node->searcher);
     return rv == 0 ? node_syncer_new(node->loop, node->store, node_step_on_synced, node, &node->syncer) : rv;
 }
 
@@ -365,14 +360,10 @@ static void sync_last(struct node *node)
 static void end_threads(struct node *node)
 {
     assert(node->ending); /* so that what they still post steps the peer no more */
-    if (node->store != NULL)
-        replica_contents_files_end_searches(node->store->contents);
     if (node->transport != NULL)
         node_transport_destroy(&node->transport);
     if (node->movers != NULL)
         node_workers_destroy(&node->movers);
-    if (node->searcher != NULL)
-        node_workers_destroy(&node->searcher);
     if (node->notifier != NULL)
         node_workers_destroy(&node->notifier);
     if (node->invalidators != NULL)

@@ -3,11 +3,8 @@
  *   bulk channel   the connection's thread verifies and writes each chunk ──▸ one PIECE event for the run
  *   data channel   a mover verifies and writes a piece ──▸ the download limit ──▸ one PIECE event for the piece
  *
- * On both channels, a slow disk slows the sender down. Writing a page of ids may search the disk for the chunks that
- * it references, which can take as long as reading a GiB. The searcher does that, so that later pieces do not wait. */
+ * On both channels, a slow disk slows the sender down. */
 #include "shell/node_pieces.h"
-
-#include "replica/contents_files.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -18,7 +15,6 @@
 
 struct arrival {
     struct node_job job;
-    struct node_post came; /* Announces a piece that takes long to write. */
     struct node *node;
     struct replica_id source;
     struct replica_content_id content;
@@ -108,12 +104,7 @@ static void write_copy(struct node_job *job)
     free(arrival->bytes);
     arrival->bytes = NULL;
     refund(arrival->node, arrival->size);
-}
-
-static void move_copy(struct node_job *job)
-{
-    write_copy(job);
-    sem_post(&((struct arrival *)job)->node->mover_slots);
+    sem_post(&arrival->node->mover_slots);
 }
 
 /* The bytes count towards the budget only until they are written, because the swarm may request more than the budget.
@@ -139,26 +130,6 @@ static struct arrival *copy_piece(struct node *node, const struct gossip_princip
     return arrival;
 }
 
-/* Without this event, the peer would consider the piece lost during the search, and its sender dead. */
-static void tell_that_it_came(void *context)
-{
-    const struct arrival *arrival = context;
-    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_PIECE,
-                                      .source = arrival->source,
-                                      .content = arrival->content,
-                                      .piece = arrival->piece,
-                                      .code = REPLICA_E_AGAIN};
-    node_step(arrival->node, &event);
-}
-
-static void start_search(struct arrival *arrival)
-{
-    arrival->job = (struct node_job){.run = write_copy, .done = copy_written};
-    arrival->came = (struct node_post){.call = tell_that_it_came, .context = arrival};
-    node_loop_post(arrival->node->loop, &arrival->came);
-    node_workers_submit(arrival->node->searcher, &arrival->job);
-}
-
 /* The wait for a slot depends only on the movers. It must not depend on the loop, which joins this thread. */
 void node_arrivals_on_frame(struct node *node, const struct gossip_principal *from, const uint8_t *frame,
                             size_t n)
@@ -169,14 +140,9 @@ void node_arrivals_on_frame(struct node *node, const struct gossip_principal *fr
     arrival = copy_piece(node, from, frame, frame + NODE_PIECE_HEAD_SIZE, n - NODE_PIECE_HEAD_SIZE);
     if (arrival == NULL)
         return;
-    if (replica_contents_files_arrive_slowly(node->store->contents, &arrival->content, arrival->piece,
-                                             arrival->bytes, arrival->size)) {
-        start_search(arrival);
-        return;
-    }
     while (sem_wait(&node->mover_slots) != 0)
         ;
-    arrival->job = (struct node_job){.run = move_copy, .done = copy_written};
+    arrival->job = (struct node_job){.run = write_copy, .done = copy_written};
     node_workers_submit(node->movers, &arrival->job);
 }
 
@@ -188,19 +154,11 @@ int node_arrivals_write(void *context, const struct gossip_principal *from,
     struct node *node = context;
     struct replica_content_id content;
     struct replica_piece piece;
-    struct arrival *arrival;
     int rv;
     if (node_bench_link_take_filler(node->bench_link, from, head, n))
         return REPLICA_E_AGAIN; /* There is nothing to report. */
     rv = node_pieces_read_head(head, &content, &piece);
-    if (rv != 0)
-        return rv;
-    if (!replica_contents_files_arrive_slowly(node->store->contents, &content, piece, bytes, n))
-        return replica_contents_write(node->store->contents, &content, piece, bytes, n);
-    arrival = copy_piece(node, from, head, bytes, n);
-    if (arrival != NULL)
-        start_search(arrival);
-    return REPLICA_E_AGAIN;
+    return rv != 0 ? rv : replica_contents_write(node->store->contents, &content, piece, bytes, n);
 }
 
 void node_arrivals_report(void *context, const struct gossip_principal *from, struct node_turn *turn,

@@ -103,8 +103,8 @@ static void heal_some(void *context)
     assert(node->heal_waits);
     node->heal_waits = false;
     for (int i = 0; i < HEAL_A_TURN && rv == 0 && !node->ending; i++) {
-        rv = replica_contents_files_damage_next(node->store->contents, node->healing ? &node->healed : NULL,
-                                                &content);
+        rv = replica_contents_damaged_next(node->store->contents, node->healing ? &node->healed : NULL,
+                                           &content);
         if (rv == 0) {
             node->healing = true;
             node->healed = content;
@@ -143,7 +143,7 @@ void node_damage_init(struct node *node)
 
 int node_damage_start(struct node *node)
 {
-    uint64_t lost = replica_contents_files_damage_missing(node->store->contents);
+    uint64_t lost = replica_contents_status(node->store->contents).missing;
     int rv = node_loop_timer_new(node->loop, heal_some, node, &node->heal);
     assert(node->peer != NULL);
     if (rv != 0)

@@ -137,10 +137,6 @@ static void retire(struct node *node, const struct retired *item)
     struct replica_contents *contents = node->store->contents;
     const struct replica_derived *derived = &item->derived;
     replica_derived_retire(contents, derived);
-    if (item->is_committed &&
-        replica_contents_state(contents, &derived->content) == REPLICA_CONTENTS_ABSENT &&
-        !gossip_swarm_is_fetching(gossip_peer_swarm(node->peer), &derived->content))
-        replica_derived_reserve_tail(contents, derived);
     if (!item->is_committed && derived->is_broken)
         node_log(NODE_LOG_ERROR, "draft_lost",
                  "aside=\"%s/contents/quarantine/draft-%llu\" text=\"a changed file could not be committed, "

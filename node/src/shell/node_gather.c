@@ -38,8 +38,8 @@ static void run_gather(struct node_job *job)
     struct replica_content_id id, *after = NULL;
     gather->worked = false;
     while (!gather->worked && !atomic_load(&gather->ended) &&
-           replica_contents_files_gather_next(contents, after, &id) == 0) {
-        gather->worked = replica_contents_files_gather(contents, &id, on_progress, gather) == 0;
+           replica_contents_gather_next(contents, after, &id) == 0) {
+        gather->worked = replica_contents_gather(contents, &id, on_progress, gather) == 0;
         after = &id;
     }
 }

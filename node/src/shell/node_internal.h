@@ -210,6 +210,15 @@ struct node_history {
     struct replica_buffer logged; /* their ids */
 };
 
+/* node_flush.c */
+struct node_flush {
+    struct node_job job;
+    struct node *node;
+    uint64_t at_ms; /* the earliest time of the next flush */
+    int code;
+};
+void node_flush_look(struct node *node); /* each second */
+
 struct node {
     const struct node_config *config; /* borrowed, outlives the node */
     struct node_loop *loop;
@@ -218,7 +227,7 @@ struct node {
     struct node_workers *notifier;     /* tells the kernel of changed files */
     struct node_workers *app_workers;  /* what apps gave us: a file system of theirs may never answer */
     struct node_workers *movers;       /* pieces in and out: never behind a long job */
-    struct node_workers *searcher;     /* pages of ids, whose chunks are looked for on this disk */
+    struct node_flush flush;
     struct node_store *store;
     struct node_syncer *syncer;
     struct node_keyring *keyring;

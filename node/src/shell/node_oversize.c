@@ -35,7 +35,7 @@ struct node_oversize {
 static void stretch(struct node *node, uint64_t bytes)
 {
     node->oversize_bytes = bytes;
-    replica_contents_files_set_capacity(node->store->contents, node_space_limit(node->config, false) + bytes);
+    replica_contents_set_capacity(node->store->contents, node_space_limit(node->config, false) + bytes);
     node_space_tell_now(node);
 }
 

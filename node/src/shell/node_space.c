@@ -120,7 +120,7 @@ static void update_states(struct node *node, uint64_t free_bytes, uint64_t relea
 
 static uint64_t releasing_bytes(const struct node *node)
 {
-    return replica_contents_files_releasing(node->store->contents);
+    return replica_contents_status(node->store->contents).releasing;
 }
 
 void node_space_look(struct node *node)

@@ -17,8 +17,9 @@ static void on_tick(void *context)
     node_full_check(node);
     node_drafts_look(node);
     node_derived_look(node);
-    if (replica_contents_files_releasing(node->store->contents) > 0)
+    if (replica_contents_status(node->store->contents).releasing > 0)
         node_step_contents_filled(node); /* space of files that were let go of comes back with a sync */
+    node_flush_look(node);
     node_space_reopen(node);
     node_damage_look(node);
     node_space_tell(node, now_ms);

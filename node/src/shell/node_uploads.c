@@ -46,8 +46,9 @@ struct upload {
     struct node *node;
     struct gossip_upload order;
     struct replica_contents_reader *reader; /* Open while a bulk connection sends the run. */
-    uint8_t *frame;                         /* data channel: read, but not queued yet */
-    size_t size;                            /* of the piece in the frame */
+    struct replica_contents_hold *hold; /* Keeps the run from being punched while it is sent from its file. */
+    uint8_t *frame;                     /* data channel: read, but not queued yet */
+    size_t size;                        /* of the piece in the frame */
     struct upload *next_admitted, *next_waiting;
     uint64_t expires_ms;
     uint64_t stalled_ms; /* When the wait for the queue ends in an error. */
@@ -417,10 +418,17 @@ static int load_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n
 
 static int open_parcel(struct node_parcel *parcel, int *ret_fd, uint64_t *ret_offset, size_t *ret_n)
 {
-    const struct upload *upload = upload_of(parcel);
+    struct upload *upload = upload_of(parcel);
+    struct replica_contents *contents = upload->node->store->contents;
+    const struct replica_range run = {upload->order.piece.index, upload->order.following + 1};
     int rv = locate_chunk(upload, ret_offset, ret_n);
-    return rv != 0 ? rv
-                   : replica_contents_files_fd(upload->node->store->contents, &upload->order.content, ret_fd);
+    if (rv == 0 && upload->hold == NULL)
+        rv = replica_contents_hold(contents, &upload->order.content, run, &upload->hold);
+    if (rv == 0)
+        rv = replica_contents_open_file(contents, &upload->order.content, false, ret_fd);
+    if (rv != 0)
+        replica_contents_unhold(&upload->hold);
+    return rv;
 }
 
 static void parcel_ended(void *context)
@@ -439,6 +447,7 @@ static void parcel_sent(struct node_parcel *parcel, int code)
     struct upload *upload = upload_of(parcel);
     if (upload->reader != NULL)
         replica_contents_reader_close(&upload->reader);
+    replica_contents_unhold(&upload->hold);
     upload->code = code;
     post(upload, parcel_ended);
 }

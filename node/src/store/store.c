@@ -119,18 +119,17 @@ static int open_contents(struct node_store *store, const struct node_store_optio
                          char **ret_message)
 {
     char path[PATH_MAX];
-    struct replica_contents_files_options files = {.path = path,
-                                                   .log = store->log,
-                                                   .capacity = options->capacity,
-                                                   .kept_free = options->kept_free,
-                                                   .on_damage = options->on_damage,
-                                                   .context = options->context};
+    struct replica_contents_options files = {.log = store->log,
+                                             .capacity = options->capacity,
+                                             .kept_free = options->kept_free,
+                                             .on_damage = options->on_damage,
+                                             .context = options->context};
     int rv;
     assert(store->log != NULL); /* which has their index */
     if ((size_t)snprintf(path, sizeof path, "%s/contents", store->path) >= sizeof path)
         return node_complain_once(ret_message, REPLICA_E_INVALID,
                                   "data: the path %s is too long; give a shorter one by --data", store->path);
-    rv = replica_contents_files_open(&files, &store->contents);
+    rv = replica_contents_files_open(path, &files, &store->contents);
     if (rv == REPLICA_E_CORRUPT && replica_kv_leveldb_is_damaged(store->log))
         return store_directory_damaged(store, "log", rv, ret_message); /* which has the index */
     return rv == 0 ? 0 : node_complain_once(ret_message, rv, "data: %s: %s", path, replica_error_text(rv));

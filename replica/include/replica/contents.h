@@ -5,14 +5,19 @@
  *   ROOT  0      the page ids of a content larger than one page: 32 B each, at most 1024 (1 TiB)
  *   PAGE  i      the chunk ids of page i: 32 B each, at most 1024. Absent for a content of one chunk
  *   CHUNK i      the bytes of chunk i: 1 MiB, the last one shorter
- * write verifies a piece against the content id through the pieces above it, so nothing unverified is ever
- * stored. A chunk whose id is that of zeros is a hole: present as soon as its PAGE is, never stored.
+ * write verifies a piece against the content id through the pieces above it, so nothing unverified is ever stored.
  *
- * States: ABSENT → PARTIAL (begun) → FILLED (every piece present) → COMPLETE (bytes and their directory
- * entries synced). Only COMPLETE may be announced as held or counted by a voter. A complete content is never
- * written again.
+ * Each content has a *map* that says where each chunk is: absent, a hole (all zeros, never stored), or in a data file,
+ * which other contents may share. Holes and shared chunks are present as soon as their PAGE is.
  *
- * Thread rule: every function may be called from any thread; the back end locks. */
+ *   ABSENT ──begin──▸ PARTIAL ──last piece──▸ FILLED ──sync──▸ COMPLETE
+ *                        ▴                                        │
+ *                        └────────────────evict───────────────────┘
+ *
+ * Only COMPLETE may be announced as held or counted by a voter.
+ *
+ * This header is what the pure core uses. replica/contents_store.h opens a store, and has what only a shell needs.
+ * Every function may be called from any thread. */
 #ifndef REPLICA_CONTENTS_H
 #define REPLICA_CONTENTS_H
 
@@ -21,6 +26,8 @@
 
 /* An op list at its largest; more is streamed from a file. */
 #define REPLICA_CONTENTS_INGEST_MAX ((size_t)64 << 20)
+/* For replica_contents_reserve: every chunk that is missing. */
+#define REPLICA_CONTENTS_ALL UINT64_MAX
 
 enum replica_piece_kind { REPLICA_PIECE_ROOT, REPLICA_PIECE_PAGE, REPLICA_PIECE_CHUNK };
 
@@ -28,6 +35,12 @@ struct replica_piece {
     enum replica_piece_kind kind;
     uint32_t index;
 };
+
+/* The chunks [first, first + count). A range may reach beyond the end of a content. */
+struct replica_range {
+    uint32_t first, count;
+};
+#define REPLICA_RANGE_ALL ((struct replica_range){0, UINT32_MAX})
 
 enum replica_contents_state {
     REPLICA_CONTENTS_ABSENT,
@@ -37,15 +50,20 @@ enum replica_contents_state {
 };
 
 struct replica_contents_totals {
-    uint64_t count; /* contents that are not absent */
-    uint64_t bytes; /* that they take or may come to take: holes are not counted once they are known */
+    uint64_t count;    /* contents of which a piece is stored */
+    uint64_t bytes;    /* what they take, with shared chunks counted once, and what is reserved */
+    uint64_t reserved; /* the latter alone */
 };
 
 /* How far a PARTIAL content has come, in bytes. */
 struct replica_contents_part {
-    uint64_t
-        present; /* verified, holes included; what an earlier life left is not, until it is fetched again */
-    uint64_t claimed; /* that it counts for in the totals */
+    uint64_t present; /* holes included */
+    uint64_t claimed; /* its stored chunks and its reservation */
+};
+
+struct replica_evicted {
+    struct replica_range range; /* Chunks outside of it are unchanged. */
+    uint64_t bytes;             /* by which the totals have fallen; shared chunks free nothing */
 };
 
 struct replica_contents;
@@ -55,7 +73,14 @@ struct replica_contents_ops {
                                          const struct replica_content_id *id);
     struct replica_contents_part (*part)(struct replica_contents *contents,
                                          const struct replica_content_id *id);
+    uint64_t (*stored)(struct replica_contents *contents, const struct replica_content_id *id,
+                       struct replica_range range);
     int (*begin)(struct replica_contents *contents, const struct replica_content_id *id);
+    void (*end)(struct replica_contents *contents, const struct replica_content_id *id);
+    int (*reserve)(struct replica_contents *contents, const struct replica_content_id *id, uint64_t bytes,
+                   uint64_t *ret_lacking);
+    int (*share)(struct replica_contents *contents, const struct replica_content_id *id,
+                 struct replica_content_id *ret_source);
     int (*write)(struct replica_contents *contents, const struct replica_content_id *id,
                  struct replica_piece piece, const void *data, size_t n);
     int (*ingest)(struct replica_contents *contents, const void *data, size_t n,
@@ -68,12 +93,8 @@ struct replica_contents_ops {
     int (*read)(struct replica_contents *contents, const struct replica_content_id *id, uint64_t offset,
                 void *data, size_t n, size_t *ret_n);
     int (*remove)(struct replica_contents *contents, const struct replica_content_id *id);
-    int (*narrow)(struct replica_contents *contents, const struct replica_content_id *id, uint64_t room);
-    int (*widen)(struct replica_contents *contents, const struct replica_content_id *id);
-    int (*let_go)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t chunk);
-    void (*room)(struct replica_contents *contents, const struct replica_content_id *id, uint64_t *ret_room,
-                 uint64_t *ret_taken);
-    uint64_t (*lacking)(struct replica_contents *contents, const struct replica_content_id *id);
+    int (*evict)(struct replica_contents *contents, const struct replica_content_id *id,
+                 struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
     int (*next)(struct replica_contents *contents, const struct replica_content_id *after,
                 struct replica_content_id *ret_id, enum replica_contents_state *ret_state);
     void (*totals)(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
@@ -92,19 +113,42 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
 /* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);
 
-/* Zeros in any other state than PARTIAL. Reads nothing from the disk. */
+/* Zeros in any other state than PARTIAL. */
 struct replica_contents_part replica_contents_part(struct replica_contents *contents,
                                                    const struct replica_content_id *id);
 
-/* Makes a partial content to be written piece by piece; no effect if it is not absent. Errors: NOSPACE (the
- * capacity, or what is to stay free on the disk), BUSY (other large contents have to be whole first), TOOBIG
- * (over 1 TiB), IO, NOMEM. */
+/* The bytes of the range that are in data files, shared or not. */
+uint64_t replica_contents_stored(struct replica_contents *contents, const struct replica_content_id *id,
+                                 struct replica_range range);
+
+/* Opens a content for writing: an ABSENT one becomes PARTIAL. It takes no space. Errors: TOOBIG (over 1 TiB), IO,
+ * NOMEM. */
 int replica_contents_begin(struct replica_contents *contents, const struct replica_content_id *id);
+/* No more pieces are expected: the reservation ends, and what has arrived stays. A content that is FILLED needs no
+ * such call. */
+void replica_contents_end(struct replica_contents *contents, const struct replica_content_id *id);
+
+/* Sets the space that is reserved for further chunks of a PARTIAL content, in place of its earlier reservation. Chunks
+ * use it up as they arrive. It is at most what the content still needs; for pages whose ids are unknown, that is
+ * estimated from the known ones. Errors: NOSPACE (the capacity or the disk is short of *ret_lacking bytes; the earlier
+ * reservation stays), ABSENT (not begun), IO. */
+int replica_contents_reserve(struct replica_contents *contents, const struct replica_content_id *id,
+                             uint64_t bytes, uint64_t *ret_lacking);
+
+/* Writing a PAGE shares the chunks that a similar content has already. This call also shares what such a content has
+ * received since then. Call it before chunks are requested, so that several versions of a file that are fetched at once
+ * transfer and store their common chunks once.
+ *
+ * Returns 0 if nothing has changed, and 1 if more chunks are present; the content may be FILLED. Errors: AGAIN
+ * (*ret_source is being fetched, and will have most of what is missing: call again later, or with NULL for ret_source to
+ * stop waiting; more chunks may be present), IO, NOMEM. */
+int replica_contents_share(struct replica_contents *contents, const struct replica_content_id *id,
+                           struct replica_content_id *ret_source);
 
 /* Verifies and stores one piece (data borrowed; n must be the piece's exact size). A piece that is present is
- * left alone. When the last one arrives the content is FILLED.
+ * left alone. When the last one arrives the content is FILLED. A chunk needs no reservation if there is space.
  * Errors: MISMATCH (wrong bytes; nothing stored), ABSENT (not begun, or a piece above it is missing; or the
- * content has to begin anew), INVALID (no such piece), NOSPACE, IO. */
+ * content has to begin again), INVALID (no such piece), NOSPACE, IO. */
 int replica_contents_write(struct replica_contents *contents, const struct replica_content_id *id,
                            struct replica_piece piece, const void *data, size_t n);
 
@@ -114,9 +158,9 @@ int replica_contents_ingest(struct replica_contents *contents, const void *data,
                             struct replica_content_id *ret_id);
 
 /* Makes COMPLETE everything that was FILLED when the call began: bytes, then directory entries, then the
- * index record (which is durable with the next sync of the log kv). Errors: IO, NOSPACE: then nothing changed
- * state, and the caller must stop voting; every later sync fails with the same code, until the contents are
- * opened again. */
+ * index record (which is durable with the next sync of the log kv). It also returns the space of evicted and removed
+ * chunks to the disk. Errors: IO, NOSPACE: then nothing changed state, and the caller must stop voting; every later sync
+ * fails with the same code, until the contents are opened again. */
 int replica_contents_sync(struct replica_contents *contents);
 
 /* Whether that piece is present and verified (in any state but ABSENT). */
@@ -128,44 +172,29 @@ int replica_contents_read_piece(struct replica_contents *contents, const struct 
                                 struct replica_piece piece, struct replica_buffer *ret_data);
 
 /* Up to n bytes from offset, verified; *ret_n < n only at the end. Errors: ABSENT (a chunk of the range is
- * missing), CORRUPT (the bytes are not what they were: they are let go of, and the content is ABSENT if it
- * was complete), IO. */
+ * missing), CORRUPT (the stored bytes are damaged; the content is ABSENT afterwards unless it is FILLED), IO. */
 int replica_contents_read(struct replica_contents *contents, const struct replica_content_id *id,
                           uint64_t offset, void *data, size_t n, size_t *ret_n);
 
-/* Forgets a content; its bytes are freed by the next sync, once that is durable. The caller has checked that
- * nothing refers to it. Open descriptors keep reading. Errors: ABSENT, BUSY (FILLED: a sync is to come; a
- * piece of it is being written; or a reader has it open, replica/contents_reader.h, and it is not narrow),
- * IO. */
+/* Forgets a content. The caller has checked that nothing refers to it. Open descriptors keep reading. Errors: ABSENT,
+ * BUSY (it is FILLED, being written, held, or open in a reader), IO. */
 int replica_contents_remove(struct replica_contents *contents, const struct replica_content_id *id);
 
-/* A partial content is *narrow* from now on: too large to be here whole, it has room bytes (a chunk at least)
- * for its chunks, which are taken from the capacity at once. Who fetches it lets go of chunks before others
- * come. One that is narrow already keeps its room if there is no more. Errors: ABSENT (it is not begun; or
- * all that was here of it was of an earlier life, and has gone now: begin it, and call this again), BUSY,
- * NOSPACE, IO, NOMEM; after these nothing changed. */
-int replica_contents_narrow(struct replica_contents *contents, const struct replica_content_id *id,
-                            uint64_t room);
+/* Makes the chunks of a range absent, except for those that are held (replica_contents_hold). The caller has checked
+ * that the content is only cached. Readers may have it open; they find the chunks ABSENT. A content without stored
+ * chunks that nobody uses is removed.
+ *
+ * A data file that was ever handed out is never punched, so all of the content's chunks in such a file go together.
+ *
+ * is_forced: also evicts from the base of a draft, and a handed-out file whose content is open in a reader. Both are a
+ * last resort: the draft then depends on the voters, and the file takes disk space until it is closed.
+ *
+ * Errors: ABSENT (nothing of the range is stored), BUSY (nothing of it can go now), IO. */
+int replica_contents_evict(struct replica_contents *contents, const struct replica_content_id *id,
+                           struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
 
-/* A narrow content is to be here whole after all: what that takes comes off the capacity at once. No effect
- * on any other. Errors: NOSPACE, IO; then it stays narrow. */
-int replica_contents_widen(struct replica_contents *contents, const struct replica_content_id *id);
-
-/* Lets go of a chunk of a narrow content. Whoever reads it at that moment finds it ABSENT. Errors: ABSENT (it
- * takes no bytes: it is not here, or a hole), BUSY (somebody is about to read it), IO. */
-int replica_contents_let_go(struct replica_contents *contents, const struct replica_content_id *id,
-                            uint32_t chunk);
-
-/* The room of a narrow content, and what of it is taken; 0 of any other. */
-void replica_contents_room(struct replica_contents *contents, const struct replica_content_id *id,
-                           uint64_t *ret_room, uint64_t *ret_taken);
-
-/* The bytes for which there was no space when a PAGE or ROOT of the content was refused last (NOSPACE): of a
- * changed file that is what is new in it. 0: none was, or that is not known. */
-uint64_t replica_contents_lacking(struct replica_contents *contents, const struct replica_content_id *id);
-
-/* The first content whose id is greater than after (NULL: the first of all) among those that are COMPLETE or
- * PARTIAL. Whether a PARTIAL one is being fetched is the caller's to know. Errors: NOTFOUND at the end. */
+/* The first content whose id is greater than after (NULL: the first of all) among those that are COMPLETE, or PARTIAL
+ * with a stored piece. Whether a PARTIAL one is being fetched is the caller's to know. Errors: NOTFOUND at the end. */
 int replica_contents_next(struct replica_contents *contents, const struct replica_content_id *after,
                           struct replica_content_id *ret_id, enum replica_contents_state *ret_state);
 

@@ -57,11 +57,8 @@ bool replica_derived_is_open(struct replica_contents *contents, const struct rep
 /* The content is not derived any more. Returns at once; replica_derived_release must follow. */
 void replica_derived_retire(struct replica_contents *contents, const struct replica_derived *derived);
 /* Releases the draft, which may take long. is_committed: the voters have the content, so drafts use it as their base
- * from now on. Otherwise a broken content leaves its draft in quarantine/. Calls must not overlap. */
+ * from now on, and its ids and last chunk are cached for the next append. Otherwise a broken content leaves its draft in quarantine/. Calls must not overlap. */
 void replica_derived_release(struct replica_contents *contents, const struct replica_derived *derived,
                              bool is_committed);
-/* Between the two, for a committed content that is ABSENT and not being fetched: reserves one chunk, in which the
- * release then caches the ids and the last chunk. The next append needs no network. Returns at once. */
-void replica_derived_reserve_tail(struct replica_contents *contents, const struct replica_derived *derived);
 
 #endif

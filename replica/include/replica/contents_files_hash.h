@@ -4,6 +4,7 @@
 #ifndef REPLICA_CONTENTS_FILES_HASH_H
 #define REPLICA_CONTENTS_FILES_HASH_H
 
+#include "replica/contents_store.h"
 #include "replica/merkle.h"
 
 #include <stdbool.h>
@@ -29,10 +30,5 @@ struct replica_file_reading {
  * CANCELLED (by progress), IO, NOMEM, those of take. */
 int replica_contents_files_hash(const struct replica_file_reading *reading, struct replica_hash *ids,
                                 uint64_t *ret_checksum);
-
-/* What a chunk adds to its content's checksum: XXH3 with the chunk's index as seed, 0 for zeros. It tells
- * damage from what was once verified, ten times as fast as hashing; against who damages on purpose it is
- * worth nothing. */
-uint64_t replica_chunk_checksum(uint32_t index, const void *data, size_t n);
 
 #endif

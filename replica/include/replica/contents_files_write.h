@@ -28,6 +28,13 @@ struct replica_file_writer {
 int replica_file_write(struct replica_file_writer *writer, int fd, const void *data, size_t n,
                        uint64_t offset);
 
+/* pwrite and pread of exactly n bytes. Errors, with errno set: NOSPACE, IO; CORRUPT (the file ends before). */
+int replica_file_write_all(int fd, const void *data, size_t n, uint64_t offset);
+int replica_file_read_all(int fd, void *data, size_t n, uint64_t offset);
+/* Starts the writeback of a range, so that the sync of a large file finds little left to do, and a slow disk slows its
+ * writers down. Errors are the sync's to find. */
+void replica_file_write_back(int fd, uint64_t offset, size_t n);
+
 /* The number of CPUs that this library plans for when it hashes and writes files, for the whole process. The default is
  * the size of the affinity mask; a program that knows of a CPU quota sets a lower number. 0 restores the default. */
 void replica_file_set_cpus(unsigned cpus);

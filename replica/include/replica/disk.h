@@ -30,7 +30,7 @@ struct replica_disk_status {
 struct replica_disk;
 
 struct replica_disk_ops {
-    /* Errors: NOTFOUND; EXISTS (CREATE). */
+    /* Errors: NOTFOUND; EXISTS (CREATE); DENIED (a protected file is opened for writing). */
     int (*open)(struct replica_disk *disk, const char *path, enum replica_disk_mode mode, int *ret_file);
     void (*close)(struct replica_disk *disk, int file);
     /* Errors: CORRUPT (the file ends before offset + n). */

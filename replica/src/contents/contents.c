@@ -23,11 +23,34 @@ struct replica_contents_part replica_contents_part(struct replica_contents *cont
     return contents->ops->part(contents, id);
 }
 
+uint64_t replica_contents_stored(struct replica_contents *contents, const struct replica_content_id *id,
+                                 struct replica_range range)
+{
+    return contents->ops->stored(contents, id, range);
+}
+
 int replica_contents_begin(struct replica_contents *contents, const struct replica_content_id *id)
 {
     if (id->length > REPLICA_CONTENT_SIZE_MAX)
         return REPLICA_E_TOOBIG;
     return id->length == 0 ? 0 : contents->ops->begin(contents, id);
+}
+
+void replica_contents_end(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    contents->ops->end(contents, id);
+}
+
+int replica_contents_reserve(struct replica_contents *contents, const struct replica_content_id *id,
+                             uint64_t bytes, uint64_t *ret_lacking)
+{
+    return id->length == 0 ? 0 : contents->ops->reserve(contents, id, bytes, ret_lacking);
+}
+
+int replica_contents_share(struct replica_contents *contents, const struct replica_content_id *id,
+                           struct replica_content_id *ret_source)
+{
+    return contents->ops->share(contents, id, ret_source);
 }
 
 int replica_contents_write(struct replica_contents *contents, const struct replica_content_id *id,
@@ -94,32 +117,10 @@ int replica_contents_remove(struct replica_contents *contents, const struct repl
     return contents->ops->remove(contents, id);
 }
 
-int replica_contents_narrow(struct replica_contents *contents, const struct replica_content_id *id,
-                            uint64_t room)
+int replica_contents_evict(struct replica_contents *contents, const struct replica_content_id *id,
+                           struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted)
 {
-    return contents->ops->narrow(contents, id, room);
-}
-
-int replica_contents_widen(struct replica_contents *contents, const struct replica_content_id *id)
-{
-    return id->length == 0 ? 0 : contents->ops->widen(contents, id);
-}
-
-int replica_contents_let_go(struct replica_contents *contents, const struct replica_content_id *id,
-                            uint32_t chunk)
-{
-    return contents->ops->let_go(contents, id, chunk);
-}
-
-void replica_contents_room(struct replica_contents *contents, const struct replica_content_id *id,
-                           uint64_t *ret_room, uint64_t *ret_taken)
-{
-    contents->ops->room(contents, id, ret_room, ret_taken);
-}
-
-uint64_t replica_contents_lacking(struct replica_contents *contents, const struct replica_content_id *id)
-{
-    return contents->ops->lacking(contents, id);
+    return contents->ops->evict(contents, id, range, is_forced, ret_evicted);
 }
 
 int replica_contents_next(struct replica_contents *contents, const struct replica_content_id *after,

@@ -218,11 +218,11 @@ static int create_file(struct replica_draft *draft)
     struct files *files = draft->files;
     char name[FILES_NAME_MAX];
     do {
-        pthread_mutex_lock(&files->lock);
-        if (files->next_draft < REPLICA_DRAFT_DATED)
-            files->next_draft = REPLICA_DRAFT_DATED;
-        draft->number = ++files->next_draft;
-        pthread_mutex_unlock(&files->lock);
+        pthread_mutex_lock(&files->store.lock);
+        if (files->store.totals.last_draft < REPLICA_DRAFT_DATED)
+            files->store.totals.last_draft = REPLICA_DRAFT_DATED;
+        draft->number = ++files->store.totals.last_draft;
+        pthread_mutex_unlock(&files->store.lock);
         draft_files_name(draft->number, name);
         draft->fd = openat(files->draft, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     } while (draft->fd < 0 && errno == EEXIST);
@@ -239,18 +239,18 @@ static int copy_base(struct replica_draft *draft, const struct replica_draft_bas
     if (n == 0)
         return 0;
     if (base->kind == REPLICA_DRAFT_BYTES)
-        return files_write_all(draft->fd, base->bytes, n, 0);
+        return replica_file_write_all(draft->fd, base->bytes, n, 0);
     if (bytes == NULL)
         return REPLICA_E_NOMEM;
     rv = base->kind == REPLICA_DRAFT_DRAFT
              ? draft_bytes_read(base->draft, bytes, n, 0, true, &got)
-             : replica_contents_read(&draft->files->base, &base->content, 0, bytes, n, &got);
+             : replica_contents_read(&draft->files->store.base, &base->content, 0, bytes, n, &got);
     if (rv == 0 && got < n)
         rv = REPLICA_E_IO;
     if (rv == 0)
-        rv = files_space_check_disk(draft->files, n);
+        rv = store_space_check_disk(&draft->files->store, n);
     if (rv == 0)
-        rv = files_write_all(draft->fd, bytes, n, 0);
+        rv = replica_file_write_all(draft->fd, bytes, n, 0);
     free(bytes);
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
@@ -283,7 +283,7 @@ int replica_draft_new(struct replica_contents *contents, const struct replica_dr
 
 int draft_open_below(struct files *files, uint64_t number, struct replica_draft **ret_below)
 {
-    int rv = replica_draft_open(&files->base, number, ret_below);
+    int rv = replica_draft_open(&files->store.base, number, ret_below);
     if (rv != 0)
         return rv;
     pthread_mutex_lock(&files->drafts_lock);
@@ -303,7 +303,7 @@ void draft_let_go_below(struct replica_draft **below)
     pthread_mutex_unlock(&files->drafts_lock);
     replica_draft_close(below);
     if (removed)
-        (void)replica_draft_files_remove(&files->base, number);
+        (void)replica_draft_files_remove(&files->store.base, number);
 }
 
 /* The next one that rests on it, opened; NULL: none is left. */

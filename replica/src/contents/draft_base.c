@@ -35,7 +35,7 @@ static int make_base(struct replica_draft *draft, uint32_t chunks)
     assert(draft->base == NULL);
     if (base == NULL)
         return REPLICA_E_NOMEM;
-    base->contents = &draft->files->base;
+    base->contents = &draft->files->store.base;
     base->record = -1;
     base->chunks = chunks;
     base->written = calloc(1, (chunks + 7) / 8 + 1);
@@ -64,9 +64,8 @@ int draft_base_load(struct replica_draft *draft)
     replica_draft_look(draft, &size, &mtime_ns); /* cut short, and killed before that was noted */
     if (draft->base->keep > size)
         draft->base->keep = size;
-    rv = record.below != 0
-             ? draft_open_below(files, record.below, &draft->base->below)
-             : replica_contents_reader_open(&files->base, &record.content, &draft->base->reader);
+    rv = record.below != 0 ? draft_open_below(files, record.below, &draft->base->below)
+                           : reader_open_base(&files->store.base, &record.content, &draft->base->reader);
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv;
 }
 
@@ -86,7 +85,7 @@ static int read_from_content(struct draft_base *base, const struct replica_draft
     int rv;
     if (base->reader != NULL || !replica_draft_became(below, &content))
         return 0;
-    rv = replica_contents_reader_open(base->contents, &content, &base->reader);
+    rv = reader_open_base(base->contents, &content, &base->reader);
     if (rv != 0)
         return rv;
     base->is_committed = is_committed(below);
@@ -117,7 +116,7 @@ int draft_base_know(struct replica_draft *draft)
 void draft_base_follow(struct replica_draft *draft, const struct replica_content_id *content)
 {
     struct replica_contents_reader *reader;
-    if (draft->base == NULL || replica_contents_reader_open(&draft->files->base, content, &reader) != 0)
+    if (draft->base == NULL || reader_open_base(&draft->files->store.base, content, &reader) != 0)
         return;
     pthread_rwlock_wrlock(&draft->lock);
     replica_contents_reader_close(&draft->base->reader);
@@ -189,7 +188,7 @@ static int begin_over_draft(struct replica_draft *draft, const struct replica_dr
 /* The changes in a derived content exist only in its draft, so the new draft rests on that draft. */
 static int begin_over_content(struct replica_draft *draft, const struct replica_content_id *content)
 {
-    struct replica_contents *contents = &draft->files->base;
+    struct replica_contents *contents = &draft->files->store.base;
     struct replica_derived derived;
     struct replica_draft *below;
     int rv = replica_derived_find(contents, content, &derived)
@@ -199,8 +198,7 @@ static int begin_over_content(struct replica_draft *draft, const struct replica_
         rv = begin_over_draft(draft, below);
         replica_draft_close(&below);
     }
-    return rv == REPLICA_E_NOTFOUND ? replica_contents_reader_open(contents, content, &draft->base->reader)
-                                    : rv;
+    return rv == REPLICA_E_NOTFOUND ? reader_open_base(contents, content, &draft->base->reader) : rv;
 }
 
 int draft_base_begin(struct replica_draft *draft, const struct replica_draft_base *from)
@@ -315,12 +313,12 @@ static int take_over(struct replica_draft *draft, uint64_t chunk, uint64_t size)
     uint64_t at = chunk * REPLICA_CHUNK_SIZE;
     size_t n = size - at < REPLICA_CHUNK_SIZE ? (size_t)(size - at) : (size_t)REPLICA_CHUNK_SIZE;
     uint8_t *bytes = malloc(n);
-    int rv = bytes == NULL ? REPLICA_E_NOMEM : files_space_check_disk(draft->files, n);
+    int rv = bytes == NULL ? REPLICA_E_NOMEM : store_space_check_disk(&draft->files->store, n);
     assert(draft_is_alone(draft));
     if (rv == 0)
         rv = draft_base_read(draft->base, bytes, n, at, true);
     if (rv == 0)
-        rv = files_write_all(draft->fd, bytes, n, at);
+        rv = replica_file_write_all(draft->fd, bytes, n, at);
     free(bytes);
     return rv == 0 ? draft_record_note_chunk(draft->base, chunk) : rv;
 }
@@ -362,8 +360,7 @@ static int open_further_below(const struct replica_draft *draft, struct replica_
     if (further->below != NULL)
         rv = draft_open_below(draft->files, further->below->number, ret_next);
     else if (further->reader != NULL)
-        rv = replica_contents_reader_open(base->contents, replica_contents_reader_id(further->reader),
-                                          &base->reader);
+        rv = reader_open_base(base->contents, replica_contents_reader_id(further->reader), &base->reader);
     pthread_rwlock_unlock(&below->lock);
     return rv;
 }

@@ -53,7 +53,7 @@ static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n,
         size_t part = (size_t)(end_of_run(draft->base, offset, end) - offset);
         rv = draft_base_has(draft->base, offset / REPLICA_CHUNK_SIZE)
                  ? draft_base_read(draft->base, data, part, offset, verified)
-                 : files_read_all(draft->fd, data, part, offset);
+                 : replica_file_read_all(draft->fd, data, part, offset);
         data += part;
         offset += part;
     }
@@ -126,7 +126,7 @@ static int enter(struct replica_draft *draft, uint64_t offset, uint64_t n, uint6
                  : draft_enter(draft, alone);
     if (rv != 0)
         return rv;
-    rv = takes > 0 ? files_space_check_disk(draft->files, takes) : 0;
+    rv = takes > 0 ? store_space_check_disk(&draft->files->store, takes) : 0;
     if (rv != 0)
         draft_leave(draft);
     return rv;
@@ -138,7 +138,7 @@ static int write_over(struct replica_draft *draft, const void *data, size_t n, u
     int rv = draft_base_prepare(draft, offset, n);
     assert(draft->base != NULL); /* its chunks are in the way */
     if (rv == 0)
-        rv = files_write_all(draft->fd, data, n, offset);
+        rv = replica_file_write_all(draft->fd, data, n, offset);
     return rv == 0 ? draft_base_written(draft, offset, n) : rv;
 }
 
@@ -148,7 +148,7 @@ int replica_draft_write(struct replica_draft *draft, const void *data, size_t n,
     if (rv != 0)
         return rv;
     if (draft->base == NULL || !draft_base_touches(draft->base, offset, n)) {
-        rv = files_write_all(draft->fd, data, n, offset);
+        rv = replica_file_write_all(draft->fd, data, n, offset);
         draft_hashes_note_change(draft, offset, n, rv == 0);
         draft_leave(draft);
         return rv;
@@ -183,7 +183,7 @@ static int write_zeros(int fd, uint64_t offset, uint64_t n)
     int rv = zeros == NULL ? REPLICA_E_NOMEM : 0;
     while (n > 0 && rv == 0) {
         size_t part = n < REPLICA_CHUNK_SIZE ? (size_t)n : REPLICA_CHUNK_SIZE;
-        rv = files_write_all(fd, zeros, part, offset);
+        rv = replica_file_write_all(fd, zeros, part, offset);
         offset += part;
         n -= part;
     }
@@ -254,7 +254,7 @@ int replica_draft_set_mtime(struct replica_draft *draft, int64_t mtime_ns)
 /* A content may have been made, by a commit or a put, right before the draft was begun over it. */
 static int sync_content_below(struct replica_draft *draft)
 {
-    struct replica_contents *contents = &draft->files->base;
+    struct replica_contents *contents = &draft->files->store.base;
     struct replica_content_id content;
     return replica_draft_base_content(draft, &content) &&
                    replica_contents_state(contents, &content) == REPLICA_CONTENTS_FILLED

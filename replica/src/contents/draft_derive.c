@@ -101,7 +101,7 @@ int draft_derive_read(struct replica_draft *draft, uint32_t chunk, void *data, s
     pthread_rwlock_rdlock(&draft->lock);
     rv = draft->base != NULL && draft_base_has(draft->base, chunk)
              ? draft_base_read(draft->base, data, n, offset, true)
-             : files_read_all(draft->fd, data, n, offset);
+             : replica_file_read_all(draft->fd, data, n, offset);
     pthread_rwlock_unlock(&draft->lock);
     return rv;
 }
@@ -159,7 +159,7 @@ static int derive(struct deriving *deriving, struct replica_hash *ids, struct re
 int replica_derived_make(struct replica_draft *draft, struct replica_derived_request *request,
                          struct replica_content_id *ret_id)
 {
-    struct deriving deriving = {.draft = draft, .contents = &draft->files->base, .request = request};
+    struct deriving deriving = {.draft = draft, .contents = &draft->files->store.base, .request = request};
     struct replica_hash *ids;
     int64_t mtime_ns;
     int rv;

@@ -20,9 +20,6 @@
 _Static_assert(RECORD_HEAD == 64, "docs/storage-format.md");
 _Static_assert(sizeof(struct replica_hash) == REPLICA_HASH_SIZE, "an array of ids is written as it is");
 
-/* The room of a narrow content that caches only a tail. A content that is being read has more. */
-#define TAIL_ROOM REPLICA_CHUNK_SIZE
-
 /* Guarded by drafts_lock. */
 struct draft_derived {
     struct draft_derived *next;
@@ -121,10 +118,12 @@ void replica_derived_break(struct replica_contents *contents, const struct repli
 bool replica_derived_is_open(struct replica_contents *contents, const struct replica_derived *derived)
 {
     struct files *files = files_of(contents);
+    const struct store_item *item;
     bool is_open;
-    pthread_mutex_lock(&files->lock);
-    is_open = reader_holds(files, &derived->content);
-    pthread_mutex_unlock(&files->lock);
+    pthread_mutex_lock(&files->store.lock);
+    item = store_item_find(&files->store, &derived->content);
+    is_open = item != NULL && item->readers > 0;
+    pthread_mutex_unlock(&files->store.lock);
     return is_open;
 }
 
@@ -150,10 +149,10 @@ static int write_record(int fd, const struct replica_derived *derived, const str
     int rv;
     memcpy(head + VOLUME_AT, derived->volume.bytes, REPLICA_ID_SIZE);
     replica_content_id_encode(&derived->content, head + CONTENT_AT);
-    rv = files_write_all(fd, head, sizeof head, 0);
+    rv = replica_file_write_all(fd, head, sizeof head, 0);
     if (rv == 0)
-        rv = files_write_all(fd, ids, replica_merkle_chunks(derived->content.length) * sizeof *ids,
-                             RECORD_HEAD);
+        rv = replica_file_write_all(fd, ids, replica_merkle_chunks(derived->content.length) * sizeof *ids,
+                                    RECORD_HEAD);
     return rv == 0 && fsync(fd) != 0 ? files_errno() : rv;
 }
 
@@ -193,7 +192,8 @@ static int read_all_ids(int fd, const struct replica_content_id *id, struct repl
     const uint32_t chunks = replica_merkle_chunks(id->length);
     struct replica_hash *ids = malloc(chunks * sizeof *ids);
     struct replica_content_id found;
-    int rv = ids == NULL ? REPLICA_E_NOMEM : files_read_all(fd, ids, chunks * sizeof *ids, RECORD_HEAD);
+    int rv =
+        ids == NULL ? REPLICA_E_NOMEM : replica_file_read_all(fd, ids, chunks * sizeof *ids, RECORD_HEAD);
     if (rv == 0) {
         contents_tree_root(ids, chunks, id->length, &found);
         rv = replica_content_id_equal(&found, id) ? 0 : REPLICA_E_CORRUPT;
@@ -209,7 +209,7 @@ static int read_record(int fd, struct replica_derived *derived)
 {
     uint8_t head[RECORD_HEAD];
     struct replica_hash *ids = NULL;
-    int rv = files_read_all(fd, head, sizeof head, 0);
+    int rv = replica_file_read_all(fd, head, sizeof head, 0);
     if (rv != 0)
         return rv;
     memcpy(derived->volume.bytes, head + VOLUME_AT, REPLICA_ID_SIZE);
@@ -225,7 +225,7 @@ static int read_record(int fd, struct replica_derived *derived)
 /* The draft is set aside at once, because it does not hold the drafts below it until its release. */
 static int load_damaged(struct files *files, struct replica_derived *derived)
 {
-    int rv = replica_draft_files_set_aside(&files->base, derived->draft);
+    int rv = replica_draft_files_set_aside(&files->store.base, derived->draft);
     derived->is_broken = true;
     if (rv == 0)
         rv = insert(files, NULL, derived);
@@ -246,7 +246,7 @@ int draft_derived_load(struct files *files, uint64_t number)
         derived = (struct replica_derived){.content.length = 1, .draft = number, .is_broken = true};
     else if (rv != 0)
         return rv;
-    rv = replica_draft_open(&files->base, number, &draft);
+    rv = replica_draft_open(&files->store.base, number, &draft);
     if (rv != 0)
         return rv == REPLICA_E_CORRUPT || rv == REPLICA_E_NOTFOUND ? load_damaged(files, &derived) : rv;
     if (draft->base == NULL) /* its `.base` record is missing */
@@ -260,8 +260,8 @@ int draft_derived_load(struct files *files, uint64_t number)
 
 static int read_ids(int fd, uint32_t first, uint32_t n, void *data)
 {
-    return files_read_all(fd, data, (size_t)n * REPLICA_HASH_SIZE,
-                          RECORD_HEAD + (uint64_t)first * REPLICA_HASH_SIZE);
+    return replica_file_read_all(fd, data, (size_t)n * REPLICA_HASH_SIZE,
+                                 RECORD_HEAD + (uint64_t)first * REPLICA_HASH_SIZE);
 }
 
 static int read_root(int fd, const struct replica_content_id *id, struct replica_hash *ret_page_ids)
@@ -283,7 +283,7 @@ static int read_chunk(struct files *files, int fd, const struct replica_derived 
     struct replica_draft *draft;
     int rv = read_ids(fd, chunk, 1, &expected);
     if (rv == 0)
-        rv = replica_draft_open(&files->base, derived->draft, &draft);
+        rv = replica_draft_open(&files->store.base, derived->draft, &draft);
     if (rv != 0)
         return rv;
     rv = draft_derive_read(draft, chunk, data, n);
@@ -340,18 +340,12 @@ void replica_derived_retire(struct replica_contents *contents, const struct repl
     free(gone);
 }
 
-void replica_derived_reserve_tail(struct replica_contents *contents, const struct replica_derived *derived)
-{
-    if (replica_contents_begin(contents, &derived->content) == 0 &&
-        replica_contents_narrow(contents, &derived->content, TAIL_ROOM) != 0)
-        (void)replica_contents_remove(contents, &derived->content);
-}
-
+/* Whether no more of a content is cached than its last chunk. */
 static bool is_tail(struct replica_contents *contents, const struct replica_content_id *id)
 {
-    uint64_t room, taken;
-    replica_contents_room(contents, id, &room, &taken);
-    return room == TAIL_ROOM;
+    const struct replica_range rest = {0, replica_merkle_chunks(id->length) - 1};
+    return replica_contents_state(contents, id) == REPLICA_CONTENTS_PARTIAL &&
+           replica_contents_stored(contents, id, rest) == 0;
 }
 
 static int cache_piece(struct files *files, int fd, const struct replica_derived *derived,
@@ -359,7 +353,7 @@ static int cache_piece(struct files *files, int fd, const struct replica_derived
 {
     size_t n;
     const int rv = read_piece(files, fd, derived, piece, buffer, &n);
-    return rv != 0 ? rv : replica_contents_write(&files->base, &derived->content, piece, buffer, n);
+    return rv != 0 ? rv : replica_contents_write(&files->store.base, &derived->content, piece, buffer, n);
 }
 
 /* After an error, the next append fetches what is missing. */
@@ -370,12 +364,15 @@ static void cache_tail(struct files *files, const struct replica_derived *derive
                                        replica_merkle_chunks(derived->content.length) - 1};
     void *buffer = malloc(REPLICA_CHUNK_SIZE);
     int fd = -1, rv = buffer == NULL ? REPLICA_E_NOMEM : open_record(files, derived->draft, &fd);
+    if (rv == 0)
+        rv = replica_contents_begin(&files->store.base, &derived->content);
     if (rv == 0 && pages > 1)
         rv = cache_piece(files, fd, derived, (struct replica_piece){REPLICA_PIECE_ROOT, 0}, buffer);
     for (uint32_t page = 0; rv == 0 && page < pages; page++)
         rv = cache_piece(files, fd, derived, (struct replica_piece){REPLICA_PIECE_PAGE, page}, buffer);
     if (rv == 0)
         (void)cache_piece(files, fd, derived, last, buffer);
+    replica_contents_end(&files->store.base, &derived->content);
     if (fd >= 0)
         close(fd);
     free(buffer);
@@ -384,11 +381,11 @@ static void cache_tail(struct files *files, const struct replica_derived *derive
 /* The tail of the previous version is removed: a log would otherwise leave one behind at each commit. */
 static void follow_commit(struct replica_draft *draft, const struct replica_derived *derived)
 {
-    struct replica_contents *contents = &draft->files->base;
+    struct replica_contents *contents = &draft->files->store.base;
     struct replica_content_id base;
     const bool has_base =
         replica_draft_base_content(draft, &base) && !replica_content_id_equal(&base, &derived->content);
-    if (is_tail(contents, &derived->content))
+    if (replica_contents_state(contents, &derived->content) == REPLICA_CONTENTS_ABSENT)
         cache_tail(draft->files, derived);
     draft_base_follow(draft, &derived->content);
     if (has_base && is_tail(contents, &base))

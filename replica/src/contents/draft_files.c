@@ -148,10 +148,10 @@ static int mark_needed(const struct keeping *keeping, const uint64_t *named, siz
     for (size_t i = keeping->n; i > 0; i--) {
         struct left *below;
         uint64_t number;
-        int rv =
-            !keeping->items[i - 1].needed
-                ? REPLICA_E_NOTFOUND
-                : replica_draft_record_below(&keeping->files->base, keeping->items[i - 1].number, &number);
+        int rv = !keeping->items[i - 1].needed
+                     ? REPLICA_E_NOTFOUND
+                     : replica_draft_record_below(&keeping->files->store.base, keeping->items[i - 1].number,
+                                                  &number);
         if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
             return rv;
         below = rv == 0 && number != 0 ? find_left(keeping, number) : NULL;
@@ -165,7 +165,7 @@ static int mark_needed(const struct keeping *keeping, const uint64_t *named, siz
  * changes, so all of these are set aside before they are removed. */
 static int set_orphans_aside(const struct keeping *keeping)
 {
-    struct replica_contents *contents = &keeping->files->base;
+    struct replica_contents *contents = &keeping->files->store.base;
     bool is_below_damage = false;
     int rv = 0;
     for (size_t i = keeping->n; rv == 0 && i > 0; i--) {
@@ -213,14 +213,14 @@ static int keep_one(void *context, const char *name)
 /* Each file of draft/, and their names. */
 static int each_and_sync(struct files *files, int (*take)(void *context, const char *name), void *context)
 {
-    int rv = files_recover_each(files->draft, take, context);
+    int rv = files->store.disk->ops->list(files->store.disk, "draft", take, context);
     return rv == 0 && fsync(files->draft) != 0 ? files_errno() : rv;
 }
 
 /* What it rests on is held from now on; if it cannot be opened, that stays as it is. */
 static int hold_below(const struct keeping *keeping, const struct left *left)
 {
-    struct replica_contents *contents = &keeping->files->base;
+    struct replica_contents *contents = &keeping->files->store.base;
     struct replica_draft *draft;
     struct left *below;
     uint64_t number;
@@ -247,7 +247,7 @@ static int hold_needed(const struct keeping *keeping)
             rv = hold_below(keeping, &keeping->items[i]);
     for (size_t i = 0; i < keeping->n && rv == 0; i++)
         if (keeping->items[i].needed && !keeping->items[i].stays)
-            rv = replica_draft_files_remove(&keeping->files->base, keeping->items[i].number);
+            rv = replica_draft_files_remove(&keeping->files->store.base, keeping->items[i].number);
     return rv;
 }
 
@@ -256,7 +256,7 @@ int replica_draft_files_keep(struct replica_contents *contents, const uint64_t *
 {
     struct files *files = files_of(contents);
     struct keeping keeping = {.files = files};
-    int rv = files_recover_each(files->draft, add_left, &keeping);
+    int rv = files->store.disk->ops->list(files->store.disk, "draft", add_left, &keeping);
     if (rv == 0 && keeping.n > 0)
         qsort(keeping.items, keeping.n, sizeof *keeping.items, compare_drafts);
     if (rv == 0)
@@ -268,11 +268,11 @@ int replica_draft_files_keep(struct replica_contents *contents, const uint64_t *
     if (rv == 0)
         rv = each_and_sync(files, keep_one, &keeping);
     if (rv == 0) {
-        pthread_mutex_lock(&files->lock);
-        if (files->next_draft < keeping.last)
-            files->next_draft = keeping.last;
-        *ret_last = files->kept_draft = files->next_draft;
-        pthread_mutex_unlock(&files->lock);
+        pthread_mutex_lock(&files->store.lock);
+        if (files->store.totals.last_draft < keeping.last)
+            files->store.totals.last_draft = keeping.last;
+        *ret_last = files->kept_draft = files->store.totals.last_draft;
+        pthread_mutex_unlock(&files->store.lock);
         rv = hold_needed(&keeping);
     }
     free(keeping.items);

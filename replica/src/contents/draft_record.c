@@ -57,7 +57,7 @@ int draft_record_read_synced(const struct draft_base *base, uint8_t **ret_state)
 {
     size_t n = state_size(base);
     uint8_t *state = malloc(n);
-    int rv = state == NULL ? REPLICA_E_NOMEM : files_read_all(base->record, state, n, RECORD_HEAD + n);
+    int rv = state == NULL ? REPLICA_E_NOMEM : replica_file_read_all(base->record, state, n, RECORD_HEAD + n);
     if (rv != 0 || replica_u64_decode(state) == NEVER) {
         free(state);
         state = NULL;
@@ -114,7 +114,7 @@ int draft_record_write(struct replica_draft *draft, const uint8_t *synced)
     draft_record_name(draft->number, "", name);
     draft_record_name(draft->number, ".new", temporary);
     fd = openat(draft->files->draft, temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    rv = fd < 0 ? files_errno() : files_write_all(fd, bytes, size, 0);
+    rv = fd < 0 ? files_errno() : replica_file_write_all(fd, bytes, size, 0);
     if (rv == 0 && durable && fsync(fd) != 0)
         rv = files_errno();
     if (rv == 0 && renameat(draft->files->draft, temporary, draft->files->draft, name) != 0)
@@ -152,7 +152,7 @@ static int read_head(struct files *files, uint64_t number, int *ret_fd, uint8_t 
     fd = openat(files->draft, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
-    rv = files_read_all(fd, head, RECORD_HEAD, 0);
+    rv = replica_file_read_all(fd, head, RECORD_HEAD, 0);
     if (rv == 0 && !is_possible(number, head))
         rv = REPLICA_E_CORRUPT;
     if (rv != 0) {
@@ -187,9 +187,9 @@ int replica_draft_record_revert(struct replica_contents *contents, uint64_t numb
     base.chunks = chunks_in(head);
     state = malloc(state_size(&base));
     rv = state == NULL ? REPLICA_E_NOMEM
-                       : files_read_all(fd, state, state_size(&base), RECORD_HEAD + state_size(&base));
+                       : replica_file_read_all(fd, state, state_size(&base), RECORD_HEAD + state_size(&base));
     if (rv == 0 && replica_u64_decode(state) != NEVER)
-        rv = files_write_all(fd, state, state_size(&base), RECORD_HEAD);
+        rv = replica_file_write_all(fd, state, state_size(&base), RECORD_HEAD);
     free(state);
     close(fd);
     return rv;
@@ -220,8 +220,8 @@ int draft_record_reopen(struct replica_draft *draft)
 int draft_record_load(struct draft_base *base)
 {
     uint8_t *state = malloc(state_size(base));
-    int rv =
-        state == NULL ? REPLICA_E_NOMEM : files_read_all(base->record, state, state_size(base), RECORD_HEAD);
+    int rv = state == NULL ? REPLICA_E_NOMEM
+                           : replica_file_read_all(base->record, state, state_size(base), RECORD_HEAD);
     if (rv == 0) {
         base->keep = replica_u64_decode(state);
         memcpy(base->written, state + 8, state_size(base) - 8);
@@ -240,7 +240,7 @@ int draft_record_note_chunk(struct draft_base *base, uint64_t chunk)
     *byte = (uint8_t)(before | 1u << chunk % 8);
     if (base->record < 0)
         return 0;
-    rv = files_write_all(base->record, byte, 1, RECORD_HEAD + 8 + chunk / 8);
+    rv = replica_file_write_all(base->record, byte, 1, RECORD_HEAD + 8 + chunk / 8);
     if (rv != 0)
         *byte = before;
     return rv;
@@ -251,7 +251,7 @@ int draft_record_note_keep(const struct draft_base *base)
     uint8_t keep[8];
     assert(base->keep <= base->chunks * REPLICA_CHUNK_SIZE);
     replica_u64_encode(base->keep, keep);
-    return base->record < 0 ? 0 : files_write_all(base->record, keep, sizeof keep, RECORD_HEAD);
+    return base->record < 0 ? 0 : replica_file_write_all(base->record, keep, sizeof keep, RECORD_HEAD);
 }
 
 int draft_record_remember(struct replica_draft *draft, struct draft_moment *ret_moment)
@@ -278,8 +278,9 @@ int draft_record_synced(struct replica_draft *draft, const struct draft_moment *
     pthread_rwlock_wrlock(&draft->lock); /* nobody puts another record in its place */
     n = state_size(draft->base);
     rv = draft->base->lowered != moment->lowered ? REPLICA_E_AGAIN
-         : draft->base->record < 0               ? 0
-                                   : files_write_all(draft->base->record, moment->state, n, RECORD_HEAD + n);
+         : draft->base->record < 0
+             ? 0
+             : replica_file_write_all(draft->base->record, moment->state, n, RECORD_HEAD + n);
     if (rv == 0 && draft->base->record >= 0 && fsync(draft->base->record) != 0)
         rv = files_errno();
     pthread_rwlock_unlock(&draft->lock);

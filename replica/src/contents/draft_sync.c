@@ -78,7 +78,7 @@ void draft_sync_start_writeback(struct replica_draft *draft, uint32_t chunk)
     if (pthread_mutex_trylock(&sync->lock) != 0)
         return;
     if (atomic_load(&sync->is_pinned) && !atomic_load(&sync->was_awaited))
-        files_write_behind(draft->fd, chunk * REPLICA_CHUNK_SIZE, REPLICA_CHUNK_SIZE);
+        replica_file_write_back(draft->fd, chunk * REPLICA_CHUNK_SIZE, REPLICA_CHUNK_SIZE);
     pthread_mutex_unlock(&sync->lock);
 }
 

@@ -1,7 +1,7 @@
 /* All bytes of a draft that has only some chunks of its own, in one file.
  *
  * The chunks that it has not written keep their ids, so only the others are hashed. A content leaves the
- * base's bytes where they are, if they are most of it (files_lent.c). Otherwise, and for a descriptor, they
+ * base's bytes where they are, if they are most of it (store_share.c). Otherwise, and for a descriptor, they
  * are copied, or cloned where the file system can. They must not have rotted: so their checksums, which are
  * ten times as fast as hashing, are summed up on the way, and compared with the base's. If they differ, or
  * nothing is known to compare with, each chunk is read as for anybody else, verified, and what is damaged is
@@ -33,7 +33,7 @@ struct whole {
     bool hashed;
     struct replica_hash *ids; /* NULL: not wanted */
     uint8_t *known;           /* a bit for each id that the base gave */
-    uint8_t *borrowed;        /* … and for each chunk that stays where the base has it */
+    uint8_t *shared;          /* … and for each chunk that stays where the base has it */
     int (*progress)(void *context, uint64_t bytes);
     void *context;
 };
@@ -61,7 +61,7 @@ static int share_ids(struct whole *whole, uint32_t page)
     if (!any)
         return 0;
     replica_buffer_init(&ids);
-    rv = replica_contents_read_piece(&whole->draft->files->base, whole->base,
+    rv = replica_contents_read_piece(&whole->draft->files->store.base, whole->base,
                                      (struct replica_piece){REPLICA_PIECE_PAGE, page}, &ids);
     for (uint32_t i = first; rv == 0 && i < first + n; i++)
         if (is_shared(whole, i)) {
@@ -79,7 +79,7 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
     size_t n = replica_merkle_chunk_size(whole->size, chunk);
     bool below = draft_base_has(draft->base, chunk), shared = is_shared(whole, chunk);
     int rv = below ? draft_base_read(draft->base, whole->bytes, n, at, whole->verified)
-                   : files_read_all(draft->fd, whole->bytes, n, at);
+                   : replica_file_read_all(draft->fd, whole->bytes, n, at);
     assert(whole->to >= 0);
     if (rv != 0)
         return rv;
@@ -90,10 +90,10 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
     }
     if (whole->cloned ? shared : replica_is_zero(whole->bytes, n))
         return 0;
-    rv = files_space_check_disk(draft->files, n);
+    rv = store_space_check_disk(&draft->files->store, n);
     if (rv == 0)
-        rv = files_write_all(whole->to, whole->bytes, n, at);
-    files_write_behind(whole->to, at, n);
+        rv = replica_file_write_all(whole->to, whole->bytes, n, at);
+    replica_file_write_back(whole->to, at, n);
     return rv;
 }
 
@@ -150,9 +150,8 @@ static void try_to_clone(struct whole *whole)
 
 static int fill(struct whole *whole)
 {
-    uint64_t checksum = whole->base == NULL
-                            ? 0
-                            : replica_contents_files_index_checksum(&whole->draft->files->base, whole->base);
+    uint64_t checksum =
+        whole->base == NULL ? 0 : replica_contents_checksum(&whole->draft->files->store.base, whole->base);
     int rv;
     whole->verified = !is_worth_summing(whole, checksum);
     if (ftruncate(whole->to, (off_t)whole->size) != 0)
@@ -180,15 +179,6 @@ static int begin_whole(struct whole *whole, struct replica_draft *draft)
     return whole->bytes == NULL ? REPLICA_E_NOMEM : 0;
 }
 
-static int make_file(struct files *files, char ret_name[FILES_NAME_MAX], int *ret_fd)
-{
-    pthread_mutex_lock(&files->lock);
-    files_temporary_name(files, "tmp", ret_name);
-    pthread_mutex_unlock(&files->lock);
-    *ret_fd = openat(files->partial, ret_name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return *ret_fd < 0 ? files_errno() : 0;
-}
-
 /* A content */
 
 static bool is_known(const struct whole *whole, uint32_t chunk)
@@ -205,57 +195,48 @@ static int hash_rest(struct whole *whole)
     return rv;
 }
 
-/* Only what is durable lends its chunks: a base that a commit has just made is made so first. */
-static bool is_lender(const struct whole *whole)
+static bool is_worth_sharing(const struct whole *whole)
 {
-    struct replica_contents *contents = &whole->draft->files->base;
     uint32_t shared = 0;
     if (whole->base == NULL || whole->cloned)
         return false;
     for (uint32_t i = 0; i < whole->chunks; i++)
         shared += is_known(whole, i);
-    if (shared < whole->chunks - whole->chunks / 2)
-        return false;
-    if (replica_contents_state(contents, whole->base) == REPLICA_CONTENTS_FILLED)
-        (void)replica_contents_sync(contents);
-    return replica_contents_state(contents, whole->base) == REPLICA_CONTENTS_COMPLETE;
+    return shared >= whole->chunks - whole->chunks / 2;
 }
 
-/* Only the chunks that the base has not, or in one file too many. */
+/* Copies only the chunks that cannot be shared with the base. */
 static int fill_own(struct whole *whole)
 {
-    const struct files_borrowing borrowing = {.from = whole->base, .n = whole->chunks};
     int rv = ftruncate(whole->to, (off_t)whole->size) != 0 ? files_errno() : 0;
     assert(whole->base != NULL);
-    memcpy(whole->borrowed, whole->known, whole->chunks / 8 + 1);
+    memcpy(whole->shared, whole->known, whole->chunks / 8 + 1);
     if (rv == 0)
-        rv = files_lent_borrow_less(whole->draft->files, &borrowing, whole->borrowed);
+        rv = store_share_plan(&whole->draft->files->store, whole->base, whole->chunks, whole->shared);
     whole->verified = true;
     for (uint32_t i = 0; i < whole->chunks && rv == 0; i++)
-        if (!(whole->borrowed[i / 8] & 1u << i % 8))
+        if (!(whole->shared[i / 8] & 1u << i % 8))
             rv = copy_chunk(whole, i);
     return rv;
 }
 
-/* Errors: REFUSED (borrows: it should have all its bytes), those of the adoption. */
-static int adopt_file(struct whole *whole, const char *name, bool borrows, struct replica_content_id *ret_id)
+/* Errors: REFUSED (shares: the file should have all chunks), those of the adoption. */
+static int adopt_file(struct whole *whole, const char *path, bool shares, struct replica_content_id *ret_id)
 {
-    struct files *files = whole->draft->files;
-    int rv = borrows ? fill_own(whole) : fill(whole);
+    int rv = shares ? fill_own(whole) : fill(whole);
     if (rv == 0)
         rv = hash_rest(whole);
     return rv != 0 ? rv
-                   : files_register(files,
-                                    &(struct files_incoming){.ids = whole->ids,
-                                                             .checksum = whole->checksum + whole->own,
-                                                             .length = whole->size,
-                                                             .directory = files->partial,
-                                                             .name = name,
-                                                             .from = borrows ? whole->base : NULL,
-                                                             .shared = whole->borrowed,
-                                                             .progress = whole->progress,
-                                                             .context = whole->context},
-                                    ret_id);
+                   : store_add(&whole->draft->files->store,
+                               &(struct store_incoming){.ids = whole->ids,
+                                                        .checksum = whole->checksum + whole->own,
+                                                        .length = whole->size,
+                                                        .path = path,
+                                                        .base = shares ? whole->base : NULL,
+                                                        .shared = whole->shared,
+                                                        .progress = whole->progress,
+                                                        .context = whole->context},
+                               ret_id);
 }
 
 static int adopt_packed(const struct whole *whole, struct replica_content_id *ret_id)
@@ -266,33 +247,33 @@ static int adopt_packed(const struct whole *whole, struct replica_content_id *re
     if (rv != 0)
         return rv;
     replica_merkle_chunk(whole->bytes, n, &hash);
-    return files_register(whole->draft->files,
-                          &(struct files_incoming){.ids = &hash, .length = n, .data = whole->bytes}, ret_id);
+    return store_add(&whole->draft->files->store,
+                     &(struct store_incoming){.ids = &hash, .length = n, .data = whole->bytes}, ret_id);
 }
 
 static int adopt_whole(struct whole *whole, struct replica_content_id *ret_id)
 {
     struct files *files = whole->draft->files;
-    char name[FILES_NAME_MAX];
+    char name[STORE_PATH_MAX];
     int rv;
     whole->ids = malloc(whole->chunks * sizeof *whole->ids);
     whole->known = calloc(1, whole->chunks / 8 + 1);
-    whole->borrowed = calloc(1, whole->chunks / 8 + 1);
-    rv = whole->ids == NULL || whole->known == NULL || whole->borrowed == NULL
+    whole->shared = calloc(1, whole->chunks / 8 + 1);
+    rv = whole->ids == NULL || whole->known == NULL || whole->shared == NULL
              ? REPLICA_E_NOMEM
-             : make_file(files, name, &whole->to);
+             : files_make_temporary(files, name, &whole->to);
     if (rv != 0)
         return rv;
     for (uint32_t page = 0; rv == 0 && page < replica_merkle_pages(whole->size); page++)
         rv = share_ids(whole, page);
     if (rv == 0) {
         try_to_clone(whole);
-        rv = is_lender(whole) ? adopt_file(whole, name, true, ret_id) : REPLICA_E_REFUSED;
+        rv = is_worth_sharing(whole) ? adopt_file(whole, name, true, ret_id) : REPLICA_E_REFUSED;
     }
     if (rv == REPLICA_E_REFUSED)
         rv = adopt_file(whole, name, false, ret_id);
     close(whole->to);
-    unlinkat(files->partial, name, 0);
+    unlinkat(files->directory, name, 0);
     return rv;
 }
 
@@ -300,20 +281,24 @@ int draft_whole_adopt(struct replica_draft *draft, int (*progress)(void *context
                       void *context, struct replica_content_id *ret_id)
 {
     struct whole whole = {.to = -1, .progress = progress, .context = context};
+    struct replica_contents_hold *hold = NULL;
     int rv = draft_base_know(draft);
     if (rv != 0)
         return rv;
     pthread_rwlock_rdlock(&draft->lock); /* it stays on its base */
     rv = begin_whole(&whole, draft);
+    if (rv == 0 && whole.base != NULL)
+        rv = replica_contents_hold(&draft->files->store.base, whole.base, REPLICA_RANGE_ALL, &hold);
     if (rv == 0 && whole.size == 0)
-        rv = replica_contents_ingest(&draft->files->base, "", 0, ret_id);
+        rv = replica_contents_ingest(&draft->files->store.base, "", 0, ret_id);
     else if (rv == 0)
         rv = whole.size <= REPLICA_CONTENTS_PACKED_MAX ? adopt_packed(&whole, ret_id)
                                                        : adopt_whole(&whole, ret_id);
+    replica_contents_unhold(&hold);
     pthread_rwlock_unlock(&draft->lock);
     free(whole.ids);
     free(whole.known);
-    free(whole.borrowed);
+    free(whole.shared);
     free(whole.bytes);
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
@@ -332,16 +317,16 @@ static bool is_made_whole(struct replica_draft *draft)
 int replica_draft_make_whole(struct replica_draft *draft)
 {
     struct whole whole = {.to = -1};
-    char name[FILES_NAME_MAX];
+    char name[STORE_PATH_MAX];
     int rv;
     if (draft->base == NULL || is_made_whole(draft))
         return 0;
     pthread_rwlock_rdlock(&draft->lock);
     rv = begin_whole(&whole, draft);
     if (rv == 0)
-        rv = make_file(draft->files, name, &whole.to);
+        rv = files_make_temporary(draft->files, name, &whole.to);
     if (rv == 0) {
-        unlinkat(draft->files->partial, name, 0); /* it goes with its last descriptor */
+        unlinkat(draft->files->directory, name, 0); /* it goes with its last descriptor */
         try_to_clone(&whole);
         rv = fill(&whole);
     }

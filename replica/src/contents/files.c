@@ -1,243 +1,131 @@
-/* Names, bytes on disk, and the table of what is not complete:
- *
- *          files_add               all chunks are here,           sync (files_sync.c):
- *                                  and the log says so            the index has it
- *   absent ─────────► PARTIAL ────────────────────────► FILLED ─────────────────────► complete
- *      ▲                 │ removed, or damaged                      and out of the table
- *      └─────────────────┘
- *
- * The table has each content once, under the store's lock; `open` is always the sum of what its items claim.
- * An item that a thread writes to outside the lock (users) outlives its place in the table, until that thread
- * leaves. */
-#include "contents/files.h"
-
-#include "replica/error.h"
+/* The store of a node: its directories on the file system. */
+#include "contents/draft.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
-
-/* Names */
-
-void files_temporary_name(struct files *files, const char *what, char ret_name[FILES_NAME_MAX])
-{
-    assert(files_is_locked(files));
-    snprintf(ret_name, FILES_NAME_MAX, "%s.%llu", what, (unsigned long long)files->next_temporary++);
-}
-
-void files_name(const struct replica_content_id *id, char ret_name[FILES_NAME_MAX])
-{
-    replica_hex_format(id->root, REPLICA_HASH_SIZE, ret_name);
-    snprintf(ret_name + 64, FILES_NAME_MAX - 64, "-%llu", (unsigned long long)id->length);
-}
-
-bool files_parse_name(const char *name, struct replica_content_id *ret_id)
-{
-    char again[FILES_NAME_MAX];
-    if (strlen(name) < 2 * REPLICA_HASH_SIZE + 2)
-        return false;
-    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++) {
-        unsigned byte;
-        if (sscanf(name + 2 * i, "%2x", &byte) != 1)
-            return false;
-        ret_id->root[i] = (uint8_t)byte;
-    }
-    ret_id->length = strtoull(name + 2 * REPLICA_HASH_SIZE + 1, NULL, 10);
-    files_name(ret_id, again);
-    return strcmp(name, again) == 0;
-}
-
-void files_whole_name(const struct replica_content_id *id, char ret_name[FILES_NAME_MAX])
-{
-    snprintf(ret_name, 4, "%02x/", id->root[0]);
-    char name[FILES_NAME_MAX];
-    files_name(id, name);
-    memcpy(ret_name + 3, name, strlen(name) + 1);
-}
-
-void files_name_of_pack(uint64_t pack, char ret_name[FILES_NAME_MAX])
-{
-    snprintf(ret_name, FILES_NAME_MAX, "%llu.pack", (unsigned long long)pack);
-}
-
-/* Bytes */
 
 int files_errno(void)
 {
     return replica_error_of_errno(errno);
 }
 
-int files_write_all(int fd, const void *data, size_t n, uint64_t offset)
+int files_make_temporary(struct files *files, char ret_path[STORE_PATH_MAX], int *ret_fd)
 {
-    for (size_t done = 0; done < n;) {
-        ssize_t wrote = pwrite(fd, (const uint8_t *)data + done, n - done, (off_t)(offset + done));
-        if (wrote < 0 && errno == EINTR)
-            continue;
-        if (wrote < 0)
-            return files_errno();
-        done += (size_t)wrote;
-    }
-    return 0;
+    store_add_temporary(&files->store, ret_path);
+    *ret_fd = openat(files->directory, ret_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return *ret_fd < 0 ? files_errno() : 0;
 }
 
-void files_write_behind(int fd, uint64_t offset, size_t n)
+uint64_t replica_contents_files_hashed(const struct replica_contents *contents)
 {
-    (void)sync_file_range(fd, (off_t)offset, (off_t)n, SYNC_FILE_RANGE_WRITE);
+    return atomic_load(&files_of(contents)->hashed);
 }
 
-int files_read_all(int fd, void *data, size_t n, uint64_t offset)
+/* Opening and closing */
+
+static void destroy(struct replica_contents *contents)
 {
-    for (size_t done = 0; done < n;) {
-        ssize_t got = pread(fd, (uint8_t *)data + done, n - done, (off_t)(offset + done));
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got < 0)
-            return files_errno();
-        if (got == 0)
-            return REPLICA_E_CORRUPT; /* shorter than it must be */
-        done += (size_t)got;
-    }
-    return 0;
+    struct files *files = files_of(contents);
+    const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
+    draft_derived_close_all(files);
+    draft_close_all(files);
+    store_close(&files->store);
+    for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    files->store.disk->ops->destroy(files->store.disk);
+    pthread_mutex_destroy(&files->drafts_lock);
+    free(files);
 }
 
-/* The table of what is not complete */
-
-/* In the order of ids, so that the next one need not be looked for everywhere. */
-static size_t bucket(const struct replica_content_id *id)
+struct files *files_of(const struct replica_contents *contents)
 {
-    _Static_assert(FILES_TABLE_SIZE == 1 << 12, "a bucket is twelve bits of the root");
-    return (size_t)id->root[0] << 4 | id->root[1] >> 4;
+    assert(contents->ops->destroy == destroy);
+    return (struct files *)contents;
 }
 
-struct files_item *files_find(struct files *files, const struct replica_content_id *id)
+static int open_directory(const struct files *files, const char *name, int *ret_fd)
 {
-    struct files_item *item = files->table[bucket(id)];
-    assert(files_is_locked(files));
-    while (item != NULL && !replica_content_id_equal(&item->tree.id, id))
-        item = item->next;
-    return item;
+    if (mkdirat(files->directory, name, 0700) != 0 && errno != EEXIST)
+        return files_errno();
+    *ret_fd = openat(files->directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return *ret_fd >= 0 ? 0 : files_errno();
 }
 
-int files_add(struct files *files, const struct replica_content_id *id, uint64_t claims,
-              struct files_item **ret_item)
+static int open_directories(struct files *files)
 {
-    struct files_item *item = calloc(1, sizeof *item);
-    int rv = item == NULL ? REPLICA_E_NOMEM : contents_tree_init(&item->tree, id);
-    assert(files_find(files, id) == NULL); /* once, or one of the two is waited for for ever */
+    int rv = open_directory(files, "draft", &files->draft);
+    if (rv == 0)
+        rv = open_directory(files, "quarantine", &files->quarantine);
+    if (rv == 0)
+        rv = open_directory(files, "data", &files->data);
+    return rv != 0 ? rv : open_directory(files, "tmp", &files->temporary);
+}
+
+int replica_contents_files_open(const char *path, const struct replica_contents_options *options,
+                                struct replica_contents **ret_contents)
+{
+    struct files *files = calloc(1, sizeof *files);
+    struct replica_disk *disk;
+    int rv = files == NULL ? REPLICA_E_NOMEM : replica_disk_posix_open(path, &disk);
     if (rv != 0) {
-        free(item);
+        free(files);
         return rv;
     }
-    item->state = REPLICA_CONTENTS_PARTIAL;
-    item->writer = (struct replica_file_writer)REPLICA_FILE_WRITER_INIT;
-    item->packed = id->length <= REPLICA_CONTENTS_PACKED_MAX;
-    item->next = files->table[bucket(id)];
-    files->table[bucket(id)] = item;
-    files->open.count++;
-    files->open_chunks += replica_merkle_chunks(id->length);
-    files_claim(files, item, claims);
-    *ret_item = item;
-    return 0;
-}
-
-void files_claim(struct files *files, struct files_item *item, uint64_t claims)
-{
-    assert(files->open.bytes >= item->claims);
-    assert(files_is_locked(files));
-    files->open.bytes += claims - item->claims;
-    item->claims = claims;
-}
-
-static void free_item(struct files_item *item)
-{
-    free(item->lent);
-    free(item->gone);
-    free(item->held);
-    contents_tree_close(&item->tree);
-    free(item);
-}
-
-void files_drop(struct files *files, struct files_item *item)
-{
-    struct files_item **at = &files->table[bucket(&item->tree.id)];
-    assert(!item->dropped);
-    assert(files_is_locked(files));
-    while (*at != item)
-        at = &(*at)->next;
-    *at = item->next;
-    files->open.count--;
-    files->open_chunks -= replica_merkle_chunks(item->tree.id.length);
-    files_claim(files, item, 0);
-    files_lent_set(files, item, NULL);
-    item->dropped = true;
-    if (item->users == 0)
-        free_item(item);
-}
-
-void files_leave(struct files *files, struct files_item *item)
-{
-    assert(item->users > 0);
-    assert(files_is_locked(files));
-    item->users--;
-    if (item->users == 0 && item->state == REPLICA_CONTENTS_FILLED)
-        pthread_cond_broadcast(&files->left);
-    if (item->dropped && item->users == 0)
-        free_item(item);
-}
-
-static bool is_between(const struct files_item *item, const struct replica_content_id *after,
-                       const struct replica_content_id *before)
-{
-    return (after == NULL || replica_content_id_compare(&item->tree.id, after) > 0) &&
-           (before == NULL || replica_content_id_compare(&item->tree.id, before) < 0);
-}
-
-struct files_item *files_partial_next(struct files *files, const struct replica_content_id *after,
-                                      const struct replica_content_id *before)
-{
-    struct files_item *best = NULL;
-    size_t last = before == NULL ? FILES_TABLE_SIZE - 1 : bucket(before);
-    assert(files_is_locked(files));
-    for (size_t i = after == NULL ? 0 : bucket(after); i <= last && best == NULL; i++)
-        for (struct files_item *item = files->table[i]; item != NULL; item = item->next)
-            if (item->state == REPLICA_CONTENTS_PARTIAL && is_between(item, after, before) &&
-                (best == NULL || replica_content_id_compare(&item->tree.id, &best->tree.id) < 0))
-                best = item;
-    return best;
-}
-
-/* The record comes before the state: whoever sees the content filled may name it in the log, and a killed
- * node must then find it again. Without a record a chunk counts as missing: whoever wants the content asks
- * for it again, and so tries again to write the record. */
-int files_set_filled(struct files *files, struct files_item *item)
-{
-    struct replica_kv_batch batch;
-    int rv;
-    assert(files_is_locked(files));
-    assert(contents_tree_is_filled(&item->tree));
-    replica_kv_batch_init(&batch);
-    files_index_filled_put(&batch, item);
-    rv = replica_kv_write(files->log, &batch);
-    replica_kv_batch_close(&batch);
+    rv = store_init(&files->store, disk, options);
+    files->ops = store_ops;
+    files->ops.is_derived = draft_derived_exists;
+    files->ops.destroy = destroy;
+    files->store.base.ops = &files->ops;
+    files->directory = replica_disk_posix_root(disk);
+    files->draft = files->quarantine = files->data = files->temporary = -1;
+    pthread_mutex_init(&files->drafts_lock, NULL);
     if (rv == 0)
-        files_add_filled(files, item);
-    else {
-        contents_tree_unmark(&item->tree, 0);
-        item->repeats = true;
-    }
+        rv = open_directories(files);
+    if (rv == 0)
+        rv = store_recover(&files->store);
+    if (rv != 0)
+        destroy(&files->store.base);
+    else
+        *ret_contents = &files->store.base;
     return rv;
 }
 
-void files_add_filled(struct files *files, struct files_item *item)
+/* Directories that somebody has removed */
+
+static bool is_in_place(int parent, const char *name, int fd)
 {
-    assert(item->state ==
-           REPLICA_CONTENTS_PARTIAL); /* else it would be in the list twice, which then has no end */
-    item->state = REPLICA_CONTENTS_FILLED;
-    item->filled_next = NULL;
-    *files->filled_end = item;
-    files->filled_end = &item->filled_next;
+    struct stat used, named;
+    if (fstatat(parent, name, &named, 0) != 0)
+        return errno != ENOENT && errno != ENOTDIR;
+    return fstat(fd, &used) != 0 || (used.st_ino == named.st_ino && used.st_dev == named.st_dev);
+}
+
+static bool has_all_data_directories(struct files *files)
+{
+    struct stat status;
+    bool has_all = true;
+    int rv;
+    if (fstat(files->data, &status) != 0 || (status.st_mtim.tv_sec == files->data_changed.tv_sec &&
+                                             status.st_mtim.tv_nsec == files->data_changed.tv_nsec))
+        return true;
+    pthread_mutex_lock(&files->store.lock);
+    rv = store_recover_find_directories(&files->store, false, &has_all);
+    pthread_mutex_unlock(&files->store.lock);
+    if (rv == 0 && has_all)
+        files->data_changed = status.st_mtim;
+    return has_all;
+}
+
+bool replica_contents_files_is_broken(struct replica_contents *contents)
+{
+    struct files *files = files_of(contents);
+    return !is_in_place(files->directory, "data", files->data) ||
+           !is_in_place(files->directory, "tmp", files->temporary) ||
+           !is_in_place(files->directory, "draft", files->draft) ||
+           !is_in_place(files->directory, "quarantine", files->quarantine) ||
+           !has_all_data_directories(files);
 }

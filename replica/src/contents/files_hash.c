@@ -12,10 +12,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
-#include <xxhash.h>
-#ifdef REPLICA_XXHASH_DISPATCH
-#include <xxh_x86dispatch.h> /* the same sums, by the widest registers that this processor has */
-#endif
 
 #define THREADS_MAX 16                  /* Hashing and writing keep up with the one thread that reads. */
 #define THREAD_SIZE ((uint64_t)4 << 20) /* for each thread at least: below, it costs as much as its hashing */
@@ -60,11 +56,6 @@ static bool is_hole(struct part *part, uint64_t at, uint64_t n)
     return part->data >= at + n;
 }
 
-uint64_t replica_chunk_checksum(uint32_t index, const void *data, size_t n)
-{
-    return replica_is_zero(data, n) ? 0 : XXH3_64bits_withSeed(data, n, index);
-}
-
 static bool is_known(const struct replica_file_reading *reading, uint32_t chunk)
 {
     return reading->known != NULL && reading->known[chunk / 8] & 1u << chunk % 8;
@@ -85,7 +76,7 @@ static int read_next(struct part *part)
         size_t n = replica_merkle_chunk_size(reading->length, run->next++);
         part->zero = is_hole(part, offset, n);
         if (!part->zero)
-            rv = files_read_all(reading->fd, part->chunk, n, offset);
+            rv = replica_file_read_all(reading->fd, part->chunk, n, offset);
         if (rv == REPLICA_E_CORRUPT)
             rv = REPLICA_E_BUSY; /* it became shorter */
     }

@@ -17,8 +17,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-int files_ingest_hash(const struct replica_file_reading *reading, struct replica_hash **ret_ids,
-                      uint64_t *ret_checksum)
+static int hash_file(const struct replica_file_reading *reading, struct replica_hash **ret_ids,
+                     uint64_t *ret_checksum)
 {
     struct replica_hash *ids = malloc((replica_merkle_chunks(reading->length) + 1u) * sizeof *ids);
     int rv = ids == NULL ? REPLICA_E_NOMEM : replica_contents_files_hash(reading, ids, ret_checksum);
@@ -63,11 +63,11 @@ static int on_progress(void *context, uint64_t bytes)
 static int write_copy(void *context, uint64_t offset, const uint8_t *bytes, size_t n)
 {
     struct intake *intake = context;
-    int rv = files_space_check_disk(intake->files, n);
+    int rv = store_space_check_disk(&intake->files->store, n);
     if (rv == 0)
         rv = replica_file_write(&intake->writer, intake->to, bytes, n, offset);
     if (rv == 0)
-        files_write_behind(intake->to, offset, n);
+        replica_file_write_back(intake->to, offset, n);
     return rv;
 }
 
@@ -115,7 +115,7 @@ static int hash_source(struct intake *intake, struct replica_hash **ret_ids, uin
     int rv;
     assert(intake->to >= 0 || !intake->cloned);
     intake->readings = 0;
-    rv = files_ingest_hash(&reading, ret_ids, ret_checksum);
+    rv = hash_file(&reading, ret_ids, ret_checksum);
     intake->readings = 1;
     if (rv == 0 && (rv = check_still(intake, *ret_checksum)) != 0)
         free(*ret_ids);
@@ -159,18 +159,13 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
     struct files *files = intake->files;
     uint64_t length = (uint64_t)intake->before.st_size;
     struct replica_hash *ids;
-    char temporary[FILES_NAME_MAX];
+    char temporary[STORE_PATH_MAX];
     uint64_t checksum;
-    int rv;
-    pthread_mutex_lock(&files->lock);
-    rv = files_space_check(files, allocated(intake));
-    files_temporary_name(files, "tmp", temporary);
-    pthread_mutex_unlock(&files->lock);
+    int rv = store_space_check(&files->store, allocated(intake));
+    if (rv == 0)
+        rv = files_make_temporary(files, temporary, &intake->to);
     if (rv != 0)
         return rv;
-    intake->to = openat(files->partial, temporary, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (intake->to < 0)
-        return files_errno();
     rv = begin_copy(intake);
     if (rv == 0)
         rv = hash_source(intake, &ids, &checksum);
@@ -179,29 +174,24 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
         free(ids);
     }
     if (rv == 0) {
-        rv = files_register(files,
-                            &(struct files_incoming){.ids = ids,
-                                                     .checksum = checksum,
-                                                     .length = length,
-                                                     .directory = files->partial,
-                                                     .name = temporary,
-                                                     .progress = on_progress,
-                                                     .context = intake},
-                            ret_id);
+        rv = store_add(&files->store,
+                       &(struct store_incoming){.ids = ids,
+                                                .checksum = checksum,
+                                                .length = length,
+                                                .path = temporary,
+                                                .progress = on_progress,
+                                                .context = intake},
+                       ret_id);
         free(ids);
     }
-    unlinkat(files->partial, temporary, 0);
+    unlinkat(files->directory, temporary, 0);
     return rv;
 }
 
 /* There is no space for a copy: but it may be here already. Errors: NOSPACE (it is not), those of hashing. */
 static int find_held(struct intake *intake, struct replica_content_id *ret_id)
 {
-    const struct files_incoming incoming = {.progress = on_progress, .context = intake};
-    struct files *files = intake->files;
     struct replica_content_id id;
-    struct files_item *item;
-    struct files_place place;
     struct replica_hash *ids;
     uint64_t checksum;
     int rv;
@@ -214,19 +204,10 @@ static int find_held(struct intake *intake, struct replica_content_id *ret_id)
     contents_tree_root(ids, replica_merkle_chunks((uint64_t)intake->before.st_size),
                        (uint64_t)intake->before.st_size, &id);
     free(ids);
-    pthread_mutex_lock(&files->lock);
-    item = files_find(files, &id);
-    if (item == NULL)
-        rv = files_index_get(files, &id, &place);
-    else
-        rv = item->state == REPLICA_CONTENTS_FILLED ? 0 : REPLICA_E_NOTFOUND;
-    pthread_mutex_unlock(&files->lock);
-    if (rv == 0 && item == NULL)
-        rv = files_register_check(files, &incoming, &id, &place);
+    rv = store_add_check(&intake->files->store, &id, on_progress, intake);
     if (rv == 0)
         *ret_id = id;
-    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_ABSENT || rv == REPLICA_E_CORRUPT ? REPLICA_E_NOSPACE
-                                                                                         : rv;
+    return rv == REPLICA_E_ABSENT || rv == REPLICA_E_CORRUPT ? REPLICA_E_NOSPACE : rv;
 }
 
 static int ingest_whole(struct intake *intake, struct replica_content_id *ret_id)
@@ -251,10 +232,9 @@ static int ingest_packed(struct intake *intake, bool is_draft, struct replica_co
     if (on_progress(intake, n) != 0)
         return REPLICA_E_CANCELLED;
     replica_merkle_chunk(bytes, n, &hash);
-    return files_register(
-        intake->files,
-        &(struct files_incoming){.ids = &hash, .length = n, .data = bytes, .takes = is_draft ? 0 : n},
-        ret_id);
+    return store_add(&intake->files->store,
+                     &(struct store_incoming){.ids = &hash, .length = n, .data = bytes, .is_new = !is_draft},
+                     ret_id);
 }
 
 /* Errors: INVALID (no regular file), TOOBIG, IO. */
@@ -276,7 +256,7 @@ static int ingest_source(struct intake *intake, struct replica_content_id *ret_i
     if (pread(intake->from, &byte, 1, 0) < 0 && errno == EBADF)
         return REPLICA_E_DENIED;
     if (intake->before.st_size == 0)
-        return replica_contents_ingest(&intake->files->base, "", 0, ret_id);
+        return replica_contents_ingest(&intake->files->store.base, "", 0, ret_id);
     return intake->before.st_size <= REPLICA_CONTENTS_PACKED_MAX ? ingest_packed(intake, false, ret_id)
                                                                  : ingest_whole(intake, ret_id);
 }
@@ -303,9 +283,9 @@ int replica_contents_files_ingest_fd(struct replica_contents *contents, int fd,
 static int check_capacity(const struct intake *intake)
 {
     int rv;
-    pthread_mutex_lock(&intake->files->lock);
-    rv = files_space_check_capacity(intake->files, allocated(intake));
-    pthread_mutex_unlock(&intake->files->lock);
+    pthread_mutex_lock(&intake->files->store.lock);
+    rv = store_space_check_capacity(&intake->files->store, allocated(intake));
+    pthread_mutex_unlock(&intake->files->store.lock);
     return rv;
 }
 
@@ -331,13 +311,13 @@ static int hash_draft(struct intake *intake, struct replica_draft *draft, struct
 static int adopt(struct intake *intake, struct replica_draft *draft, struct replica_content_id *ret_id)
 {
     struct replica_hash *ids;
-    char name[FILES_NAME_MAX];
+    char name[FILES_NAME_MAX], path[STORE_PATH_MAX];
     uint64_t checksum;
     int rv;
     if (fstat(intake->from, &intake->before) != 0)
         return files_errno();
     if (intake->before.st_size == 0)
-        return replica_contents_ingest(&intake->files->base, "", 0, ret_id);
+        return replica_contents_ingest(&intake->files->store.base, "", 0, ret_id);
     if (intake->before.st_size <= REPLICA_CONTENTS_PACKED_MAX) {
         rv = draft_sync_await_writeback(draft);
         return rv != 0 ? rv : ingest_packed(intake, true, ret_id);
@@ -348,15 +328,16 @@ static int adopt(struct intake *intake, struct replica_draft *draft, struct repl
     if (rv != 0)
         return rv;
     draft_files_name(draft->number, name);
-    rv = files_register(intake->files,
-                        &(struct files_incoming){.ids = ids,
-                                                 .checksum = checksum,
-                                                 .length = (uint64_t)intake->before.st_size,
-                                                 .directory = intake->files->draft,
-                                                 .name = name,
-                                                 .progress = on_progress,
-                                                 .context = intake},
-                        ret_id);
+    snprintf(path, sizeof path, "draft/%s", name);
+    rv = store_add(&intake->files->store,
+                   &(struct store_incoming){.ids = ids,
+                                            .checksum = checksum,
+                                            .length = (uint64_t)intake->before.st_size,
+                                            .path = path,
+                                            .is_exposed = true,
+                                            .progress = on_progress,
+                                            .context = intake},
+                   ret_id);
     free(ids);
     return rv;
 }
@@ -378,67 +359,5 @@ int replica_contents_files_ingest_draft(struct replica_contents *contents, uint6
     if (rv == 0)
         draft_set_became(draft, ret_id);
     replica_draft_close(&draft);
-    return rv;
-}
-
-/* Bytes in memory */
-
-/* Holes stay holes. */
-static int write_chunks(const struct files *files, int fd, const uint8_t *data, size_t n)
-{
-    int rv = ftruncate(fd, (off_t)n) == 0 ? 0 : files_errno();
-    for (size_t at = 0; at < n && rv == 0; at += REPLICA_CHUNK_SIZE) {
-        size_t size = n - at < REPLICA_CHUNK_SIZE ? n - at : REPLICA_CHUNK_SIZE;
-        if (replica_is_zero(data + at, size))
-            continue;
-        rv = files_space_check_disk(files, size);
-        if (rv == 0)
-            rv = files_write_all(fd, data + at, size, at);
-    }
-    return rv;
-}
-
-static int ingest_large(struct files *files, const struct replica_hash *ids, const uint8_t *data, size_t n,
-                        struct replica_content_id *ret_id)
-{
-    char temporary[FILES_NAME_MAX];
-    int fd, rv;
-    pthread_mutex_lock(&files->lock);
-    rv = files_space_check(files, n);
-    files_temporary_name(files, "tmp", temporary);
-    pthread_mutex_unlock(&files->lock);
-    if (rv != 0)
-        return rv;
-    fd = openat(files->partial, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    rv = fd < 0 ? files_errno() : write_chunks(files, fd, data, n);
-    if (fd >= 0 && close(fd) != 0 && rv == 0)
-        rv = files_errno();
-    if (rv == 0)
-        rv = files_register(
-            files,
-            &(struct files_incoming){.ids = ids, .length = n, .directory = files->partial, .name = temporary},
-            ret_id);
-    unlinkat(files->partial, temporary, 0);
-    return rv;
-}
-
-int files_ingest(struct replica_contents *contents, const void *data, size_t n,
-                 struct replica_content_id *ret_id)
-{
-    struct files *files = files_of(contents);
-    uint32_t chunks = replica_merkle_chunks(n);
-    struct replica_hash *ids = malloc(chunks * sizeof *ids);
-    int rv;
-    if (ids == NULL)
-        return REPLICA_E_NOMEM;
-    for (uint32_t i = 0; i < chunks; i++)
-        replica_merkle_chunk((const uint8_t *)data + i * REPLICA_CHUNK_SIZE, replica_merkle_chunk_size(n, i),
-                             &ids[i]);
-    rv = n > REPLICA_CONTENTS_PACKED_MAX
-             ? ingest_large(files, ids, data, n, ret_id)
-             : files_register(files,
-                              &(struct files_incoming){.ids = ids, .length = n, .data = data, .takes = n},
-                              ret_id);
-    free(ids);
     return rv;
 }

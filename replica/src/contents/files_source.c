@@ -130,9 +130,9 @@ int replica_files_source_read_small(int fd, void *data, size_t n)
     uint8_t again[REPLICA_FILE_SMALL_MAX];
     int rv;
     assert(n <= sizeof again);
-    rv = files_read_all(fd, data, n, 0);
+    rv = replica_file_read_all(fd, data, n, 0);
     if (rv == 0)
-        rv = files_read_all(fd, again, n, 0);
+        rv = replica_file_read_all(fd, again, n, 0);
     if (rv == REPLICA_E_CORRUPT || (rv == 0 && memcmp(data, again, n) != 0))
         return REPLICA_E_BUSY;
     return rv != 0 && errno == EBADF ? REPLICA_E_DENIED : rv;

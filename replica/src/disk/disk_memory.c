@@ -99,7 +99,7 @@ static int memory_open(struct replica_disk *disk, const char *path, enum replica
     if (inode == NULL)
         return REPLICA_E_NOTFOUND;
     if (mode != REPLICA_DISK_READ && (inode->is_directory || inode->is_protected))
-        return REPLICA_E_IO;
+        return inode->is_protected ? REPLICA_E_DENIED : REPLICA_E_IO;
     *ret_file = add_handle(m, inode, mode);
     return 0;
 }

@@ -74,15 +74,35 @@ static bool has(struct replica_contents *contents, const struct replica_content_
     return piece.index < file->chunks && bit(file->chunk_bits, piece.index);
 }
 
-/* It is never narrow, so that there is nothing to widen. */
-static int widen(struct replica_contents *contents, const struct replica_content_id *id)
+static void end(struct replica_contents *contents, const struct replica_content_id *id)
 {
     (void)contents;
     (void)id;
+}
+
+/* The store has unlimited space. */
+static int reserve(struct replica_contents *contents, const struct replica_content_id *id, uint64_t bytes,
+                   uint64_t *ret_lacking)
+{
+    (void)contents;
+    (void)id;
+    (void)bytes;
+    *ret_lacking = 0;
     return 0;
 }
 
-static const struct replica_contents_ops OPS = {.state = state, .begin = begin, .widen = widen, .has = has};
+/* Its files have nothing in common. */
+static int share(struct replica_contents *contents, const struct replica_content_id *id,
+                 struct replica_content_id *ret_source)
+{
+    (void)contents;
+    (void)id;
+    (void)ret_source;
+    return 0;
+}
+
+static const struct replica_contents_ops OPS = {
+    .state = state, .begin = begin, .end = end, .reserve = reserve, .share = share, .has = has};
 
 bool store_has_chunk(const struct store_file *file, uint32_t chunk)
 {

@@ -1,10 +1,12 @@
 #include "replica/contents_files_write.h"
 
-#include "contents/files.h"
+#include "replica/error.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <sched.h>
+#include <stdbool.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
@@ -17,6 +19,33 @@
 #define QUEUED_MAX 2
 
 static atomic_uint planned_cpus;
+
+int replica_file_write_all(int fd, const void *data, size_t n, uint64_t offset)
+{
+    for (size_t done = 0; done < n;) {
+        const ssize_t wrote = pwrite(fd, (const uint8_t *)data + done, n - done, (off_t)(offset + done));
+        if (wrote < 0 && errno != EINTR)
+            return replica_error_of_errno(errno);
+        done += wrote < 0 ? 0 : (size_t)wrote;
+    }
+    return 0;
+}
+
+int replica_file_read_all(int fd, void *data, size_t n, uint64_t offset)
+{
+    for (size_t done = 0; done < n;) {
+        const ssize_t got = pread(fd, (uint8_t *)data + done, n - done, (off_t)(offset + done));
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return got == 0 ? REPLICA_E_CORRUPT : replica_error_of_errno(errno);
+        done += got < 0 ? 0 : (size_t)got;
+    }
+    return 0;
+}
+
+void replica_file_write_back(int fd, uint64_t offset, size_t n)
+{
+    (void)sync_file_range(fd, (off_t)offset, (off_t)n, SYNC_FILE_RANGE_WRITE);
+}
 
 void replica_file_set_cpus(unsigned cpus)
 {
@@ -67,7 +96,7 @@ static int write_in_turn(struct replica_file_writer *writer, int fd, const void 
     int rv, error;
     atomic_fetch_add(&writer->queued, 1);
     pthread_mutex_lock(&writer->lock);
-    rv = files_write_all(fd, data, n, offset);
+    rv = replica_file_write_all(fd, data, n, offset);
     error = errno;
     pthread_mutex_unlock(&writer->lock);
     atomic_fetch_sub(&writer->queued, 1);
@@ -81,7 +110,7 @@ int replica_file_write(struct replica_file_writer *writer, int fd, const void *d
 {
     if (atomic_load(&writer->queued) >= QUEUED_MAX && replica_file_cpus() >= SATURATING_CPUS) {
         if (!locks_inode(fd))
-            return files_write_all(fd, data, n, offset);
+            return replica_file_write_all(fd, data, n, offset);
         if (write_mapped(fd, data, n, offset))
             return 0;
     }

@@ -1,0 +1,233 @@
+/* A directory of the local file system as a disk. */
+#include "replica/contents_files_write.h"
+#include "replica/disk.h"
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define WRITERS 61 /* Files that are written at once rarely share one. */
+
+struct posix_disk {
+    struct replica_disk base;
+    int root;
+    struct replica_file_writer writers[WRITERS]; /* by inode */
+};
+
+int replica_disk_posix_root(const struct replica_disk *disk)
+{
+    return ((const struct posix_disk *)disk)->root;
+}
+
+static int check(int result)
+{
+    if (result >= 0)
+        return 0;
+    return errno == ENOENT || errno == ENOTDIR ? REPLICA_E_NOTFOUND
+           : errno == EEXIST                   ? REPLICA_E_EXISTS
+           : errno == ENOTEMPTY                ? REPLICA_E_NOTEMPTY
+                                               : replica_error_of_errno(errno);
+}
+
+/* Files */
+
+static int open_file(struct replica_disk *disk, const char *path, enum replica_disk_mode mode, int *ret_file)
+{
+    static const int flags[] = {[REPLICA_DISK_READ] = O_RDONLY,
+                                [REPLICA_DISK_WRITE] = O_WRONLY,
+                                [REPLICA_DISK_UPDATE] = O_RDWR,
+                                [REPLICA_DISK_CREATE] = O_WRONLY | O_CREAT | O_EXCL};
+    const int fd = openat(replica_disk_posix_root(disk), path, flags[mode] | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return errno == EACCES && (mode == REPLICA_DISK_WRITE || mode == REPLICA_DISK_UPDATE)
+                   ? REPLICA_E_DENIED
+                   : check(fd);
+    *ret_file = fd;
+    return 0;
+}
+
+static void close_file(struct replica_disk *disk, int file)
+{
+    (void)disk;
+    close(file);
+}
+
+static int read_file(struct replica_disk *disk, int file, void *data, size_t n, uint64_t offset)
+{
+    (void)disk;
+    return replica_file_read_all(file, data, n, offset);
+}
+
+static int write_file(struct replica_disk *disk, int file, const void *data, size_t n, uint64_t offset)
+{
+    struct stat status;
+    if (n < REPLICA_CHUNK_SIZE || fstat(file, &status) != 0 || (uint64_t)status.st_size < offset + n)
+        return replica_file_write_all(file, data, n, offset);
+    return replica_file_write(&((struct posix_disk *)disk)->writers[status.st_ino % WRITERS], file, data, n,
+                              offset);
+}
+
+static void write_back(struct replica_disk *disk, int file, uint64_t offset, size_t n)
+{
+    (void)disk;
+    replica_file_write_back(file, offset, n);
+}
+
+static int resize(struct replica_disk *disk, int file, uint64_t size)
+{
+    (void)disk;
+    return check(ftruncate(file, (off_t)size));
+}
+
+static int punch(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    const int result = fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)n);
+    (void)disk;
+    return result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS) ? REPLICA_E_REFUSED : check(result);
+}
+
+static bool has_data(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    const off_t data = lseek(file, (off_t)offset, SEEK_DATA);
+    (void)disk;
+    return data < 0 ? errno != ENXIO : (uint64_t)data < offset + n;
+}
+
+static int sync_file(struct replica_disk *disk, int file)
+{
+    (void)disk;
+    return fsync(file) == 0 ? 0 : replica_error_of_errno(errno);
+}
+
+static void drop_cache(struct replica_disk *disk, int file)
+{
+    (void)disk;
+    (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+}
+
+static int protect(struct replica_disk *disk, int file)
+{
+    (void)disk;
+    return check(fchmod(file, 0444));
+}
+
+static int get_status(struct replica_disk *disk, int file, struct replica_disk_status *ret_status)
+{
+    struct stat status;
+    const int rv = check(fstat(file, &status));
+    (void)disk;
+    if (rv != 0 || !S_ISREG(status.st_mode))
+        return rv != 0 ? rv : REPLICA_E_CORRUPT;
+    *ret_status = (struct replica_disk_status){.size = (uint64_t)status.st_size,
+                                               .inode = (uint64_t)status.st_ino,
+                                               .mtime_ns = (uint64_t)status.st_mtim.tv_sec * 1000000000u +
+                                                           (uint64_t)status.st_mtim.tv_nsec,
+                                               .links = (uint32_t)status.st_nlink};
+    return 0;
+}
+
+/* Names */
+
+static int link_file(struct replica_disk *disk, const char *from, const char *to)
+{
+    return check(linkat(replica_disk_posix_root(disk), from, replica_disk_posix_root(disk), to, 0));
+}
+
+static int remove_name(struct replica_disk *disk, const char *path)
+{
+    const int result = unlinkat(replica_disk_posix_root(disk), path, 0);
+    return check(result != 0 && errno == EISDIR ? unlinkat(replica_disk_posix_root(disk), path, AT_REMOVEDIR)
+                                                : result);
+}
+
+static int make_directory(struct replica_disk *disk, const char *path)
+{
+    return check(mkdirat(replica_disk_posix_root(disk), path, 0700));
+}
+
+static int list(struct replica_disk *disk, const char *path, int (*visit)(void *context, const char *name),
+                void *context)
+{
+    const int fd = openat(replica_disk_posix_root(disk), path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+    const struct dirent *entry;
+    int rv = 0;
+    if (stream == NULL) {
+        rv = check(-1);
+        if (fd >= 0)
+            close(fd);
+        return rv;
+    }
+    for (errno = 0; rv == 0 && (entry = readdir(stream)) != NULL; errno = 0)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            rv = visit(context, entry->d_name);
+    if (rv == 0 && errno != 0)
+        rv = check(-1);
+    closedir(stream);
+    return rv;
+}
+
+/* The disk */
+
+static int get_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
+{
+    struct statvfs status;
+    if (fstatvfs(replica_disk_posix_root(disk), &status) != 0)
+        return replica_error_of_errno(errno);
+    *ret_bytes = (uint64_t)status.f_bavail * status.f_frsize;
+    return 0;
+}
+
+static void destroy(struct replica_disk *disk)
+{
+    close(replica_disk_posix_root(disk));
+    free(disk);
+}
+
+static const struct replica_disk_ops posix_ops = {
+    .open = open_file,
+    .close = close_file,
+    .read = read_file,
+    .write = write_file,
+    .write_back = write_back,
+    .resize = resize,
+    .punch = punch,
+    .has_data = has_data,
+    .sync = sync_file,
+    .drop_cache = drop_cache,
+    .protect = protect,
+    .status = get_status,
+    .link = link_file,
+    .remove = remove_name,
+    .make_directory = make_directory,
+    .list = list,
+    .free_bytes = get_free_bytes,
+    .destroy = destroy,
+};
+
+int replica_disk_posix_open(const char *path, struct replica_disk **ret_disk)
+{
+    struct posix_disk *disk;
+    const int root =
+        mkdir(path, 0700) != 0 && errno != EEXIST ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (root < 0)
+        return replica_error_of_errno(errno);
+    disk = malloc(sizeof *disk);
+    if (disk == NULL) {
+        close(root);
+        return REPLICA_E_NOMEM;
+    }
+    disk->base.ops = &posix_ops;
+    disk->root = root;
+    for (size_t i = 0; i < WRITERS; i++)
+        disk->writers[i] = (struct replica_file_writer)REPLICA_FILE_WRITER_INIT;
+    *ret_disk = &disk->base;
+    return 0;
+}

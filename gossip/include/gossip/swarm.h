@@ -19,6 +19,10 @@
 /* The most chunks that are prefetched for one reader in a cache of that size (0: unlimited). */
 uint32_t gossip_swarm_window_chunks(uint64_t cache_bytes);
 
+/* The swarm uses this range of tokens itself. */
+#define GOSSIP_SWARM_OWN_TOKEN  ((uint64_t)1 << 63)
+#define GOSSIP_SWARM_OWN_TOKENS 4096
+
 struct gossip_swarm_options {
     uint32_t upload_slots; /* single pieces being sent at once, beside runs; 10 */
     uint32_t outstanding;  /* pieces asked of one source at once; 8 (one is 1.96 of the bound, eight 1.06) */
@@ -59,6 +63,9 @@ struct gossip_swarm_directory {
      * the space. Returns 0 if anything was freed. Errors: BUSY (a later attempt may succeed), NOSPACE. NULL: nothing is
      * ever evicted. */
     int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+    /* Whether this node may read the volume and is not one of its voters. Only such volumes go through the cache group. NULL:
+     * none does. */
+    bool (*caches)(void *context, const struct replica_id *volume);
 };
 
 struct gossip_swarm;
@@ -120,10 +127,17 @@ void gossip_swarm_note_evicted(struct gossip_swarm *swarm, const struct replica_
 /* Prefetching adapts to the size of the cache; 0, the default, is unlimited. */
 void gossip_swarm_set_cache_size(struct gossip_swarm *swarm, uint64_t bytes);
 
+struct gossip_swarm_group_status {
+    uint64_t received_bytes; /* from members of this node's cache group */
+    uint64_t relayed_bytes;  /* requested by members, and fetched before they were sent */
+    uint64_t fallbacks;      /* stripes whose owner refused them, timed out or was skipped */
+    uint64_t timeouts;       /* times that a member began to be skipped */
+};
 struct gossip_swarm_status {
     size_t fetches, waiting, stalled;
     size_t uploads;
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
+    struct gossip_swarm_group_status group;
 };
 void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_status *ret_status);
 

@@ -64,6 +64,13 @@ static bool may_read(void *context, const struct replica_id *volume, const struc
     return entry != NULL && gossip_principal_may(principal, entry->name, false);
 }
 
+static bool caches(void *context, const struct replica_id *volume)
+{
+    const struct gossip_peer *peer = context;
+    return may_read(context, volume, &peer->principal) &&
+           !gossip_control_has_seat(peer->control, volume, &peer->self);
+}
+
 static bool belongs(void *context, const struct replica_id *volume, const struct replica_content_id *content)
 {
     struct gossip_peer *peer = context;
@@ -114,7 +121,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .belongs = belongs,
                                                .derives = derives,
                                                .needed = needed,
-                                               .zone = zone_of};
+                                               .zone = zone_of,
+                                               .caches = caches};
     struct gossip_control_options control = options->control;
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,
                                options->join_n, options->seed, &peer->member);

@@ -80,6 +80,7 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
     if (*swarm == NULL)
         return;
     destroy_fetches(*swarm);
+    swarm_relay_close(*swarm);
     swarm_serve_close(*swarm);
     destroy_peers(*swarm);
     swarm_table_close(&(*swarm)->fetches);
@@ -154,6 +155,7 @@ static void wake(const struct gossip_swarm *swarm, struct gossip_update *update)
 int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                       struct gossip_update *update)
 {
+    const size_t answers_n = update->answers_n;
     int rv;
     if (event->time.now_ms > swarm->now_ms)
         swarm->now_ms = event->time.now_ms;
@@ -170,6 +172,7 @@ int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_even
         swarm_source_pump(swarm, update);
     swarm_news_tell_due(swarm, update);
     swarm_fetch_progress_due(swarm, update);
+    swarm_relay_take_answers(swarm, answers_n, update);
     swarm_serve_upload_some(swarm, update);
     swarm_turn_give(swarm, update);
     wake(swarm, update);
@@ -193,6 +196,7 @@ void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_s
         .sent_bytes = swarm->sent_bytes,
         .bad_pieces = swarm->bad_pieces,
         .duplicate_bytes = swarm->duplicate_bytes,
+        .group = swarm->group.status,
     };
     for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
         for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next)

@@ -14,6 +14,7 @@
 
 #include "gossip/swarm.h"
 #include "replica/merkle.h"
+#include "swarm/swarm_group.h"
 #include "swarm/swarm_table.h"
 
 /* Asking. 6–16 connections make no difference to speed, more only cost messages. 256 pieces are a message of
@@ -78,7 +79,8 @@ enum swarm_message {
     SWARM_REFUSE = 5,
     SWARM_CANCEL = 6,
     SWARM_WISH = 7, /* this and the next one only between nodes that both know them: SWARM_FEATURE_TURNS */
-    SWARM_TURN = 8
+    SWARM_TURN = 8,
+    SWARM_WAIT = 9 /* only in answer to a read-through request */
 };
 
 /* Feature bits in CONNECT and MAP. */
@@ -142,6 +144,7 @@ struct swarm_peer {
     uint32_t runs_n;        /* runs of several chunks that are being sent to it; they are never queued */
     uint32_t uploading_n;   /* single pieces that are being sent to it */
     struct swarm_link turn; /* in swarm->turns while queue is not empty */
+    struct swarm_group_peer group;
 };
 
 struct swarm_holder {
@@ -152,20 +155,22 @@ struct swarm_holder {
     uint64_t *bits;   /* PARTIAL: chunks it has; NULL: none */
     uint32_t present; /* … and how many these are */
     uint16_t volume;
-    uint8_t state;    /* enum swarm_holding */
-    uint32_t ids;     /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
-    bool connected;   /* each has told the other what it has */
-    bool opened;      /* this node asked for that */
-    bool connecting;  /* a CONNECT is unanswered */
-    bool rotten;      /* a chunk of its was wrong: that may have been its disk */
-    bool turns;       /* it gives turns: chunks are asked for when it says so */
-    bool fetches;     /* it takes part in fetching the content, too */
-    bool told;        /* … and was told that this node does */
-    bool wished;      /* it knows that this node would take chunks */
-    bool told_urgent; /* it was told that a reader waits */
-    bool answers;     /* the next ASK is the answer to its TURN */
-    bool far;         /* it is in another zone */
-    bool gave_ids;    /* of a page, in this fetch */
+    uint8_t state;      /* enum swarm_holding */
+    uint32_t ids;       /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
+    bool connected;     /* each has told the other what it has */
+    bool opened;        /* this node asked for that */
+    bool connecting;    /* a CONNECT is unanswered */
+    bool rotten;        /* a chunk of its was wrong: that may have been its disk */
+    bool turns;         /* it gives turns: chunks are asked for when it says so */
+    bool fetches;       /* it takes part in fetching the content, too */
+    bool told;          /* … and was told that this node does */
+    bool wished;        /* it knows that this node would take chunks */
+    bool told_urgent;   /* it was told that a reader waits */
+    bool answers;       /* the next ASK is the answer to its TURN */
+    bool far;           /* it is in another zone */
+    bool gave_ids;      /* of a page, in this fetch */
+    bool is_member;     /* it is asked as the owner or the deputy of a stripe (swarm_route.c) */
+    bool reads_through; /* it is the owner, and fetches what it lacks */
     uint64_t zone;
     uint64_t wished_ms;
     uint64_t heard_ms; /* when it last told what it has */
@@ -249,6 +254,7 @@ struct swarm_large {
     /* The chunks in flight to this node, in multiples of those on a slow link. Distances in chunks grow with it. */
     uint32_t scale;
     bool is_read_all_over;   /* a reader reads it out of order, and gets all of it */
+    bool has_reader;         /* a reader has been followed; exact wants are not */
     uint32_t last_read;      /* the chunk that any reader read, or waited for, last */
     uint32_t read_at;        /* the chunk that a reader asked for last */
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
@@ -261,7 +267,8 @@ struct swarm_large {
     struct replica_content_id leader;
     uint32_t *news; /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
-    struct swarm_link telling; /* in swarm->telling */
+    struct swarm_routes *routes; /* NULL: no cache group was used */
+    struct swarm_link telling;   /* in swarm->telling */
     uint64_t told_ms, tell_at_ms;
 };
 
@@ -318,6 +325,7 @@ struct swarm_item {
     bool is_urgent; /* ASK: a reader waits for the content */
     bool answers;   /* ASK: it is the answer to a TURN */
     bool turn;      /* asked for in a turn */
+    bool reads_through; /* ASK: the piece is to be fetched if it is not here */
     int code;
 };
 
@@ -410,6 +418,7 @@ struct gossip_swarm {
     size_t uploading_n, runs_n, queued_n; /* the former two as in swarm_peer */
     uint64_t queued_bytes;
     struct swarm_link ledgers_used;
+    struct swarm_group group;
 
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
     struct swarm_rate receiving, sending;
@@ -493,6 +502,10 @@ struct swarm_holder *swarm_holder_find(const struct swarm_fetch *fetch, const st
 struct swarm_holder *swarm_holder_add(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                       const struct replica_id *store, uint16_t volume,
                                       enum swarm_holding state);
+/* A holder that is not in the fetch's list. NULL: there is no place for its peer, or no memory. */
+struct swarm_holder *swarm_holder_new(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                                      const struct replica_id *store, enum swarm_holding state);
+bool swarm_holder_is_asked(const struct swarm_holder *holder);
 void swarm_holder_free(struct gossip_swarm *swarm, struct swarm_holder *holder);
 /* It must be asked what it has, or told what is here, before anything else. */
 bool swarm_holder_needs_connect(const struct swarm_holder *holder);
@@ -610,6 +623,7 @@ void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
                         const struct replica_content_id *content, struct gossip_update *update);
 void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
                      struct gossip_update *update);
+void swarm_send_wait(struct gossip_swarm *swarm, const struct replica_id *to, struct gossip_update *update);
 void swarm_send_asks(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update);
 void swarm_send_cancels(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update);
 void swarm_send_cancel_later(struct swarm_peer *peer, const struct swarm_request *request);
@@ -773,6 +787,9 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
                          struct gossip_update *update);
 void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal *from,
                       struct swarm_item *items, size_t n, struct gossip_update *update);
+/* A run starts at once, and a single piece is queued. Errors: BUSY. */
+int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
+                           struct gossip_update *update);
 void swarm_serve_cancels(struct gossip_swarm *swarm, const struct replica_id *from,
                          const struct swarm_item *items, size_t n);
 void swarm_serve_forget(struct gossip_swarm *swarm, struct swarm_peer *peer);

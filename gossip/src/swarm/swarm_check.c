@@ -59,7 +59,7 @@ static uint64_t check_fetch(const struct gossip_swarm *swarm, const struct swarm
     assert(fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || fetch->large->reads_until_ms > 0);
     /* Somebody will come back to it: an answer, a turn, or time. */
     if (requests == 0 && swarm_link_alone(&fetch->timer)) {
-        bool queued = false;
+        bool queued = swarm_route_is_queued(fetch);
         for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
             queued = queued || !swarm_link_alone(&holder->ready);
         assert(queued);
@@ -112,16 +112,19 @@ static void check_passing(const struct gossip_swarm *swarm, struct passing passi
 static void check_peer(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
 {
     uint64_t bytes = 0;
-    uint32_t asked = 0, queued = 0;
+    uint32_t asked = 0, queued = 0, through = 0;
     assert(swarm_link_alone(&peer->outgoing));
     for (const struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
         bytes += SWARM_ITEM(link, struct swarm_request, in_peer)->bytes;
+        through += SWARM_ITEM(link, struct swarm_request, in_peer)->holder->reads_through;
         asked++;
     }
     for (const struct swarm_link *link = peer->queue.next; link != &peer->queue; link = link->next)
         queued++;
     assert(bytes == peer->asked_bytes);
     assert(asked == peer->asked);
+    assert(through == peer->group.asked);
+    assert(peer->group.relays_n <= SWARM_PEER_RELAYS_MAX);
     assert(queued == peer->queue_n && queued <= SWARM_QUEUE_MAX);
     assert((asked > 0) == !swarm_link_alone(&peer->active));
     assert((queued > 0) == !swarm_link_alone(&peer->turn));

@@ -36,6 +36,8 @@ static bool is_expired(const struct gossip_swarm *swarm, const struct swarm_peer
 {
     uint64_t deadline = deadline_ms(swarm, peer, request);
     uint64_t since = peer->progress_ms > request->asked_ms ? peer->progress_ms : request->asked_ms;
+    if (request->holder->is_member)
+        return swarm_route_is_expired(swarm, request);
     if (request->lost_ms > 0)
         return swarm->now_ms >= request->lost_ms;
     return swarm->now_ms >= since + deadline ||
@@ -47,7 +49,9 @@ static void expire(struct gossip_swarm *swarm, struct swarm_request *request, st
     struct swarm_holder *holder = request->holder;
     bool silent = holder->peer->progress_ms <= request->asked_ms;
     swarm_peer_request_release(swarm, request, true);
-    if (silent && holder->state != SWARM_BAD)
+    if (holder->is_member)
+        swarm_route_give_up(swarm, holder);
+    else if (silent && holder->state != SWARM_BAD)
         holder->state = SWARM_SILENT;
     swarm_holder_try_next(swarm, holder->fetch, update);
 }
@@ -175,8 +179,9 @@ void swarm_deadline_take_over(struct gossip_swarm *swarm, struct swarm_fetch *fe
     for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
         struct swarm_run run;
-        struct swarm_holder *holder =
-            request->kind == REPLICA_PIECE_CHUNK ? quicker(swarm, fetch, request, &run) : NULL;
+        struct swarm_holder *holder = request->kind == REPLICA_PIECE_CHUNK && !request->holder->is_member
+                                          ? quicker(swarm, fetch, request, &run)
+                                          : NULL;
         if (holder == NULL)
             continue;
         request->holder->peer->window =

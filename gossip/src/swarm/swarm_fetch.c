@@ -60,8 +60,8 @@ bool swarm_fetch_whole(const struct swarm_fetch *fetch)
 bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     return !swarm->lag.slow && !swarm_space_is_transient(swarm, fetch) &&
-           (swarm_fetch_whole(fetch) ||
-            (swarm_reader_is_in_order(swarm, fetch) && swarm->now_ms >= fetch->large->slow_until_ms));
+           (swarm_fetch_whole(fetch) || (swarm_reader_is_in_order(swarm, fetch) && fetch->large->has_reader &&
+                                         swarm->now_ms >= fetch->large->slow_until_ms));
 }
 
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch)
@@ -169,6 +169,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     assert(fetch->requests_n == 0);
     while (!swarm_link_alone(&fetch->waiters))
         swarm_fetch_waiter_free(swarm, SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch));
+    swarm_route_close(swarm, fetch);
     while (fetch->holders != NULL) {
         struct swarm_holder *holder = fetch->holders;
         fetch->holders = holder->next;

@@ -116,7 +116,7 @@ void swarm_holder_free(struct gossip_swarm *swarm, struct swarm_holder *holder)
     free(holder);
 }
 
-static bool is_asked(const struct swarm_holder *holder)
+bool swarm_holder_is_asked(const struct swarm_holder *holder)
 {
     for (const struct swarm_link *link = holder->fetch->requests.next; link != &holder->fetch->requests;
          link = link->next)
@@ -168,7 +168,7 @@ static bool make_place(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bo
         bool idle = holder->state == SWARM_UNKNOWN ? (holder->far == far ? known : !far || far_n < PLACES_FAR)
                                                    : known && has_ceased(swarm, holder);
         if ((will_help(holder) && !idle) || (crowded && holder->far) || holder == fetch->current ||
-            is_asked(holder))
+            swarm_holder_is_asked(holder))
             continue;
         *at = holder->next;
         swarm_holder_free(swarm, holder);
@@ -178,14 +178,11 @@ static bool make_place(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bo
     return false;
 }
 
-static struct swarm_holder *make_holder(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
-                                        const struct replica_id *store, enum swarm_holding state)
+struct swarm_holder *swarm_holder_new(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                                      const struct replica_id *store, enum swarm_holding state)
 {
     struct swarm_holder *holder;
     struct swarm_peer *peer;
-    bool far = swarm_zone_is_far(swarm, store);
-    if (!make_place(swarm, fetch, far, state != SWARM_UNKNOWN))
-        return NULL;
     peer = swarm_peer_take(swarm, store);
     if (peer == NULL)
         return NULL;
@@ -198,7 +195,7 @@ static struct swarm_holder *make_holder(struct gossip_swarm *swarm, struct swarm
     holder->fetch = fetch;
     holder->peer = peer;
     holder->state = (uint8_t)state;
-    holder->far = far;
+    holder->far = swarm_zone_is_far(swarm, store);
     holder->zone = swarm_zone_of(swarm, store);
     swarm_link_init(&holder->ready);
     return holder;
@@ -221,7 +218,8 @@ struct swarm_holder *swarm_holder_add(struct gossip_swarm *swarm, struct swarm_f
 {
     struct swarm_holder *holder = swarm_holder_find(fetch, store);
     if (holder == NULL) {
-        holder = make_holder(swarm, fetch, store, state);
+        if (make_place(swarm, fetch, swarm_zone_is_far(swarm, store), state != SWARM_UNKNOWN))
+            holder = swarm_holder_new(swarm, fetch, store, state);
         if (holder == NULL)
             return NULL;
         holder->volume = volume;
@@ -281,15 +279,18 @@ void swarm_holder_ready(struct gossip_swarm *swarm, struct swarm_holder *holder)
     if (!swarm_holder_usable(swarm, holder) && !swarm_holder_needs_connect(holder))
         return;
     if (swarm_fetch_is_urgent(holder->fetch) || swarm_link_alone(&holder->ready)) {
+        struct swarm_link *queues = holder->reads_through ? holder->peer->group.ready : holder->peer->ready;
         swarm_link_remove(&holder->ready);
-        swarm_link_append(&holder->peer->ready[swarm_fetch_is_urgent(holder->fetch) ? 0 : 1], &holder->ready);
+        swarm_link_append(&queues[swarm_fetch_is_urgent(holder->fetch) ? 0 : 1], &holder->ready);
     }
     swarm_peer_dirty(swarm, holder->peer);
 }
 
 void swarm_holder_ready_all(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    if (fetch->large == NULL && fetch->current != NULL)
+    if (fetch->large != NULL)
+        swarm_route_plan(swarm, fetch);
+    else if (fetch->current != NULL)
         swarm_holder_ready(swarm, fetch->current);
     for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
          holder = holder->next)
@@ -306,6 +307,11 @@ static void add_stores(struct gossip_swarm *swarm, struct swarm_fetch *fetch, co
         if (replica_id_equal(&stores[i], &swarm->self))
             continue;
         holder = swarm_holder_add(swarm, fetch, &stores[i], fetch->volume, SWARM_UNKNOWN);
+        if (holder != NULL && holder->is_member && holder->state == SWARM_LACKS) {
+            /* A voter that has failed as a member of the group is asked again as a voter. */
+            holder->is_member = holder->reads_through = false;
+            holder->state = SWARM_UNKNOWN;
+        }
         if (holder != NULL && holder->state == SWARM_UNKNOWN && !swarm_holder_is_alive(swarm, &stores[i]))
             holder->state = SWARM_SILENT;
     }
@@ -383,6 +389,7 @@ static void start_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
 {
     if (!swarm_link_alone(&fetch->requests))
         return;
+    swarm_route_small(swarm, fetch);
     fetch->current = first_choice(swarm, fetch);
     if (fetch->current == NULL && !fetch->searched) {
         add_directory(swarm, fetch);
@@ -574,6 +581,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
         swarm_fetch_destroy_unwanted(swarm, fetch, update))
         return;
     swarm_zone_tell(swarm, fetch, update);
+    swarm_route_cancel_stale(swarm, fetch);
     if (!asked && is_queued(fetch))
         return;
     if (swarm_reader_is_ahead(swarm, fetch)) {
@@ -584,8 +592,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     }
     if (!asked)
         doubt_wishes(swarm, fetch);
-    if (!asked && !is_connecting(fetch) && !is_wishing(fetch) && !swarm_zone_waits(swarm, fetch) &&
-        !large->lacks_space && !large->follows) {
+    if (!asked && !is_connecting(fetch) && !is_wishing(fetch) && !swarm_route_is_queued(fetch) &&
+        !swarm_zone_waits(swarm, fetch) && !large->lacks_space && !large->follows) {
         if (swarm_arrival_finish_if_filled(swarm, fetch, update))
             return;
         if (++large->dry_rounds > 2) { /* the second look let it ask for everything */

@@ -6,19 +6,21 @@
  *                                                   the answer; stores: others that fetch or have it. Unasked: so
  *                                                   much is left, as others needed the space
  *   HAVE     [content, whole, [chunk…], ids]        what arrived since, to those connected
- *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent]…]
+ *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent, through]…]
  *                                                   bytes, please: over the bulk or the data channel. following: a
  *                                                   byte for each piece, the further chunks of its run. answers: it
- *                                                   answers a TURN. run: as in WISH
+ *                                                   answers a TURN. run: as in WISH. through: the owner in a cache
+ *                                                   group is to fetch what it lacks
  *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it
  *   CANCEL   [[content, piece]…]                    no longer needed
  *   WISH     [volume, content, run, news, urgent]   "I would take runs of this length"; 0: "give me no turns"
  *   TURN     [content, runs, first, usual, run, news]
  *                                                   "ASK now for so many runs of at most this length; best from the
  *                                                   first on": answered by ASK or WISH; usual: ms for each chunk
+ *   WAIT     []                                     the sender is still fetching what it was asked to read through
  *
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
- * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last five fields of an ASK.
+ * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last fields of an ASK.
  * Ids: of so many pages, from the first on, the sender has the ids of all chunks, and gives them to others.
  * A bitmap has chunk i in byte i / 8, bit i % 8, and ends where only zeros follow. */
 #include "swarm/swarm.h"
@@ -284,12 +286,16 @@ static size_t read_asks(struct gossip_swarm *swarm, struct replica_pack_reader *
             read_following(reader, &swarm->items[items - n], n);
             read_news(reader, true, &item.content, &news);
             replica_pack_read_bool(reader, &item.is_urgent);
-            for (size_t j = items - n; j < items; j++)
+            if (fields > 8)
+                replica_pack_read_bool(reader, &item.reads_through);
+            for (size_t j = items - n; j < items; j++) {
                 swarm->items[j].is_urgent = item.is_urgent;
+                swarm->items[j].reads_through = item.reads_through;
+            }
             if (from != NULL && news.n > 0)
                 take_news(swarm, from, &item.content, &news);
         }
-        skip_fields(reader, fields, fields >= 8 ? 8 : 3);
+        skip_fields(reader, fields, fields >= 8 ? 9 : 3);
     }
     return items;
 }
@@ -399,6 +405,16 @@ static int on_turn(struct gossip_swarm *swarm, const struct gossip_principal *fr
     return 0;
 }
 
+static int on_wait(struct gossip_swarm *swarm, const struct gossip_principal *from,
+                   struct replica_pack_reader *reader)
+{
+    skip_fields(reader, begin_fields(reader, 0), 0);
+    if (replica_pack_reader_finish(reader) != 0)
+        return REPLICA_E_MALFORMED;
+    swarm_route_on_wait(swarm, &from->store);
+    return 0;
+}
+
 int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *message,
                   struct gossip_update *update)
 {
@@ -421,6 +437,8 @@ int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *messa
         return on_refuse(swarm, message->from, &reader, update);
     case SWARM_CANCEL:
         return on_cancel(swarm, message->from, &reader);
+    case SWARM_WAIT:
+        return on_wait(swarm, message->from, &reader);
     case SWARM_WISH:
         return swarm->options.turns ? on_wish(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
     case SWARM_TURN:

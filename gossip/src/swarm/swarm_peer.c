@@ -56,6 +56,9 @@ static struct swarm_peer *make_peer(struct gossip_swarm *swarm, const struct rep
     swarm_link_init(&peer->wishes);
     swarm_link_init(&peer->queue);
     swarm_link_init(&peer->turn);
+    swarm_link_init(&peer->group.ready[0]);
+    swarm_link_init(&peer->group.ready[1]);
+    swarm_link_init(&peer->group.relays);
     replica_buffer_init(&peer->cancels);
     return peer;
 }
@@ -160,8 +163,9 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
     request->following = run.following;
     request->missing = swarm_bit_mask(run.following + 1);
     request->turn = turn;
-    request->bytes =
-        turn || run.following > 0 ? 0 : swarm_piece_size(&holder->fetch->content, run.kind, run.index);
+    request->bytes = turn || run.following > 0 || holder->reads_through
+                         ? 0
+                         : swarm_piece_size(&holder->fetch->content, run.kind, run.index);
     request->asked_ms = swarm->now_ms;
     swarm_link_append(&peer->outgoing, &request->in_peer);
     swarm_link_append(&holder->fetch->requests, &request->in_fetch);
@@ -173,6 +177,7 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
         return request;
     peer->asked_bytes += request->bytes;
     swarm->credit_used += request->bytes;
+    swarm_route_count(swarm, request, true);
     set_asked(request, request->missing, true);
     request->far = turn && holder->far;
     request->delivered = swarm->taking[request->far].delivered;
@@ -228,6 +233,7 @@ void swarm_peer_request_release(struct gossip_swarm *swarm, struct swarm_request
     }
     peer->asked_bytes -= request->bytes;
     swarm->credit_used -= request->bytes;
+    swarm_route_count(swarm, request, false);
     set_asked(request, request->missing, false);
     swarm->taking[request->far].n -= request->turn && !request->slow;
     if (cancel && request->sent && !peer->dead)

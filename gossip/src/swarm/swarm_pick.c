@@ -69,7 +69,7 @@ static uint64_t rarest(const struct swarm_holder *source, size_t word, uint64_t 
 static uint64_t offered(const struct swarm_holder *holder, size_t word)
 {
     const struct swarm_large *large = holder->fetch->large;
-    uint64_t chunks = ~(large->have[word] | large->asked[word]);
+    uint64_t chunks = ~(large->have[word] | large->asked[word]) & swarm_route_allowed(holder, word);
     if (holder->state == SWARM_PARTIAL)
         chunks &= holder->bits == NULL ? 0 : holder->bits[word];
     if (word == large->chunks / 64)
@@ -358,6 +358,8 @@ bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_
         *ret_run = (struct swarm_run){REPLICA_PIECE_CHUNK, 0, 0};
         return fetch->current == holder && swarm_link_alone(&fetch->requests);
     }
+    if (holder->is_member)
+        return swarm_route_pick(holder, ret_run) && swarm_space_admits(swarm, fetch, ret_run);
     if (!large->root) {
         *ret_run = (struct swarm_run){REPLICA_PIECE_ROOT, 0, 0};
         return !large->root_asked && has_any(holder);

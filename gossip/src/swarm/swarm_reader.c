@@ -115,6 +115,7 @@ void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
     if (waits)
         watch_for_jumps(swarm, fetch, chunk, in_order);
     large->last_read = chunk;
+    large->has_reader = true;
     if (swarm_reader_is_in_order(swarm, fetch) && (!in_order || (!waits && chunk < large->read_at)))
         return;
     large->read_at = chunk;

@@ -163,6 +163,13 @@ void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, 
     send(swarm, &wish->peer->store, SWARM_TURN, update);
 }
 
+void swarm_send_wait(struct gossip_swarm *swarm, const struct replica_id *to, struct gossip_update *update)
+{
+    replica_buffer_clear(&swarm->payload);
+    replica_pack_array(&swarm->payload, 0);
+    send(swarm, to, SWARM_WAIT, update);
+}
+
 /* The requests of one holder form a group, which shares its volume and content. */
 static size_t group_of(const struct swarm_peer *peer, const struct swarm_link *link, size_t max)
 {
@@ -195,7 +202,7 @@ static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size
     struct swarm_holder *holder = SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer)->holder;
     uint8_t following[SWARM_ASK_MAX];
     assert(n > 0); /* or send_ask would never end */
-    replica_pack_array(&swarm->payload, holder->turns ? 8 : 3);
+    replica_pack_array(&swarm->payload, holder->turns || holder->reads_through ? 9 : 3);
     replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
     replica_pack_content_id(&swarm->payload, &holder->fetch->content);
     replica_pack_array(&swarm->payload, n);
@@ -207,12 +214,13 @@ static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size
         swarm_link_remove(&request->in_peer);
         swarm_link_append(&peer->requests, &request->in_peer);
     }
-    if (!holder->turns)
+    if (!holder->turns && !holder->reads_through)
         return;
     replica_pack_bin(&swarm->payload, following, n);
     replica_pack_bool(&swarm->payload, holder->answers);
     holder->answers = false;
     pack_wish(swarm, holder);
+    replica_pack_bool(&swarm->payload, holder->reads_through);
 }
 
 /* One message of at most SWARM_ASK_MAX pieces: first how many groups it has, then the groups. */

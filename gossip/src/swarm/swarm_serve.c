@@ -157,9 +157,8 @@ static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struc
     gossip_update_upload(update, &upload->peer->store, &upload->content, upload->piece, upload->following);
 }
 
-/* A run starts at once, and a single piece is queued. Errors: BUSY. */
-static int add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
-                      struct gossip_update *update)
+int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
+                           struct gossip_update *update)
 {
     bool far = swarm_zone_is_far(swarm, &peer->store);
     struct swarm_upload *upload;
@@ -216,7 +215,7 @@ static bool has_piece(const struct gossip_swarm *swarm, const struct swarm_item 
                                                            : replica_merkle_chunks(item->content.length));
 }
 
-/* What became of each item: queued, ABSENT (not here, or none of the asker's business) or BUSY. */
+/* What became of each item: queued or being fetched, ABSENT (not here, or none of the asker's business) or BUSY. */
 static void queue_items(struct gossip_swarm *swarm, const struct gossip_principal *from,
                         struct swarm_peer *peer, struct swarm_item *items, size_t n,
                         struct gossip_update *update)
@@ -226,13 +225,18 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
         if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content) ||
             !replica_id_equal(&items[i].volume, &items[i - 1].volume))
             allowed = swarm_serve_is_allowed(swarm, from, &items[i].volume, &items[i].content, update);
-        if (!allowed || !has_piece(swarm, &items[i]))
+        if (!allowed)
             items[i].code = REPLICA_E_ABSENT;
+        else if (!has_piece(swarm, &items[i]))
+            items[i].code = items[i].reads_through && peer != NULL
+                                ? swarm_relay_begin(swarm, peer, &items[i], update)
+                                : REPLICA_E_ABSENT;
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))
             items[i].code = REPLICA_E_BUSY;
         else
-            items[i].code = peer == NULL ? REPLICA_E_BUSY : add_upload(swarm, peer, &items[i], update);
+            items[i].code =
+                peer == NULL ? REPLICA_E_BUSY : swarm_serve_add_upload(swarm, peer, &items[i], update);
     }
 }
 
@@ -279,6 +283,8 @@ void swarm_serve_cancels(struct gossip_swarm *swarm, const struct replica_id *fr
                          const struct swarm_item *items, size_t n)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, from);
+    for (size_t i = 0; i < n && peer != NULL; i++)
+        swarm_relay_cancel(peer, &items[i]);
     for (size_t i = 0; i < n && peer != NULL && peer->queue_n > 0; i++)
         for (struct swarm_link *link = peer->queue.next; link != &peer->queue; link = link->next) {
             struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
@@ -294,6 +300,7 @@ void swarm_serve_cancels(struct gossip_swarm *swarm, const struct replica_id *fr
 void swarm_serve_forget(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     swarm_turn_forget_wishes(swarm, peer);
+    swarm_relay_cancel(peer, NULL);
     while (peer->queue_n > 0) {
         struct swarm_upload *upload = SWARM_ITEM(peer->queue.next, struct swarm_upload, link);
         unqueue(swarm, upload);

@@ -7,31 +7,37 @@
 
 /* Pumping: whoever has a free place asks the next of its ready holders for one piece, and so on. */
 
-static bool credit_is_spent(const struct gossip_swarm *swarm)
+static bool credit_is_spent(const struct gossip_swarm *swarm, bool reads_through)
 {
-    return swarm->credit_used > 0 && swarm->credit_used + REPLICA_CHUNK_SIZE > swarm->options.credit_bytes;
+    const uint64_t used = reads_through ? swarm->group.asked_bytes : swarm->credit_used;
+    return used > 0 && used + REPLICA_CHUNK_SIZE > swarm->options.credit_bytes;
 }
 
 /* Once full of small pieces it is asked again only when a quarter is through: so that they share messages.
  * Chunks are asked one by one, to keep the pipe full. */
-static bool has_place(struct swarm_peer *peer)
+static bool has_place(struct swarm_peer *peer, bool reads_through)
 {
-    uint64_t bytes_max = peer->window * REPLICA_CHUNK_SIZE;
-    uint32_t asked_max = peer->window * SWARM_SMALL_FACTOR;
-    bool fits = peer->asked_bytes < bytes_max && peer->asked < asked_max;
-    if (!fits && peer->asked > peer->window * SWARM_BATCH_FACTOR)
-        peer->full = true;
-    else if (peer->asked_bytes <= bytes_max / 4 * 3 && peer->asked <= asked_max / 4 * 3)
-        peer->full = false;
-    return fits && !peer->full;
+    const uint64_t bytes = reads_through ? peer->group.asked_bytes : peer->asked_bytes,
+                   bytes_max = peer->window * REPLICA_CHUNK_SIZE;
+    const uint32_t asked = reads_through ? peer->group.asked : peer->asked - peer->group.asked,
+                   asked_max = peer->window * SWARM_SMALL_FACTOR;
+    const bool fits = bytes < bytes_max && asked < asked_max;
+    bool *full = reads_through ? &peer->group.is_full : &peer->full;
+    if (!fits && asked > peer->window * SWARM_BATCH_FACTOR)
+        *full = true;
+    else if (bytes <= bytes_max / 4 * 3 && asked <= asked_max / 4 * 3)
+        *full = false;
+    return fits && !*full;
 }
 
-static struct swarm_holder *first_ready(const struct swarm_peer *peer)
+static struct swarm_holder *first_ready(const struct swarm_peer *peer, bool reads_through)
 {
+    const struct swarm_link *queues = reads_through ? peer->group.ready : peer->ready;
     for (size_t i = 0; i < 2; i++)
-        if (!swarm_link_alone(&peer->ready[i]))
-            return SWARM_ITEM(peer->ready[i].next, struct swarm_holder, ready);
-    if ((peer->dead || peer->wished_n < SWARM_WISHES_MAX) && !swarm_link_alone(&peer->waiting))
+        if (!swarm_link_alone(&queues[i]))
+            return SWARM_ITEM(queues[i].next, struct swarm_holder, ready);
+    if (!reads_through && (peer->dead || peer->wished_n < SWARM_WISHES_MAX) &&
+        !swarm_link_alone(&peer->waiting))
         return SWARM_ITEM(peer->waiting.next, struct swarm_holder, ready);
     return NULL;
 }
@@ -98,16 +104,16 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
 }
 
 /* True: it is to be looked at again, as it waits for time or credit and not for an arrival of its own. */
-static bool pump_peer(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t *budget,
+static bool pump_peer(struct gossip_swarm *swarm, struct swarm_peer *peer, bool reads_through, size_t *budget,
                       struct gossip_update *update)
 {
     struct swarm_holder *holder;
-    while ((holder = first_ready(peer)) != NULL) {
+    while ((holder = first_ready(peer, reads_through)) != NULL) {
         if (!peer->dead && swarm->now_ms < peer->paused_until_ms)
             return true;
-        if (!peer->dead && credit_is_spent(swarm))
+        if (!peer->dead && credit_is_spent(swarm, reads_through))
             return true;
-        if (!peer->dead && !has_place(peer))
+        if (!peer->dead && !has_place(peer, reads_through))
             return false;
         if (*budget == 0) {
             update->again = true;
@@ -128,7 +134,8 @@ void swarm_source_pump(struct gossip_swarm *swarm, struct gossip_update *update)
         struct swarm_peer *peer = SWARM_ITEM(swarm->dirty.next, struct swarm_peer, dirty);
         bool again;
         swarm_peer_hold(peer); /* its last holder may end meanwhile */
-        again = pump_peer(swarm, peer, &budget, update);
+        again = pump_peer(swarm, peer, false, &budget, update);
+        again = pump_peer(swarm, peer, true, &budget, update) || again;
         swarm_link_remove(&peer->dirty);
         if (again)
             swarm_link_append(&later, &peer->dirty);
@@ -180,7 +187,11 @@ static void lacks(struct swarm_holder *holder, struct swarm_run run)
 static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                     const struct gossip_swarm_event *event, bool asked, struct gossip_update *update)
 {
-    struct swarm_holder *holder = swarm_holder_find(fetch, &event->source);
+    struct swarm_holder *source = event->piece.kind == REPLICA_PIECE_CHUNK
+                                      ? swarm_route_source(fetch, &event->source, event->piece.index)
+                                      : NULL;
+    struct swarm_holder *holder =
+        source != NULL && source->state == SWARM_WHOLE ? source : swarm_holder_find(fetch, &event->source);
     bool rotten = holder != NULL && !(holder->rotten && asked) && event->piece.kind == REPLICA_PIECE_CHUNK &&
                   event->content.length > REPLICA_LEAF_SIZE;
     struct swarm_link *next;
@@ -188,6 +199,8 @@ static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         gossip_update_blame(update, &event->source, event->code, WRONG_BYTES);
     if (holder == NULL)
         return;
+    if (holder->is_member)
+        swarm_route_give_up(swarm, holder);
     if (rotten) {
         holder->rotten = true;
         lacks(holder, (struct swarm_run){REPLICA_PIECE_CHUNK, event->piece.index, 0});
@@ -251,6 +264,7 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     /* Pieces may go on arriving for seconds after their sender has gone. */
     if (swarm_holder_is_alive(swarm, &event->source))
         swarm_peer_heard(swarm, &event->source);
+    swarm_route_on_piece(swarm, event);
     if (event->code == 0)
         swarm->received_bytes += event->bytes;
     else if (event->code == REPLICA_E_MISMATCH) {
@@ -289,7 +303,9 @@ void swarm_source_on_refused(struct gossip_swarm *swarm, const struct replica_id
     if (request == NULL || item->kind == SWARM_PIECE_CONNECT)
         return;
     holder = request->holder;
-    if (item->code == REPLICA_E_BUSY)
+    if (holder->is_member)
+        swarm_route_on_refused(swarm, request);
+    else if (item->code == REPLICA_E_BUSY)
         holder->peer->paused_until_ms = swarm->now_ms + SWARM_PAUSE_MS;
     else
         lacks(holder, (struct swarm_run){request->kind, request->index, request->following});

@@ -60,13 +60,14 @@ static bool is_read_apart(const struct gossip_swarm *swarm, const struct swarm_f
     return begun;
 }
 
-/* Whether it waits for no others of its zone. */
+/* Whether it waits for no others of its zone. In a cache group, each owner imports its own stripes. */
 static bool is_hurried(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint64_t patience_ms = swarm_turn_patience_ms(swarm, swarm->taking, true);
     if (patience_ms < swarm->options.request_ms_min)
         patience_ms = swarm->options.request_ms_min;
-    return swarm->now_ms >= fetch->progress_ms + patience_ms || is_read_apart(swarm, fetch);
+    return swarm_route_is_active(fetch) || swarm->now_ms >= fetch->progress_ms + patience_ms ||
+           is_read_apart(swarm, fetch);
 }
 
 /* A chunk from a holder that is as slow as this node comes in time, and says nothing. */

@@ -3,6 +3,8 @@
 #include "api/methods.h"
 #include "mount/mount.h"
 
+#include "gossip/group.h"
+
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -212,6 +214,27 @@ static void pack_contents(struct api_call *call, struct replica_buffer *out)
     api_pack_uint(out, "stalled", swarm.stalled);
 }
 
+static void pack_cache_group(struct api_call *call, struct replica_buffer *out)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self;
+    struct gossip_swarm_status swarm;
+    api_pack_key(out, "cache_group");
+    if (gossip_group_size(member) == 0) {
+        replica_pack_nil(out);
+        return;
+    }
+    gossip_member_self(member, &self);
+    gossip_swarm_status(gossip_peer_swarm(api_peer(call)), &swarm);
+    replica_pack_map(out, 6);
+    api_pack_cstr(out, "name", self.group);
+    api_pack_uint(out, "members", gossip_group_size(member));
+    api_pack_uint(out, "capacity", gossip_group_capacity(member));
+    api_pack_uint(out, "received_bytes", swarm.group.received_bytes);
+    api_pack_uint(out, "fallbacks", swarm.group.fallbacks);
+    api_pack_uint(out, "timeouts", swarm.group.timeouts);
+}
+
 static void pack_refusals(struct api_call *call, struct replica_buffer *out)
 {
     struct node_refusal refusals[NODE_REFUSALS_TOLD];
@@ -262,7 +285,7 @@ void api_cluster_status(struct api_call *call)
     gossip_control_status(gossip_peer_control(peer), &control);
     node_get_transport_stats(api_node(call->api), &transport);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 13);
+    replica_pack_map(&reply, 14);
     pack_cluster(call, &reply);
     api_pack_cstr(&reply, "waiting", gossip_control_waiting(gossip_peer_control(peer)));
     api_pack_key(&reply, "leader");
@@ -279,6 +302,7 @@ void api_cluster_status(struct api_call *call)
     pack_refusals(call, &reply);
     pack_unpublished(call, &reply);
     pack_contents(call, &reply);
+    pack_cache_group(call, &reply);
     api_pack_uint(&reply, "sent_bytes", transport.sent_bytes);
     api_pack_uint(&reply, "received_bytes", transport.received_bytes);
     api_call_reply(call, &reply);

@@ -6,6 +6,7 @@
 #include "files/files.h"
 #include "mount/mount.h"
 
+#include "gossip/group.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
 
@@ -209,6 +210,32 @@ static void look_at_members(struct api_call *call, struct doctor *doctor)
         doctor_say(&doctor->report, "version", DOCTOR_WELL, "", REMORA_VERSION ", as all others");
 }
 
+static void look_at_group(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self, record;
+    size_t cursor = 0, far = 0;
+    if (gossip_group_size(member) == 0)
+        return;
+    gossip_member_self(member, &self);
+    while (gossip_member_next(member, &cursor, &record))
+        far += gossip_group_has(member, &record.store) && strcmp(record.zone, self.zone) != 0;
+    if (gossip_group_size(member) == 1)
+        doctor_say(report, "group", DOCTOR_WARNING,
+                   "start the other members with the same --cache-group; `remora cluster members` shows each "
+                   "node's group",
+                   "this node is the only live member of cache group %s", self.group);
+    else if (far > 0)
+        doctor_say(report, "group", DOCTOR_WARNING,
+                   "if traffic between zones is slow or costs money, give each zone its own --cache-group",
+                   "%zu %s of cache group %s %s in another zone, so cached data crosses zones on each read",
+                   far, replica_plural(far, "member", "members"), self.group,
+                   replica_plural(far, "is", "are"));
+    else
+        doctor_say(report, "group", DOCTOR_WELL, "", "cache group %s has %zu live members", self.group,
+                   gossip_group_size(member));
+}
+
 static void look_at_voters(struct api_call *call, struct doctor_report *report)
 {
     const struct node *node = api_node(call->api);
@@ -318,6 +345,7 @@ void api_doctor(struct api_call *call)
     look_at_join(call, &doctor->report);
     look_at_foreigners(call, &doctor->report);
     look_at_members(call, doctor);
+    look_at_group(call, &doctor->report);
     look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);
     look_at_conflicts(call, &doctor->report);

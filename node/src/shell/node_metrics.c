@@ -5,6 +5,7 @@
  * there are few. */
 #include "shell/node_internal.h"
 
+#include "gossip/group.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 #include "replica/vector.h"
@@ -246,6 +247,22 @@ static void write_store(struct replica_buffer *page, struct node *node)
     counter(page, "remora_scrubs_total", "Times that all of them were.", node->scrubs);
 }
 
+static void write_group(struct replica_buffer *page, const struct node *node,
+                        const struct gossip_swarm_group_status *group)
+{
+    gauge(page, "remora_group_members", "Live members of this node's cache group, including this node.",
+          gossip_group_size(gossip_peer_member(node->peer)));
+    counter(page, "remora_group_received_bytes_total", "File data received from members of the cache group.",
+            group->received_bytes);
+    counter(page, "remora_group_relayed_bytes_total",
+            "File data that members requested from this node before it was cached here.",
+            group->relayed_bytes);
+    counter(page, "remora_group_fallbacks_total",
+            "Stripes that were fetched from voters because their owner was not usable.", group->fallbacks);
+    counter(page, "remora_group_timeouts_total",
+            "Times that a member was skipped after a timeout or corrupt data.", group->timeouts);
+}
+
 static void write_transfers(struct replica_buffer *page, const struct node *node)
 {
     struct node_transport_stats transport;
@@ -270,6 +287,7 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
             "Of those received, pieces that were here already.", swarm.duplicate_bytes);
     counter(page, "remora_bad_pieces_total", "Pieces that were not what they were said to be.",
             swarm.bad_pieces);
+    write_group(page, node, &swarm.group);
     counter(page, "remora_transport_received_bytes_total", "From other nodes.", transport.received_bytes);
     counter(page, "remora_transport_sent_bytes_total", "To other nodes.", transport.sent_bytes);
     counter(page, "remora_bulk_received_bytes_total", "Of these, over the bulk channel.",

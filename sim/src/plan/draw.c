@@ -91,6 +91,7 @@ static void draw_settings(struct drawing *drawing, uint64_t seed, const struct p
     int64_t nodes = size->nodes > 0 ? (int64_t)size->nodes : draw(drawing, NODES_MIN_DRAWN, NODES_MAX_DRAWN);
     settings[SETTING_SEED] = (int64_t)seed;
     settings[SETTING_NODES] = nodes;
+    settings[SETTING_GROUP] = seed % 3 == 0;
     settings[SETTING_FOUNDERS] = nodes < 3 || chance(drawing, 4)     ? 1
                                  : nodes >= 5 && chance(drawing, 30) ? 5
                                                                      : 3;

@@ -149,6 +149,8 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
     options->control.replace_ms = REPLACE_MS;
     options->control.give_up_ms = GIVE_UP_MS;
     options->control.changes = settings[SETTING_CHANGES] != 0 ? CHANGES : 0;
+    if (settings[SETTING_GROUP] != 0)
+        options->self.group = "all";
     if (settings[SETTING_LOG] != 0)
         options->replication.log_bytes = (uint64_t)settings[SETTING_LOG];
     if (settings[SETTING_FLOOR] != 0)

@@ -241,6 +241,23 @@ static void print_transfers(const struct replica_pack_reader *map)
     printf("sent %s, received %s\n", sent, received);
 }
 
+static void print_cache_group(const struct replica_pack_reader *map)
+{
+    struct replica_pack_reader group;
+    char name[TEXT], capacity[CLI_SIZE_TEXT], received[CLI_SIZE_TEXT];
+    uint64_t members, fallbacks;
+    if (!cli_result_find(map, "cache_group", &group))
+        return;
+    cli_result_label(&group, "name", name, sizeof name);
+    cli_format_size(cli_result_number(&group, "capacity"), capacity);
+    cli_format_size(cli_result_number(&group, "received_bytes"), received);
+    members = cli_result_number(&group, "members");
+    fallbacks = cli_result_number(&group, "fallbacks");
+    printf("cache group %s: %llu %s, %s of cache; %s received from members, %llu %s to voters\n", name,
+           (unsigned long long)members, replica_plural(members, "member", "members"), capacity, received,
+           (unsigned long long)fallbacks, replica_plural(fallbacks, "fallback", "fallbacks"));
+}
+
 static void print_log(const struct replica_pack_reader *map)
 {
     struct replica_pack_reader members;
@@ -276,6 +293,7 @@ static void print_status(const struct cli_result *result)
     }
     cli_result_warn_more(&map, "volumes");
     print_unpublished(&map);
+    print_cache_group(&map);
     print_transfers(&map);
 }
 

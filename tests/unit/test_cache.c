@@ -82,14 +82,15 @@ static bool evict_one(struct model *model, enum cache_reach reach)
 static void fetch(struct model *model, uint32_t number, bool is_prefetch)
 {
     const struct cache_segment *segment = &model->segments[number];
+    const enum cache_reach reach = cache_prefetch_reach(&model->cache, segment->bytes);
     if (model->is_stored[number])
         return;
     if (model->held + segment->bytes > SIZE) {
         while (model->held + segment->bytes > SIZE)
-            if (!evict_one(model, is_prefetch ? CACHE_REACH_PREFETCH : CACHE_REACH_ALL))
+            if (!evict_one(model, is_prefetch ? reach : CACHE_REACH_ALL))
                 return;
         while (model->held + segment->bytes + SIZE / 64 > SIZE &&
-               evict_one(model, is_prefetch ? CACHE_REACH_PREFETCH : CACHE_REACH_REUSED))
+               evict_one(model, is_prefetch ? reach : CACHE_REACH_REUSED))
             ;
     }
     model->is_stored[number] = true;

@@ -13,7 +13,8 @@
 
 /* Shares of the cache's size, as divisors */
 #define FRESH_SHARE     32
-#define UNREAD_SHARE    16 /* Prefetching may always use this much. */
+#define UNREAD_SHARE    16 /* Unread data beyond this is evicted before reused data. */
+#define PREFETCH_SHARE  24 /* Prefetching may always use this much. */
 #define ONCE_SHARE      16 /* A shorter ONCE list has no space to offer. */
 #define SAME_USE_SHARE  8  /* Other reads of this much may come between the parts of one use. */
 #define FIRST_USE_SHARE 2  /* A hit protects ONCE against new data until this much has been read. */
@@ -185,7 +186,7 @@ static void untrack_coldest(struct cache *cache)
     while (cache->table.lists[ORDER[i]].n == 0)
         i++;
     cache_remove(cache, cache_table_oldest(&cache->table, ORDER[i]));
-    cache->overflows++;
+    cache->overflows += ORDER[i] != CACHE_KEPT; /* A scan for pinned data would be in vain. */
 }
 
 static struct cache_entry *add(struct cache *cache, const struct cache_segment *segment, enum cache_list list)
@@ -221,6 +222,8 @@ void cache_arrive(struct cache *cache, const struct cache_segment *segment, bool
     else
         return;
     entry->is_foreign = is_foreign;
+    if (entry->used == 0 && entry->home != CACHE_REUSED) /* It was adopted before its arrival was reported. */
+        entry->is_unread = true;
     if (entry->is_unread) {
         entry->used = cache->clock;
         entry->touched_s = now_s(cache);
@@ -325,6 +328,12 @@ static struct cache_entry *find_expendable(const struct cache *cache)
     return is_once_protected(cache) ? NULL : once;
 }
 
+enum cache_reach cache_prefetch_reach(const struct cache *cache, uint64_t incoming)
+{
+    return bytes_in(cache, CACHE_UNREAD) + incoming <= cache->size / PREFETCH_SHARE ? CACHE_REACH_REUSED
+                                                                                    : CACHE_REACH_PREFETCH;
+}
+
 struct cache_entry *cache_victim(struct cache *cache, enum cache_reach reach)
 {
     static const struct {
@@ -341,8 +350,6 @@ struct cache_entry *cache_victim(struct cache *cache, enum cache_reach reach)
         return victim;
     if (bytes_in(cache, CACHE_UNREAD) > cache->size / UNREAD_SHARE)
         return reach == CACHE_REACH_ALL ? cache_table_oldest(&cache->table, CACHE_UNREAD) : NULL;
-    if (reach == CACHE_REACH_PREFETCH && bytes_in(cache, CACHE_UNREAD) < cache->size / UNREAD_SHARE / 2)
-        reach = CACHE_REACH_REUSED;
     for (size_t i = 0; i < sizeof ORDER / sizeof ORDER[0] && victim == NULL && ORDER[i].reach <= reach; i++)
         victim = cache_table_oldest(&cache->table, ORDER[i].list);
     return victim;

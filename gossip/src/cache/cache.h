@@ -128,6 +128,8 @@ enum cache_reach {
     CACHE_REACH_REUSED,
     CACHE_REACH_ALL, /* also data that is being read, or is about to be */
 };
+/* The reach of a prefetch. incoming: its bytes, and those of all other data that has not arrived yet. */
+enum cache_reach cache_prefetch_reach(const struct cache *cache, uint64_t incoming);
 /* The entry to evict next; NULL if there is none. The caller removes or parks it. As every pointer to an entry, the
  * result is valid until a segment is added. */
 struct cache_entry *cache_victim(struct cache *cache, enum cache_reach reach);

@@ -52,7 +52,7 @@ static struct cache_ghost *slot_for(const struct cache *cache, uint32_t tag)
     return oldest;
 }
 
-static void grow(struct cache *cache)
+static void grow_ghosts(struct cache *cache)
 {
     const struct cache_ghosts old = cache->ghosts;
     const uint32_t sets = old.sets == 0 ? SETS_MIN : 2 * old.sets;
@@ -77,7 +77,7 @@ void cache_ghost_add(struct cache *cache, const struct cache_entry *entry)
 {
     const uint32_t tag = tag_of(cache, entry);
     if (needs_more_slots(cache, tag))
-        grow(cache);
+        grow_ghosts(cache);
     if (cache->ghosts.sets > 0)
         *slot_for(cache, tag) = (struct cache_ghost){tag, (uint32_t)(entry->used >> CLOCK_SHIFT),
                                                      (uint32_t)(entry->previous >> CLOCK_SHIFT)};

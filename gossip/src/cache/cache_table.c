@@ -85,7 +85,7 @@ static void add_to_bucket(struct cache_table *table, struct cache_entry *entry)
     *bucket = index_of(table, entry);
 }
 
-static bool grow(struct cache_table *table)
+static bool grow_table(struct cache_table *table)
 {
     const uint32_t capacity = table->capacity == 0 ? CAPACITY_MIN : 2 * table->capacity;
     uint32_t *buckets = calloc(capacity, sizeof *buckets);
@@ -111,7 +111,7 @@ struct cache_entry *cache_table_add(struct cache_table *table, const struct cach
     struct cache_entry *entry = entry_at(table, table->free);
     if (entry != NULL)
         table->free = entry->chain;
-    else if (table->end < table->capacity || grow(table))
+    else if (table->end < table->capacity || grow_table(table))
         entry = &table->entries[++table->end];
     else
         return NULL;

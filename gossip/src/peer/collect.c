@@ -55,6 +55,7 @@ static int collect_one(struct gossip_peer *peer, const struct replica_content_id
         return rv;
     if (was_unnamed(collect, content) || REPLICA_MUTANT(COLLECT_AT_ONCE)) {
         rv = replica_contents_remove(peer->contents, content);
+        peer_usage_forget(peer, content, REPLICA_RANGE_ALL);
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv; /* somebody has begun it again */
     }
     if (collect->now_n == COLLECT_UNNAMED_MAX)

@@ -1,84 +1,48 @@
-/* Eviction: ranges of contents that this store only caches are dropped when space is needed.
+/* Eviction: frees space by deleting cached data, in the order that the policy gives (cache/cache.h, usage.c).
  *
- * A content is only cached if nothing references it but versions of volumes that other nodes vote for, and it is not
- * pinned. Contents are visited in the order of their ids. */
+ * Only data that the voters of its volume have is evicted: never pinned or uncommitted data, nor what this node keeps as
+ * a voter (kept.c). The size limit holds even while those voters are offline.
+ *
+ * A victim that cannot be evicted is parked. When the policy has no victim left, a *search* tries the last resorts, a few
+ * entries per call:
+ *
+ *   KEPT (untracked and parked data may have become evictable) ─▸ BUSY ─▸ FORCED ─▸ the caller's answer
+ *
+ * The search ends as soon as anything is freed. */
 #include "peer/peer.h"
 
+#include "gossip/cache.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
 
-#define EVICT_STEP_MS  20   /* between attempts while the store holds too much */
-#define EVICT_REST_MS  1000 /* after an attempt that found nothing */
-#define EVICT_PER_STEP 100  /* contents that are examined in one step */
-#define EVICT_CHUNKS   4
+#define STEP_MS 20   /* between batches while the store exceeds its limit */
+#define REST_MS 1000 /* after a search that found nothing */
 
-static int evict_from(struct gossip_peer *peer, const struct replica_content_id *content, uint64_t wanted,
-                      uint64_t *freed)
-{
-    for (uint32_t first = 0; first < replica_merkle_chunks(content->length) && *freed < wanted;
-         first += EVICT_CHUNKS) {
-        struct replica_evicted evicted;
-        const int rv =
-            replica_contents_evict(peer->contents, content, (struct replica_range){first, EVICT_CHUNKS},
-                                   peer->evict.is_forced, &evicted);
-        peer->evict.may_help = peer->evict.may_help || rv == REPLICA_E_BUSY;
-        if (rv == 0) {
-            gossip_swarm_note_evicted(peer->swarm, content, evicted.range);
-            *freed += evicted.bytes;
-        } else if (rv != REPLICA_E_BUSY && rv != REPLICA_E_ABSENT) {
-            return rv;
-        }
-    }
-    return 0;
-}
+/* Each batch costs a sync of the log, so it frees more than is needed. */
+#define SPARE_SHARE 64
+#define SPARE_MAX   ((uint64_t)64 << 20)
 
-static int examine(struct gossip_peer *peer, const struct replica_content_id *content, uint64_t wanted,
-                   uint64_t *freed)
-{
+/* The work of one batch, in reads of the kv */
+#define COST_MAX   (3 * GOSSIP_STEP_READS_MAX)
+#define COST_KEPT  8
+#define COST_EVICT 4
+
+/* Parked entries that each batch examines again */
+#define BUSY_PER_BATCH 64
+#define KEPT_PER_BATCH 4
+
+/* A store with at most this many contents is searched for every request, and a larger one once per REST_MS. */
+#define SEARCH_ALWAYS_MAX 100
+
+struct batch {
+    struct gossip_peer *peer;
+    struct gossip_update *update;
+    uint64_t freed;
+    uint64_t unsynced; /* bytes of victims that can be evicted after the next sync */
+    size_t cost;
+    /* The last content that was examined. Its segments tend to follow each other. */
+    struct replica_content_id content;
     enum peer_kept kept;
-    const int rv = peer_kept_why(peer, content, &kept);
-    if (rv != 0 || (kept != PEER_CACHED && kept != PEER_KEPT_ALONE))
-        return rv;
-    if (!gossip_swarm_is_wanted_whole(peer->swarm, content))
-        return evict_from(peer, content, wanted, freed);
-    peer->evict.may_help = true;
-    return 0;
-}
-
-int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
-{
-    struct peer_evict *evict = &peer->evict;
-    struct replica_contents_totals totals;
-    uint64_t freed = 0;
-    int rv = 0;
-    if (evict->limit == 0 || peer->failed != 0)
-        return REPLICA_E_NOSPACE;
-    if (!peer_kept_is_known_of_seats(peer))
-        return REPLICA_E_BUSY;
-    replica_contents_totals(peer->contents, &totals);
-    for (size_t i = 0; rv == 0 && i < EVICT_PER_STEP && freed < bytes && evict->looked <= 2 * totals.count;
-         i++) {
-        struct replica_content_id content;
-        evict->is_forced = evict->looked++ > totals.count && !is_prefetch;
-        rv = peer_kept_next(peer, &evict->pass, &content);
-        if (rv == 0)
-            rv = examine(peer, &content, bytes, &freed);
-        if (rv == REPLICA_E_NOTFOUND) {
-            evict->pass.begun = false;
-            rv = 0;
-        }
-        update->reads += 8;
-    }
-    if (rv != 0 || (freed == 0 && evict->looked <= 2 * totals.count))
-        return rv != 0 ? rv : REPLICA_E_BUSY;
-    rv = freed > 0 ? 0 : evict->may_help || totals.reserved > 0 ? REPLICA_E_BUSY : REPLICA_E_NOSPACE;
-    evict->looked = 0;
-    evict->may_help = false;
-    update->sync = update->sync || freed > 0; /* The disk gets its space only after that. */
-    if (rv == REPLICA_E_NOSPACE)
-        peer_collect_soon(peer, update);
-    return rv;
-}
+};
 
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
 {
@@ -86,22 +50,270 @@ void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
         return;
     peer->evict.limit = limit_bytes > 0 ? limit_bytes : 1;
     gossip_swarm_set_cache_size(peer->swarm, peer->evict.limit);
+    cache_resize(&peer->usage.cache, peer->evict.limit);
+}
+
+struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
+{
+    return (struct gossip_cache_status){peer->evict.evictions, peer->evict.evicted_bytes};
+}
+
+void peer_evict_reconsider(struct gossip_peer *peer)
+{
+    struct cache *cache = &peer->usage.cache;
+    struct cache_entry *entry;
+    while ((entry = cache_table_oldest(&cache->table, CACHE_KEPT)) != NULL)
+        cache_unpark(cache, entry);
+    peer->evict.searched_ms = peer->evict.at_ms = 0;
+}
+
+/* One victim */
+
+static int examine(struct batch *batch, const struct replica_content_id *content)
+{
+    bool refers = true;
+    int rv;
+    batch->cost++;
+    if (replica_content_id_equal(&batch->content, content))
+        return 0;
+    batch->cost += COST_KEPT;
+    batch->content = *content;
+    rv = peer_kept_why(batch->peer, content, &batch->kept);
+    if (rv == 0 && batch->kept == PEER_KEPT_IN_USE)
+        rv = peer_kept_refers(batch->peer, NULL, content, &refers);
+    batch->peer->evict.has_garbage = batch->peer->evict.has_garbage || !refers;
+    return rv;
+}
+
+static bool is_evictable(enum peer_kept kept)
+{
+    return kept == PEER_CACHED || kept == PEER_KEPT_ALONE;
+}
+
+static void note_evicted(struct batch *batch, const struct replica_content_id *content,
+                         const struct replica_evicted *evicted)
+{
+    struct gossip_peer *peer = batch->peer;
+    batch->freed += evicted->bytes;
+    peer->evict.evictions++;
+    peer->evict.evicted_bytes += evicted->bytes;
+    gossip_swarm_note_evicted(peer->swarm, content, evicted->range);
+    peer_usage_forget(peer, content, evicted->range);
+}
+
+/* Evicts a segment, or parks it. Either way the entry leaves the head of its list. */
+static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_forced)
+{
+    struct gossip_peer *peer = batch->peer;
+    struct cache *cache = &peer->usage.cache;
+    const struct cache_segment segment = entry->segment;
+    const struct replica_range range = {segment.first, cache_segment_chunks(cache)};
+    struct replica_evicted evicted;
+    int rv = examine(batch, &segment.content);
+    if (rv != 0)
+        return rv;
+    if (batch->kept == PEER_KEPT_BY_SEAT) {
+        cache_remove(cache, entry);
+        return 0;
+    }
+    cache_park(cache, entry, is_evictable(batch->kept) ? CACHE_BUSY : CACHE_KEPT);
+    if (!is_evictable(batch->kept) || gossip_swarm_is_wanted_whole(peer->swarm, &segment.content))
+        return 0;
+    batch->cost += COST_EVICT;
+    rv = replica_contents_evict(peer->contents, &segment.content, range, is_forced, &evicted);
+    if (rv == 0)
+        note_evicted(batch, &segment.content, &evicted);
+    else if (rv == REPLICA_E_ABSENT)
+        cache_remove(cache, entry);
+    else if (rv == REPLICA_E_BUSY &&
+             replica_contents_state(peer->contents, &segment.content) == REPLICA_CONTENTS_FILLED)
+        batch->unsynced += segment.bytes;
+    return rv == REPLICA_E_ABSENT || rv == REPLICA_E_BUSY ? 0 : rv;
+}
+
+/* A batch */
+
+static int rotate_parked(struct batch *batch)
+{
+    struct cache *cache = &batch->peer->usage.cache;
+    struct cache_entry *entry;
+    int rv = 0;
+    for (size_t i = 0; i < BUSY_PER_BATCH && (entry = cache_table_oldest(&cache->table, CACHE_BUSY)) != NULL;
+         i++)
+        cache_unpark(cache, entry);
+    for (size_t i = 0; rv == 0 && i < KEPT_PER_BATCH && i < cache->table.lists[CACHE_KEPT].n; i++) {
+        entry = cache_table_oldest(&cache->table, CACHE_KEPT);
+        rv = examine(batch, &entry->segment.content);
+        if (is_evictable(batch->kept))
+            cache_unpark(cache, entry);
+        else
+            cache_park(cache, entry, CACHE_KEPT);
+    }
+    return rv;
+}
+
+static enum cache_reach smaller(enum cache_reach a, enum cache_reach b)
+{
+    return a < b ? a : b;
+}
+
+/* Untracked data is colder than reused data, so the scan has to find it first. */
+static enum cache_reach reach_of(const struct gossip_peer *peer, uint64_t needed, bool is_prefetch)
+{
+    struct replica_contents_totals totals;
+    uint64_t free_bytes;
+    replica_contents_totals(peer->contents, &totals);
+    free_bytes = peer->evict.limit > totals.bytes ? peer->evict.limit - totals.bytes : 0;
+    return smaller(is_prefetch
+                       ? cache_prefetch_reach(&peer->usage.cache, totals.reserved + free_bytes + needed)
+                       : CACHE_REACH_ALL,
+                   peer->usage.is_scanning ? CACHE_REACH_ONCE : CACHE_REACH_ALL);
+}
+
+/* Returns with *ret_is_exhausted set if the policy has no victim left that the caller may take. */
+static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach most, bool *ret_is_exhausted)
+{
+    struct peer_usage *usage = &batch->peer->usage;
+    const uint64_t share = usage->cache.size / SPARE_SHARE, spare = share < SPARE_MAX ? share : SPARE_MAX;
+    int rv = 0;
+    *ret_is_exhausted = false;
+    while (rv == 0 && batch->freed + batch->unsynced < needed + spare && batch->cost < COST_MAX) {
+        const enum cache_reach wanted =
+            batch->freed + batch->unsynced < needed ? most : smaller(most, CACHE_REACH_REUSED);
+        struct cache_entry *victim = cache_victim(&usage->cache, wanted);
+        if (victim == NULL) {
+            *ret_is_exhausted = !usage->is_scanning;
+            break;
+        }
+        rv = evict_entry(batch, victim, false);
+    }
+    return rv;
+}
+
+static void enter_stage(struct gossip_peer *peer, enum peer_evict_stage stage)
+{
+    peer->evict.stage = stage;
+    peer->evict.left = peer->usage.cache.table.lists[stage == EVICT_STAGE_KEPT ? CACHE_KEPT : CACHE_BUSY].n;
+}
+
+static int begin_search(struct batch *batch)
+{
+    struct gossip_peer *peer = batch->peer;
+    struct replica_contents_totals totals;
+    replica_contents_totals(peer->contents, &totals);
+    if (totals.count > SEARCH_ALWAYS_MAX && peer->evict.searched_ms != 0 &&
+        peer->usage.cache.now_ms < peer->evict.searched_ms + REST_MS) {
+        enter_stage(peer, EVICT_STAGE_BUSY);
+        return 0;
+    }
+    peer->evict.has_garbage = false;
+    batch->content = (struct replica_content_id){0};
+    enter_stage(peer, EVICT_STAGE_KEPT);
+    peer_usage_rescan(peer);
+    return peer_usage_scan(peer, batch->update);
+}
+
+/* Continues the search. It has failed if its stage is NONE afterwards, and nothing was freed. */
+static int search(struct batch *batch, uint64_t needed, bool may_force)
+{
+    struct gossip_peer *peer = batch->peer;
+    struct peer_evict *evict = &peer->evict;
+    int rv = evict->stage == EVICT_STAGE_NONE ? begin_search(batch) : 0;
+    while (rv == 0 && evict->stage != EVICT_STAGE_NONE && batch->freed + batch->unsynced < needed &&
+           batch->cost < COST_MAX && !peer->usage.is_scanning) {
+        struct cache_entry *entry = cache_victim(&peer->usage.cache, CACHE_REACH_ALL);
+        if (entry == NULL && evict->left > 0) {
+            evict->left--;
+            entry = cache_table_oldest(&peer->usage.cache.table,
+                                       evict->stage == EVICT_STAGE_KEPT ? CACHE_KEPT : CACHE_BUSY);
+        }
+        if (entry != NULL)
+            rv = evict_entry(batch, entry, evict->stage == EVICT_STAGE_FORCED && entry->list == CACHE_BUSY);
+        else if (evict->stage == EVICT_STAGE_KEPT) {
+            evict->searched_ms = peer->usage.cache.now_ms;
+            enter_stage(peer, EVICT_STAGE_BUSY);
+        } else if (evict->stage == EVICT_STAGE_BUSY && may_force && batch->freed + batch->unsynced == 0)
+            enter_stage(peer, EVICT_STAGE_FORCED);
+        else
+            evict->stage = EVICT_STAGE_NONE;
+    }
+    return rv;
+}
+
+enum urgency { FOR_PREFETCH, FOR_LIMIT, FOR_CALLER };
+
+/* Returns 0 if something was freed, BUSY if another call may free something, and NOSPACE if nothing can be evicted now. */
+static int evict_batch(struct gossip_peer *peer, uint64_t needed, enum urgency urgency,
+                       struct gossip_update *update)
+{
+    struct batch batch = {.peer = peer, .update = update};
+    bool is_exhausted = false;
+    int rv;
+    if (!peer_kept_is_known_of_seats(peer))
+        return REPLICA_E_BUSY;
+    rv = peer_usage_scan(peer, update);
+    if (rv == 0)
+        rv = rotate_parked(&batch);
+    if (rv == 0)
+        rv = evict_in_order(&batch, needed, reach_of(peer, needed, urgency == FOR_PREFETCH), &is_exhausted);
+    if (rv == 0 && is_exhausted && batch.freed + batch.unsynced == 0 && urgency != FOR_PREFETCH) {
+        rv = search(&batch, needed, urgency == FOR_CALLER);
+        is_exhausted = peer->evict.stage == EVICT_STAGE_NONE;
+    }
+    update->reads += batch.cost;
+    /* The disk gets the freed space back with the next sync. */
+    update->sync = update->sync || batch.freed + batch.unsynced > 0;
+    if (batch.freed > 0)
+        peer->evict.stage = EVICT_STAGE_NONE;
+    if (rv != 0 || batch.freed > 0)
+        return rv;
+    return is_exhausted && batch.unsynced == 0 ? REPLICA_E_NOSPACE : REPLICA_E_BUSY;
+}
+
+/* Whether space will be freed by itself: reads and fetches end. */
+static bool is_worth_waiting(const struct gossip_peer *peer)
+{
+    struct replica_contents_totals totals;
+    replica_contents_totals(peer->contents, &totals);
+    return peer->usage.cache.table.lists[CACHE_BUSY].n > 0 || totals.reserved > 0;
+}
+
+int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
+{
+    int rv;
+    if (peer->evict.limit == 0 || peer->failed != 0)
+        return REPLICA_E_NOSPACE;
+    rv = evict_batch(peer, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
+    if (rv != REPLICA_E_NOSPACE || is_prefetch)
+        return rv;
+    if (is_worth_waiting(peer))
+        return REPLICA_E_BUSY;
+    peer_collect_soon(peer, update);
+    return rv;
+}
+
+/* A writer cannot wait for garbage collection: what looks like garbage may be its own earlier files. */
+int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                         struct gossip_update *update)
+{
+    const int rv = peer_evict_for(peer, bytes, is_prefetch, update);
+    return rv == REPLICA_E_NOSPACE && !is_prefetch && peer->evict.has_garbage && peer->failed == 0
+               ? REPLICA_E_BUSY
+               : rv;
 }
 
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
 {
     struct peer_evict *evict = &peer->evict;
     struct replica_contents_totals totals;
-    int rv;
+    int rv = 0;
     replica_contents_totals(peer->contents, &totals);
     if (evict->limit == 0 || totals.bytes <= evict->limit)
         return 0;
-    if (time.now_ms < evict->at_ms || update->reads >= GOSSIP_STEP_READS_MAX) {
-        gossip_update_wake(update, evict->at_ms);
-        return 0;
+    if (time.now_ms >= evict->at_ms && update->reads < GOSSIP_STEP_READS_MAX) {
+        rv = evict_batch(peer, totals.bytes - evict->limit, FOR_LIMIT, update);
+        evict->at_ms = time.now_ms + (rv == REPLICA_E_NOSPACE ? REST_MS : STEP_MS);
     }
-    rv = peer_evict_for(peer, totals.bytes - evict->limit, false, update);
-    evict->at_ms = time.now_ms + (rv == REPLICA_E_NOSPACE ? EVICT_REST_MS : EVICT_STEP_MS);
     gossip_update_wake(update, evict->at_ms);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
 }

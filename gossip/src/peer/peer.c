@@ -22,7 +22,7 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
-    return peer_evict_for(context, bytes, is_prefetch, update);
+    return peer_evict_for_fetch(context, bytes, is_prefetch, update);
 }
 
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
@@ -165,6 +165,8 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
     gossip_random_init(&peer->random, options->seed, GOSSIP_STREAM_PEER);
     attached_volume_table_init(&peer->table, log, map, contents, &peer->self, &options->secret);
     rv = make_modules(peer, options);
+    if (rv == 0)
+        rv = peer_usage_init(peer, options->contents_limit, options->seed);
     if (rv != 0) {
         gossip_peer_destroy(&peer);
         return rv;
@@ -194,6 +196,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     free((*peer)->readiness);
     free((*peer)->collect.before);
     free((*peer)->collect.now);
+    cache_close(&(*peer)->usage.cache);
     peer_pins_close(*peer);
     replica_buffer_close(&(*peer)->forget.position);
     free(*peer);

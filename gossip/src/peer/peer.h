@@ -2,6 +2,7 @@
 #ifndef GOSSIP_SRC_PEER_H
 #define GOSSIP_SRC_PEER_H
 
+#include "cache/cache.h"
 #include "gossip/group.h"
 #include "gossip/peer.h"
 #include "quorum/quorum.h"
@@ -38,13 +39,30 @@ struct peer_collect {
     size_t before_n, before_capacity, now_n, now_capacity;
 };
 
+/* The stages of a search for last resorts: evict.c. */
+enum peer_evict_stage { EVICT_STAGE_NONE, EVICT_STAGE_KEPT, EVICT_STAGE_BUSY, EVICT_STAGE_FORCED };
+
 /* Eviction of cached data. */
 struct peer_evict {
     uint64_t limit; /* bytes of contents; 0: never evict */
-    uint64_t at_ms;
-    struct peer_pass pass;
-    uint64_t looked; /* contents that were examined since something was freed */
-    bool is_forced, may_help;
+    uint64_t at_ms; /* of the next batch in the background */
+    uint64_t evictions, evicted_bytes;
+    enum peer_evict_stage stage;
+    uint32_t left;        /* entries that this stage has yet to try */
+    bool has_garbage;     /* The last search met a content that nothing references. */
+    uint64_t searched_ms; /* when the stage KEPT last ended; 0: it is due */
+};
+
+/* The eviction policy, and what keeps it up to date. */
+struct peer_usage {
+    struct cache cache;
+    size_t volumes_n, seats_n; /* attached volumes, and how many of them this node votes for */
+    bool are_seats_stale;
+    bool is_scanning;
+    struct peer_pass scan;
+    uint64_t scan_ms;
+    uint64_t untracked_bytes, overflows; /* as they were after the last scan */
+    uint64_t save_ms, saved_promotions;
 };
 
 /* Letting go of all that this store need not hold, for an operator. */
@@ -105,6 +123,7 @@ struct gossip_peer {
     struct peer_collect collect;
     struct peer_release release;
     struct peer_evict evict;
+    struct peer_usage usage;
     struct peer_pins pins;
     struct peer_forget forget;
     struct peer_addresses addresses;
@@ -157,10 +176,43 @@ int peer_collect_is_left(const struct gossip_peer *peer, const struct replica_co
 
 /* Lets go of cached contents while there are too many bytes, a few per step. */
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
-/* As make_space of gossip_swarm_directory. */
+/* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed), NOSPACE, IO,
+ * NOMEM. */
 int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+/* The same as make_space of gossip_swarm_directory. It is also BUSY while garbage waits to be collected. */
+int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                         struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
+/* A pin has ended, so data that was kept may be evictable now. */
+void peer_evict_reconsider(struct gossip_peer *peer);
+
+/* usage.c */
+
+/* Errors: IO, NOMEM. */
+int peer_usage_init(struct gossip_peer *peer, uint64_t limit, uint64_t seed);
+/* Chunks have arrived from a peer. */
+void peer_usage_arrive(struct gossip_peer *peer, const struct replica_content_id *content,
+                       struct replica_range range);
+/* So many bytes were sent to a peer, starting at that chunk. */
+void peer_usage_upload(struct gossip_peer *peer, const struct replica_content_id *content, uint32_t chunk,
+                       uint64_t bytes);
+/* This node has written the content. */
+void peer_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
+                      const struct replica_content_id *content);
+/* The range is to be kept like reused data, whether it is stored yet or not. */
+void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
+                     const struct replica_content_id *content, struct replica_range range);
+/* Chunks of the range were evicted or removed. */
+void peer_usage_forget(struct gossip_peer *peer, const struct replica_content_id *content,
+                       struct replica_range range);
+/* Starts the scan for untracked data from the beginning. */
+void peer_usage_rescan(struct gossip_peer *peer);
+/* Continues the scan by a few contents, if it is running or due. Errors: IO, NOMEM. */
+int peer_usage_scan(struct gossip_peer *peer, struct gossip_update *update);
+/* Saves which data is reused, if that has changed: now, or when it is due. The errors are those of the scan. */
+void peer_usage_save(struct gossip_peer *peer, struct gossip_update *update);
+int peer_usage_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
 
 /* Whether another member of this node's cache group keeps the chunk, so that the copy here is evicted first. */
 static inline bool peer_group_is_foreign(const struct gossip_peer *peer,

@@ -179,6 +179,9 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .token = request->token};
     if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->evict.limit))
         e.count = gossip_swarm_window_chunks(peer->evict.limit);
+    if (request->is_warm)
+        peer_usage_warm(peer, &request->volume, &request->content,
+                        e.count > 0 ? (struct replica_range){e.first, e.count} : REPLICA_RANGE_ALL);
     return gossip_swarm_step(peer->swarm, &e, update);
 }
 
@@ -236,6 +239,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_WITHDRAW:
         return withdraw(peer, event, update);
     case GOSSIP_PEER_OFFER:
+        for (size_t i = 0; i < event->request->offered_n; i++)
+            peer_usage_write(peer, &event->request->volume, &event->request->offered[i]);
         quorum_offer_send(&peer->quorum, &event->request->volume, event->request->offered,
                           event->request->offered_n, event->time, update);
         gossip_update_answer(update, event->request->token, 0, NULL, false);
@@ -252,6 +257,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_PIN:
         return peer_pins_add(peer, event->request, update);
     case GOSSIP_PEER_UNPIN:
+        peer_evict_reconsider(peer);
         return peer_pins_end(peer, event->request, update);
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);

@@ -153,6 +153,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_MEMBER_DEAD:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
+        peer->usage.are_seats_stale = true;
         rv = attach_if_seated(peer, &note->volume, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_VOLUME, event, note, update);
     case GOSSIP_NOTE_BEHIND:
@@ -258,6 +259,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = peer_evict(peer, event->time, update);
     if (rv == 0)
+        rv = peer_usage_continue(peer, event->time.now_ms, update);
+    if (rv == 0)
         rv = peer_forget(peer, event->time, update);
     if (rv == 0)
         rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
@@ -298,7 +301,10 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     bool again = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT &&
                  replica_contents_state(peer->contents, &event->blob.content) < REPLICA_CONTENTS_FILLED &&
                  !replica_contents_is_derived(peer->contents, &event->blob.content);
+    const struct replica_view *view = replica_view_find(peer->views, &event->view);
     bool exceeds = false;
+    if (event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT && view != NULL)
+        peer_usage_write(peer, &replica_view_info(view)->options.volume, &event->blob.content);
     if (event->code == REPLICA_E_NOSPACE) {
         ended.code = peer_evict_for(peer, event->size, false, update);
         exceeds = ended.code == REPLICA_E_NOSPACE && event->may_exceed;
@@ -317,6 +323,9 @@ static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event
 {
     const int rv =
         event->code == REPLICA_E_NOSPACE ? peer_evict_for(peer, REPLICA_CHUNK_SIZE, false, update) : 0;
+    if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
+        peer_usage_arrive(peer, &event->content,
+                          (struct replica_range){event->piece.index, event->following + 1});
     return rv == 0 || rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY
                ? to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update)
                : rv;
@@ -357,6 +366,8 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_PIECE:
         return piece(peer, event, update);
     case GOSSIP_PEER_EVENT_UPLOADED:
+        if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
+            peer_usage_upload(peer, &event->content, event->piece.index, event->bytes);
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UPLOADED, event, NULL, update);
     case GOSSIP_PEER_EVENT_RESOLVED:
         return to_member(peer, GOSSIP_MEMBER_EVENT_JOIN, event, update);
@@ -369,6 +380,7 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);
     case GOSSIP_PEER_EVENT_LEAVE:
+        peer_usage_save(peer, update);
         return to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
     case GOSSIP_PEER_EVENT_FAILED:
         return fail(peer, event, update);
@@ -393,6 +405,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
 {
     int rv = 0;
     assert(update->notes_n == 0);
+    cache_set_time(&peer->usage.cache, event->time.now_ms);
     if (peer->failed == 0 || peer_failed_takes(peer, event, update))
         rv = route(peer, event, update);
     if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)

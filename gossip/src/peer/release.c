@@ -59,8 +59,10 @@ static int release_one(struct gossip_peer *peer, const struct replica_content_id
     const uint64_t bytes = space_of(peer, content);
     enum peer_kept kept;
     int rv = find_why(peer, content, &kept);
-    if (rv == 0 && kept == PEER_CACHED && !dry_run)
+    if (rv == 0 && kept == PEER_CACHED && !dry_run) {
         rv = replica_contents_remove(peer->contents, content);
+        peer_usage_forget(peer, content, REPLICA_RANGE_ALL);
+    }
     if (rv == REPLICA_E_ABSENT) /* it has gone */
         return 0;
     if (rv == REPLICA_E_BUSY) /* a reader has it */

@@ -1,6 +1,8 @@
 /* The node, its cluster, and how both are doing. */
 #include "api/api_internal.h"
 #include "api/methods.h"
+#include "files/files.h"
+#include "gossip/cache.h"
 #include "mount/mount.h"
 
 #include "gossip/group.h"
@@ -235,6 +237,20 @@ static void pack_cache_group(struct api_call *call, struct replica_buffer *out)
     api_pack_uint(out, "timeouts", swarm.group.timeouts);
 }
 
+static void pack_cache(struct api_call *call, struct replica_buffer *out)
+{
+    const struct node_files_reads reads = node_files_count_reads(node_get_files(api_node(call->api)));
+    const struct gossip_cache_status status = gossip_cache_status(api_peer(call));
+    api_pack_key(out, "cache");
+    replica_pack_map(out, 6);
+    api_pack_uint(out, "hits", reads.hits);
+    api_pack_uint(out, "hit_bytes", reads.hit_bytes);
+    api_pack_uint(out, "misses", reads.misses);
+    api_pack_uint(out, "miss_bytes", reads.miss_bytes);
+    api_pack_uint(out, "evictions", status.evictions);
+    api_pack_uint(out, "evicted_bytes", status.evicted_bytes);
+}
+
 static void pack_refusals(struct api_call *call, struct replica_buffer *out)
 {
     struct node_refusal refusals[NODE_REFUSALS_TOLD];
@@ -285,7 +301,7 @@ void api_cluster_status(struct api_call *call)
     gossip_control_status(gossip_peer_control(peer), &control);
     node_get_transport_stats(api_node(call->api), &transport);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 14);
+    replica_pack_map(&reply, 15);
     pack_cluster(call, &reply);
     api_pack_cstr(&reply, "waiting", gossip_control_waiting(gossip_peer_control(peer)));
     api_pack_key(&reply, "leader");
@@ -302,6 +318,7 @@ void api_cluster_status(struct api_call *call)
     pack_refusals(call, &reply);
     pack_unpublished(call, &reply);
     pack_contents(call, &reply);
+    pack_cache(call, &reply);
     pack_cache_group(call, &reply);
     api_pack_uint(&reply, "sent_bytes", transport.sent_bytes);
     api_pack_uint(&reply, "received_bytes", transport.received_bytes);

@@ -156,8 +156,11 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
 static void ask(struct request *request)
 {
     const struct node_fetch_queue *queue = request->queue;
-    const struct gossip_peer_request fetch = {
-        .kind = GOSSIP_PEER_FETCH, .volume = queue->options.volume, .content = request->content};
+    const struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH,
+                                              .volume = queue->options.volume,
+                                              .content = request->content,
+                                              .is_prefetch = queue->options.is_prefetch,
+                                              .is_warm = queue->options.is_warm};
     request->asked_ms = node_now_ms();
     request->received_bytes = 0;
     request->token = node_request(queue->node, &fetch, on_answer, request);

@@ -40,6 +40,15 @@ static void tell_read(struct node_file *file, const struct file_version *version
         file_ahead_follow(file, content, (struct file_chunks){first, end - first});
 }
 
+static void count_read(struct node_file *file, const struct file_version *version, int code, uint64_t offset,
+                       uint64_t n)
+{
+    if (version->source == FILE_CONTENT && code == 0)
+        file_use_read(file, replica_contents_reader_id(version->reader), offset, n);
+    else if (version->source == FILE_CONTENT)
+        file_use_miss(file, offset);
+}
+
 static int read_file(struct node_file *file, bool verified, void *data, size_t n, uint64_t offset,
                      size_t *ret_n)
 {
@@ -53,6 +62,7 @@ static int read_file(struct node_file *file, bool verified, void *data, size_t n
         rv = read_content(version, verified, data, n, offset, ret_n);
     if (rv == 0 && version->source == FILE_CONTENT)
         tell_read(file, version, offset, *ret_n);
+    count_read(file, version, rv, offset, rv == 0 ? *ret_n : 0);
     files_version_release(version);
     if (rv == REPLICA_E_ABSENT)
         rv = REPLICA_E_AGAIN;
@@ -79,6 +89,12 @@ int node_file_read_fd(struct node_file *file, int *ret_fd)
         rv = replica_contents_reader_fd(version->reader, ret_fd);
     else if (version->source == FILE_DRAFT)
         rv = replica_draft_fd(version->draft, ret_fd);
+    /* A small or shared content that is present has no descriptor either, but that is no miss. */
+    if (rv == 0 ||
+        (version->source == FILE_CONTENT &&
+         replica_contents_state(version->files->contents, replica_contents_reader_id(version->reader)) <
+             REPLICA_CONTENTS_FILLED))
+        count_read(file, version, rv, FILE_USE_WHOLE, version->size);
     files_version_release(version);
     return rv == REPLICA_E_ABSENT || rv == REPLICA_E_STALE ? REPLICA_E_AGAIN : rv;
 }

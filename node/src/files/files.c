@@ -259,6 +259,7 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         files->contents = node_get_contents(node);
         files->look_at_ms = UINT64_MAX;
         pthread_mutex_init(&files->lock, NULL);
+        pthread_mutex_init(&files->uses.lock, NULL);
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
     if (rv == 0 && !node_get_config(node)->no_prefetch)
@@ -283,6 +284,7 @@ void node_files_destroy(struct node_files **files)
     file_fetch_close(gone);
     file_groups_close(gone);
     node_loop_timer_destroy(&gone->timer);
+    pthread_mutex_destroy(&gone->uses.lock);
     pthread_mutex_destroy(&gone->lock);
     free(gone);
     *files = NULL;

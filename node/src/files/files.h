@@ -22,6 +22,7 @@
 
 #include <stddef.h>
 
+struct gossip_peer;
 struct node;
 struct node_files; /* all files of a node that are open; node_get_files (shell/node.h) */
 struct node_file;
@@ -131,6 +132,18 @@ int node_file_read_fd(struct node_file *file, int *ret_fd);
 /* Where the next data or hole begins (SEEK_DATA, SEEK_HOLE of lseek(2)). Errors: NOTFOUND (ENXIO: behind the
  * end, or no data is left). */
 int node_file_seek(struct node_file *file, uint64_t offset, int whence, uint64_t *ret_offset);
+
+/* Counts an open as a use of the file's cached data, because the kernel may serve the reads from its page cache. */
+void node_file_use_open(struct node_file *file);
+/* Loop only, between steps: tells the peer of the reads since the last call. */
+void node_files_report_reads(struct node_files *files, struct gossip_peer *peer);
+
+/* Reads of committed file data since the start. A miss had to wait for data, and a hit did not. A descriptor counts as one
+ * read of the whole file. */
+struct node_files_reads {
+    uint64_t hits, hit_bytes, misses, miss_bytes;
+};
+struct node_files_reads node_files_count_reads(struct node_files *files);
 
 /* Writing. Each changes the file's draft at once, and is seen by whoever reads the file or its entry in this
  * view. It survives a killed node when it returns, and a loss of power after node_file_sync. Errors of all:

@@ -2,6 +2,7 @@
  *
  *   files.c       what is open; entries
  *   file_read.c   reading what is here
+ *   file_use.c    counting reads, and reporting them to the eviction policy
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
  *   file_ahead.c  fetching what a reader in order will want next
@@ -15,6 +16,7 @@
 #define NODE_FILES_INTERNAL_H
 
 #include "files/files.h"
+#include "gossip/cache.h"
 #include "process/workers.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_reader.h"
@@ -28,12 +30,23 @@
 
 #define FILE_HASHERS_MAX 4 /* Together they are faster than a mount can take writes. */
 
+#define FILE_USES_MAX 1024
+
+struct file_uses {
+    pthread_mutex_t lock; /* all but `taken` */
+    struct node_files_reads counts;
+    size_t n;
+    struct gossip_cache_read batch[FILE_USES_MAX];
+    struct gossip_cache_read taken[FILE_USES_MAX]; /* loop only: the batch that is being reported */
+};
+
 struct node_files {
     struct node *node; /* the loop's, but for what never changes */
     struct node_loop *loop;
     struct replica_contents *contents;
     pthread_mutex_t lock;      /* the next one, and what hangs from it */
     struct file_group *groups; /* files that are being written, by their view */
+    struct file_uses uses;
     /* Loop only */
     pthread_t backlog_threads[FILE_HASHERS_MAX + 1];
     unsigned backlog_threads_n;
@@ -86,6 +99,7 @@ struct node_file {
     struct node_file *next, **at;
     struct file_begin *begins, **begins_end; /* loop only; the first is under way */
     _Atomic uint64_t read_to;                /* where the last read ended: who goes on there reads in order */
+    _Atomic uint64_t missed;                 /* a bit for the offset of each read that waits for data */
     atomic_bool ahead;                       /* bytes are being fetched ahead of him */
 };
 
@@ -98,6 +112,13 @@ bool files_content_of(struct file_version *version, struct replica_content_id *r
 /* A draft that somebody has made. NULL: no memory. draft: taken. */
 struct file_version *files_version_of_draft(struct node_files *files, struct replica_draft *draft,
                                             bool unnamed);
+
+/* file_use.c; any thread */
+#define FILE_USE_WHOLE UINT64_MAX /* the offset that stands for a descriptor */
+/* A read at that offset found its data absent, and will be repeated. */
+void file_use_miss(struct node_file *file, uint64_t offset);
+void file_use_read(struct node_file *file, const struct replica_content_id *content, uint64_t offset,
+                   uint64_t n);
 
 /* file_ahead.c */
 /* Any thread. Tells the swarm that chunks of a partial content were read to their ends. A fast sequential reader is

@@ -154,5 +154,7 @@ void node_full_describe(struct node *node, char ret_text[NODE_FULL_TEXT]);
 void node_full_advise(const struct node *node, char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);
 /* Contents were filled by a job (ingest): the next sync must cover them. */
 void node_step_contents_filled(struct node *node);
+/* Tells the peer of the reads since the last step. Every step begins with this. */
+void node_step_report_reads(struct node *node);
 
 #endif

@@ -5,6 +5,8 @@
  * there are few. */
 #include "shell/node_internal.h"
 
+#include "files/files.h"
+#include "gossip/cache.h"
 #include "gossip/group.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -263,6 +265,21 @@ static void write_group(struct replica_buffer *page, const struct node *node,
             "Times that a member was skipped after a timeout or corrupt data.", group->timeouts);
 }
 
+static void write_cache(struct replica_buffer *page, const struct node *node)
+{
+    const struct node_files_reads reads = node_files_count_reads(node->files);
+    const struct gossip_cache_status status = gossip_cache_status(node->peer);
+    counter(page, "remora_cache_hits_total", "Reads whose data was on this node.", reads.hits);
+    counter(page, "remora_cache_hit_bytes_total", "Bytes of the reads whose data was on this node.",
+            reads.hit_bytes);
+    counter(page, "remora_cache_misses_total", "Reads that waited for data from a peer.", reads.misses);
+    counter(page, "remora_cache_miss_bytes_total", "Bytes of the reads that waited for data from a peer.",
+            reads.miss_bytes);
+    counter(page, "remora_cache_evictions_total", "Files or parts of files evicted for lack of space.",
+            status.evictions);
+    counter(page, "remora_cache_evicted_bytes_total", "Bytes freed by evictions.", status.evicted_bytes);
+}
+
 static void write_transfers(struct replica_buffer *page, const struct node *node)
 {
     struct node_transport_stats transport;
@@ -358,6 +375,7 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     write_outcomes(page, "reload", &node->reloads);
     write_volumes(page, node);
     write_store(page, node);
+    write_cache(page, node);
     write_transfers(page, node);
     gauge(page, "remora_api_connections", "Programs at the API socket.", node_api_connections(node->api));
     write_process(page, node->store);

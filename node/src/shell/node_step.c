@@ -278,6 +278,12 @@ static bool renews_identity(struct node *node)
     return true;
 }
 
+void node_step_report_reads(struct node *node)
+{
+    if (node->files != NULL && node->peer != NULL)
+        node_files_report_reads(node->files, node->peer);
+}
+
 void node_step(struct node *node, struct gossip_peer_event *event)
 {
     bool was_failed = node->failed != 0;
@@ -286,6 +292,7 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     if (node->fatal != 0 || node->ending || node->reopens)
         return;
     assert(!node->stepping);
+    node_step_report_reads(node);
     node->stepping = true;
     event->time = (struct gossip_time){.now_ms = node_now_ms(), .wall_ms = node_wall_ms()};
     event->batch = node->batch + 1;

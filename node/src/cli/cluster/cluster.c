@@ -223,6 +223,21 @@ static void print_unpublished(const struct replica_pack_reader *map)
     }
 }
 
+static void print_cache(const struct replica_pack_reader *map)
+{
+    struct replica_pack_reader cache;
+    char hit[CLI_SIZE_TEXT], missed[CLI_SIZE_TEXT], evicted[CLI_SIZE_TEXT];
+    if (!cli_result_find(map, "cache", &cache))
+        return;
+    cli_format_size(cli_result_number(&cache, "hit_bytes"), hit);
+    cli_format_size(cli_result_number(&cache, "miss_bytes"), missed);
+    cli_format_size(cli_result_number(&cache, "evicted_bytes"), evicted);
+    printf("cache: hits %llu (%s), misses %llu (%s), evictions %llu (%s)\n",
+           (unsigned long long)cli_result_number(&cache, "hits"), hit,
+           (unsigned long long)cli_result_number(&cache, "misses"), missed,
+           (unsigned long long)cli_result_number(&cache, "evictions"), evicted);
+}
+
 static void print_transfers(const struct replica_pack_reader *map)
 {
     struct replica_pack_reader contents, fetches;
@@ -233,6 +248,7 @@ static void print_transfers(const struct replica_pack_reader *map)
         cli_format_size(cli_result_number(&contents, "bytes"), held);
         printf("contents here: %llu, %s\n", (unsigned long long)cli_result_number(&contents, "count"), held);
     }
+    print_cache(map);
     if (cli_result_find(map, "fetches", &fetches))
         printf("fetches: %llu active, %llu waiting, %llu stalled\n",
                (unsigned long long)cli_result_number(&fetches, "active"),

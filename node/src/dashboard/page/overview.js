@@ -16,12 +16,13 @@ export function overview(store) {
   const nodes = field(store);
   const moving = arrivals(store, 6);
   const alive = h("span.quiet");
+  const cache = h("p.quiet");
   const element = h(
     "div.overview",
     null,
     flow.element,
     h("section.volumes", null, h("h1", null, "Volumes"), volumes.element),
-    h("section.moving", null, h("h2", null, h("a", { href: "#/transfers" }, "Transfers")), moving.element),
+    h("section.moving", null, h("h2", null, h("a", { href: "#/transfers" }, "Transfers")), moving.element, h("h2", null, "Cache of this node"), cache),
     h("section.nodes", null, h("h2", null, h("a", { href: "#/nodes" }, "Nodes"), " ", alive), nodes.element),
   );
   return {
@@ -33,9 +34,16 @@ export function overview(store) {
       volumes.update();
       nodes.update();
       moving.update();
+      say(cache, cacheText(store.status.cache));
       say(alive, `${count(store.members.filter((member) => member.state === "alive").length)} alive`);
     },
   };
+}
+
+/** @param {any} cache */
+function cacheText(cache) {
+  const part = (/** @type {string} */ name, /** @type {number} */ n, /** @type {number} */ size) => `${name} ${count(n)} (${bytes(size)})`;
+  return [part("Hits", cache.hits, cache.hit_bytes), part("misses", cache.misses, cache.miss_bytes), part("evictions", cache.evictions, cache.evicted_bytes)].join(", ");
 }
 
 /** @param {any} volume */

@@ -1,0 +1,27 @@
+/* cache: what the shell tells the peer about reads, so that the peer evicts by use, and what it asks about evictions.
+ * Call these functions between steps. */
+#ifndef GOSSIP_CACHE_H
+#define GOSSIP_CACHE_H
+
+#include "replica/ids.h"
+
+struct gossip_peer;
+
+struct gossip_cache_read {
+    struct replica_content_id content;
+    uint64_t offset, n; /* bytes within the content; n > 0 */
+    /* The file was only opened, and the kernel may serve it from its page cache. This counts as a use of the data that
+     * has been read before. */
+    bool is_open;
+};
+/* Reports a read (borrowed). Report reads before the next step, which may evict. */
+void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_read *read, uint64_t now_ms);
+
+/* Since the start, and only for lack of space. */
+struct gossip_cache_status {
+    uint64_t evictions; /* ranges of contents */
+    uint64_t evicted_bytes;
+};
+struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
+
+#endif

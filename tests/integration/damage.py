@@ -34,8 +34,7 @@ def content(source, name):
 
 def complete(node):
     """The files of complete contents."""
-    contents = os.path.join(node.data, "contents")
-    return [*glob.glob(os.path.join(contents, "whole", "*", "*")), *glob.glob(os.path.join(contents, "packs", "*"))]
+    return glob.glob(os.path.join(node.data, "contents", "data", "*", "*"))
 
 
 def rot(node, data, at=-1):

@@ -123,7 +123,7 @@ class Store(unittest.TestCase):
         node = remora.Node(directory, "store", remora.free_ports(1)[0], ["--history", "36500"]).start()
         node.wait_cluster()
         with open(os.path.join(node.data, "FORMAT"), "rb") as file:
-            self.assertEqual(file.readline(), b"remora store 4\n")
+            self.assertEqual(file.readline(), b"remora store 5\n")
         return node
 
     def check_filled(self, node):

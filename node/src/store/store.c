@@ -129,7 +129,15 @@ static int open_contents(struct node_store *store, const struct node_store_optio
     if ((size_t)snprintf(path, sizeof path, "%s/contents", store->path) >= sizeof path)
         return node_complain_once(ret_message, REPLICA_E_INVALID,
                                   "data: the path %s is too long; give a shorter one by --data", store->path);
-    rv = replica_contents_files_open(path, &files, &store->contents);
+    rv = store_migration_run(path, store->log);
+    if (rv == REPLICA_E_NOSPACE)
+        return node_complain_once(
+            ret_message, rv,
+            "data: %s: the disk is too full to open the store or to migrate it; free some space "
+            "and start the node again",
+            path);
+    if (rv == 0)
+        rv = replica_contents_files_open(path, &files, &store->contents);
     if (rv == REPLICA_E_CORRUPT && replica_kv_leveldb_is_damaged(store->log))
         return store_directory_damaged(store, "log", rv, ret_message); /* which has the index */
     return rv == 0 ? 0 : node_complain_once(ret_message, rv, "data: %s: %s", path, replica_error_text(rv));

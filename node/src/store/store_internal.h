@@ -17,4 +17,7 @@ int store_directory_load_identity(struct node_store *store, char **ret_message);
 int store_directory_load_generation(struct node_store *store, char **ret_message);
 int store_directory_raise_generation(struct node_store *store, char **ret_message);
 
+/* Converts the contents in the directory `path` if they have an older format. Errors: those of replica_contents_migrate. */
+int store_migration_run(const char *path, struct replica_kv *log);
+
 #endif

@@ -269,6 +269,7 @@ struct store_key store_key(enum store_tag tag, const struct replica_content_id *
 void store_key_number(struct store_key *key, uint64_t number, size_t bytes);
 void store_key_bytes(struct store_key *key, const void *bytes, size_t n);
 void store_key_content(struct store_key *key, const struct replica_content_id *id);
+struct store_key store_record_ids_key(const struct replica_content_id *id, struct replica_piece piece);
 /* Reads into store->value, through the batch. Errors: NOTFOUND, and those of the kv. */
 int store_record_get(struct store *store, const struct store_key *key);
 /* Puts, or deletes, a record without a value. */
@@ -326,6 +327,9 @@ int store_map_drop(struct store *store, struct store_item *item, struct store_pa
 int store_map_drop_all(struct store *store, struct store_item *item); /* It gives up the own file, too. */
 /* Later chunks go to a new own file. */
 int store_map_disown(struct store *store, struct store_item *item);
+/* Records that the item has chunks of that page in a shared file, or deletes that record. */
+void store_map_set_user(struct store *store, uint64_t file, uint32_t page, const struct store_item *item,
+                        bool exists);
 /* Whether another content has chunks of that page in the file. */
 int store_map_has_other_user(struct store *store, const struct store_item *item, uint64_t file, uint32_t page,
                              bool *ret_has);

@@ -115,8 +115,8 @@ static struct store_key user_key(uint64_t file, uint32_t page, const struct repl
     return key;
 }
 
-static void set_user(struct store *store, uint64_t file, uint32_t page, const struct store_item *item,
-                     bool exists)
+void store_map_set_user(struct store *store, uint64_t file, uint32_t page, const struct store_item *item,
+                        bool exists)
 {
     const struct store_key key = user_key(file, page, &item->id);
     store_record_set(store, &key, exists);
@@ -133,8 +133,8 @@ static int begin_sharing(struct store *store, uint64_t number, uint32_t page, co
         file.is_shared = true;
         store_file_put(store, &file);
     }
-    set_user(store, number, page, source, true);
-    set_user(store, number, page, item, true);
+    store_map_set_user(store, number, page, source, true);
+    store_map_set_user(store, number, page, item, true);
     return 0;
 }
 
@@ -310,7 +310,7 @@ static int drop_from_file(struct store *store, struct store_item *item, struct s
     if (rv != 0)
         return rv;
     if (file.is_shared && !remains)
-        set_user(store, number, page->index, item, false);
+        store_map_set_user(store, number, page->index, item, false);
     is_writable =
         release_unused(store, item, page, &file, &unused) && memcmp(&unused, &dropped, sizeof unused) == 0;
     for (uint32_t i = 0; i < page->n; i++)

@@ -52,7 +52,7 @@ static struct store_key map_key(const struct replica_content_id *id, uint32_t pa
     return key;
 }
 
-static struct store_key ids_key(const struct replica_content_id *id, struct replica_piece piece)
+struct store_key store_record_ids_key(const struct replica_content_id *id, struct replica_piece piece)
 {
     const bool is_root = piece.kind == REPLICA_PIECE_ROOT;
     struct store_key key = store_key(is_root ? STORE_TAG_PAGE_IDS : STORE_TAG_CHUNK_IDS, id);
@@ -295,7 +295,7 @@ int store_record_read_places(struct store *store, const struct replica_content_i
 int store_record_read_ids(struct store *store, const struct replica_content_id *id,
                           struct replica_piece piece)
 {
-    const struct store_key key = ids_key(id, piece);
+    const struct store_key key = store_record_ids_key(id, piece);
     size_t size;
     const int rv = store_record_get(store, &key);
     if (rv != 0)
@@ -306,7 +306,7 @@ int store_record_read_ids(struct store *store, const struct replica_content_id *
 void store_record_put_ids(struct store *store, const struct replica_content_id *id,
                           struct replica_piece piece, const struct replica_hash *ids)
 {
-    const struct store_key key = ids_key(id, piece);
+    const struct store_key key = store_record_ids_key(id, piece);
     size_t size;
     if (!contents_tree_shape(id, piece, &size))
         return;

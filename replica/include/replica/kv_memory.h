@@ -10,6 +10,8 @@ int replica_kv_memory_new(struct replica_kv **ret_kv);
 
 /* How many batches were written since the last sync. */
 size_t replica_kv_memory_pending(const struct replica_kv *kv);
+/* How many batches have become durable so far. */
+size_t replica_kv_memory_synced(const struct replica_kv *kv);
 
 /* The oldest n pending batches are durable, as by a sync that began when they were the only ones. n ≤
  * pending. */

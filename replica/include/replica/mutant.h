@@ -113,6 +113,16 @@
     X(BURY_THE_OTHER_SIDE, "who is dead to one side of a partition is only suspected by the other")          \
     X(BEAR_A_TWIN, "of two that have one identity one gives it up")                                          \
     X(JUDGE_AFTER_A_PAUSE, "who was paused judges nobody by what it did not hear meanwhile")
+#define REPLICA_MUTANT_TABLE_STORE(X)                                                                        \
+    X(RECORD_BEFORE_DATA_SYNCED, "a chunk is recorded as durable only after its file is synced")             \
+    X(RECORD_BEFORE_NAME_SYNCED, "a chunk is recorded as durable only after its directory is synced")        \
+    X(FREE_BEFORE_LOG_SYNCED, "space is punched or unlinked only after the log is synced")                   \
+    X(TRUST_UNSYNCED_CHUNKS, "recovery verifies the chunks that were not synced")                            \
+    X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
+    X(FREE_SHARED_CHUNKS, "a chunk stays while another content uses it")                                     \
+    X(EVICT_HELD_CHUNKS, "a chunk that a reader holds is not evicted")                                       \
+    X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
+    X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
@@ -123,6 +133,7 @@
     REPLICA_MUTANT_TABLE_SPREADING(X)                                                                        \
     REPLICA_MUTANT_TABLE_CONTROL(X)                                                                          \
     REPLICA_MUTANT_TABLE_MEMBER(X)                                                                           \
+    REPLICA_MUTANT_TABLE_STORE(X)                                                                            \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

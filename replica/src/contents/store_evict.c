@@ -1,6 +1,8 @@
 /* Eviction of ranges, removal of contents, and the holds that prevent both. Who decides what goes is the caller. */
 #include "contents/store.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -40,7 +42,7 @@ void replica_contents_unhold(struct replica_contents_hold **hold)
 static bool is_held(const struct store_item *item, uint32_t chunk)
 {
     for (const struct replica_contents_hold *hold = item->holds; hold != NULL; hold = hold->next)
-        if (store_range_has(hold->range, chunk))
+        if (store_range_has(hold->range, chunk) && !REPLICA_MUTANT(EVICT_HELD_CHUNKS))
             return true;
     return false;
 }

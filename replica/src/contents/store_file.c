@@ -3,6 +3,8 @@
  * replica_contents_reclaim carries that out once the log is durable. */
 #include "contents/store.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,7 +155,7 @@ int store_file_expose(struct store *store, uint64_t number)
 {
     struct store_file file;
     int handle, rv = store_file_get(store, number, &file);
-    if (rv != 0 || file.is_exposed)
+    if (rv != 0 || file.is_exposed || REPLICA_MUTANT(PUNCH_EXPOSED_FILES))
         return rv;
     rv = store_file_open(store, number, REPLICA_DISK_READ, &handle);
     if (rv != 0)
@@ -374,7 +376,7 @@ static int reclaim(struct store *store)
         return REPLICA_E_NOMEM;
     memcpy(copy, store->releases, n * sizeof *copy);
     pthread_mutex_unlock(&store->lock);
-    rv = replica_kv_sync(store->options.log);
+    rv = REPLICA_MUTANT(FREE_BEFORE_LOG_SYNCED) ? 0 : replica_kv_sync(store->options.log);
     if (rv == 0)
         rv = carry_out(store, copy, n, next_file);
     free(copy);

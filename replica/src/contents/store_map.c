@@ -4,6 +4,8 @@
  * record, and a chunk is in use if one of their maps refers to it. */
 #include "contents/store.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -305,7 +307,7 @@ static int drop_from_file(struct store *store, struct store_item *item, struct s
             remains = remains || !store_bit(chunks, i);
         }
     unused = dropped;
-    if (rv == 0 && file.is_shared)
+    if (rv == 0 && file.is_shared && !REPLICA_MUTANT(FREE_SHARED_CHUNKS))
         rv = find_unused(store, item, number, page->index, &unused);
     if (rv != 0)
         return rv;

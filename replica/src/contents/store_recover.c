@@ -2,6 +2,8 @@
  * a marked content, the chunks that its record does not vouch for are verified, and are kept or dropped. */
 #include "contents/store.h"
 
+#include "replica/mutant.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -163,7 +165,8 @@ static int make_durable(struct store *store, struct recovery *recovery, uint64_t
     if (rv != 0 || file == recovery->synced)
         return rv;
     rv = disk->ops->sync(disk, handle);
-    disk->ops->drop_cache(disk, handle);
+    if (!REPLICA_MUTANT(TRUST_PAGE_CACHE))
+        disk->ops->drop_cache(disk, handle);
     disk->ops->close(disk, handle);
     store_file_directory(file, path);
     if (rv == 0 && (recovery->directory == 0 ||
@@ -191,7 +194,8 @@ static int check_unsynced(struct store *store, struct store_item *item, struct s
     struct store_bits lost = {0};
     for (uint32_t i = 0; i < page->n; i++) {
         struct store_place *place = &page->places[i];
-        const int rv = place->flags & STORE_UNSYNCED ? check_chunk(store, item, page, i, place, recovery) : 0;
+        const bool is_doubtful = place->flags & STORE_UNSYNCED && !REPLICA_MUTANT(TRUST_UNSYNCED_CHUNKS);
+        const int rv = is_doubtful ? check_chunk(store, item, page, i, place, recovery) : 0;
         if (rv != 0 && rv != REPLICA_E_CORRUPT)
             return rv;
         page->is_changed = page->is_changed || place->flags & STORE_UNSYNCED;

@@ -5,6 +5,8 @@
  * nothing. For the same reason, syncs of files never overlap. */
 #include "contents/store.h"
 
+#include "replica/mutant.h"
+
 #include <stdlib.h>
 
 #define BATCH_CONTENTS 256 /* that are recorded before the lock is released */
@@ -75,7 +77,7 @@ static int sync_names(struct store *store, uint64_t newest)
     to = store->totals.next_file;
     has_new_directory = store->has_new_directory;
     pthread_mutex_unlock(&store->lock);
-    if (newest < from)
+    if (newest < from || REPLICA_MUTANT(RECORD_BEFORE_NAME_SYNCED))
         return 0;
     for (uint64_t file = from - from % STORE_DIRECTORY_FILES; rv == 0 && file < to;
          file += STORE_DIRECTORY_FILES) {
@@ -106,7 +108,7 @@ static int sync_files(struct store *store, struct files_due *due)
     for (size_t i = 0; rv == 0 && i < due->n; i++) {
         char path[STORE_PATH_MAX];
         store_file_path(due->numbers[i], path);
-        if (i == 0 || due->numbers[i] != due->numbers[i - 1])
+        if ((i == 0 || due->numbers[i] != due->numbers[i - 1]) && !REPLICA_MUTANT(RECORD_BEFORE_DATA_SYNCED))
             rv = store_file_sync_path(store, path);
         misses = misses || rv == REPLICA_E_NOTFOUND;
         rv = rv == REPLICA_E_NOTFOUND ? 0 : rv;

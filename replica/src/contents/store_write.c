@@ -163,7 +163,8 @@ static int await_slot(struct store *store, struct store_item *item, uint32_t chu
             return rv;
         if (page->places[chunk % REPLICA_PAGE_CHUNKS].flags & STORE_WRITING) {
             pthread_cond_wait(&store->changed, &store->lock);
-        } else if (store_file_is_releasing(store, item->head.own, chunk * REPLICA_CHUNK_SIZE)) {
+        } else if (store_file_is_releasing(store, item->head.own, chunk * REPLICA_CHUNK_SIZE) &&
+                   !REPLICA_MUTANT(WRITE_BEFORE_PUNCH)) {
             pthread_mutex_unlock(&store->lock);
             rv = replica_contents_reclaim(&store->base);
             pthread_mutex_lock(&store->lock);

@@ -8,6 +8,11 @@ size_t replica_kv_memory_pending(const struct replica_kv *kv)
     return kv_memory_of(kv)->pending_n;
 }
 
+size_t replica_kv_memory_synced(const struct replica_kv *kv)
+{
+    return kv_memory_of(kv)->synced_n;
+}
+
 void replica_kv_memory_sync_first(struct replica_kv *kv, size_t n)
 {
     struct memory *memory = kv_memory_of(kv);
@@ -21,6 +26,7 @@ void replica_kv_memory_sync_first(struct replica_kv *kv, size_t n)
         kv_memory_free_pending(pending);
     }
     memory->pending_n -= n;
+    memory->synced_n += n;
 }
 
 void replica_kv_memory_crash(struct replica_kv *kv, size_t keep)

@@ -39,6 +39,7 @@ struct memory {
     uint64_t random;
     struct pending *pending; /* newest first */
     size_t pending_n;
+    size_t synced_n;        /* batches that have become durable so far */
     struct cursor *cursors; /* those that are open */
     size_t fail_countdown;
     int fail_code; /* 0: no failure is planned */

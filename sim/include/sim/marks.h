@@ -34,6 +34,17 @@ struct world;
     X(RELOAD_AHEAD, "a reload showed a commit that had not returned yet")                                    \
     X(DELTA_WAITS, "a voter stored a delta that it could not hold yet")                                      \
     X(APPLIED_BELOW, "a commit was applied where a newer one had already written")                           \
+    X(CHUNKS_SHARED, "two contents of a store shared chunks")                                                \
+    X(PARTIAL_READ, "a range was read from a partly present content")                                        \
+    X(PARTIAL_RECOVERED, "a node started with a partly present content")                                     \
+    X(EVICTED, "a cache with a size limit freed data")                                                       \
+    X(PUNCHED, "a range was punched out of a data file")                                                     \
+    X(STORE_FULL, "a store had no space for a written file")                                                 \
+    X(WRITE_TORN, "a loss of power tore a write to a data file")                                             \
+    X(NAME_LOST, "a loss of power undid the creation or removal of a file")                                  \
+    X(DIED_IN_STORE, "power was lost in the middle of a call of the store")                                  \
+    X(DISK_ERROR, "an operation on a data file failed with EIO or ENOSPC")                                   \
+    X(DAMAGE_FOUND, "a store found a damaged content")                                                       \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

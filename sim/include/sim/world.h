@@ -99,7 +99,7 @@ struct gossip_time world_time(const struct world *world, size_t node); /* as its
 /* Disks */
 void world_disk_set(struct world *world, size_t node,
                     const struct world_disk *disk); /* NULL: as all others */
-/* Its contents take no more bytes; or do again. */
+/* The disk with its contents allocates no more blocks; or does again. */
 void world_disk_fill(struct world *world, size_t node, bool full);
 /* The k-th write to its log from now on fails, for want of room (0: none does): the node goes on with what
  * needs no writing, until it is crashed and started again. */
@@ -108,11 +108,20 @@ void world_disk_fail_at_write(struct world *world, size_t node, uint64_t k);
  * were until power is lost. */
 void world_disk_fail_sync(struct world *world, size_t node, bool fail);
 bool world_disk_has_failed(const struct world *world, size_t node);
+/* The k-th file operation of the store of contents from now on fails once with `code` (IO or NOSPACE). A k of 0 cancels
+ * a fault that has not hit yet, and the end of the process ends any. The node stops if its peer cannot go on. */
+void world_disk_fail_at_operation(struct world *world, size_t node, uint64_t k, int code);
+/* As above, but power is lost at that operation. */
+void world_disk_crash_at_operation(struct world *world, size_t node, uint64_t k);
+/* Whether one of these two has hit the running process. */
+bool world_disk_has_failed_operation(const struct world *world, size_t node);
+/* Limits the node's contents from now on, also in later lives; 0: no limit. */
+void world_disk_set_cache_size(struct world *world, size_t node, uint64_t bytes);
 
 enum world_damage {
-    /* A bit of a complete content is flipped, in silence: whoever reads there finds it. */
+    /* A bit of a data file is flipped, in silence: whoever reads there finds it. */
     WORLD_DAMAGE_FLIP,
-    /* The next content that is synced is written over a complete one, in silence: both are damaged. */
+    /* A block of a data file is written over another one, in silence. */
     WORLD_DAMAGE_MISDIRECT,
     /* A record of the map: its checksum shows it at the next start, which rebuilds the map from the log. */
     WORLD_DAMAGE_MAP,
@@ -243,6 +252,11 @@ int world_view_reload(struct world *world, size_t node, const struct replica_id 
 /* What the view shows at path; contents are fetched if need be. Errors: NOTFOUND, those of a fetch. */
 int world_view_read(struct world *world, size_t node, const struct replica_id *view, const char *path,
                     struct replica_buffer *ret_bytes);
+
+/* Fetches a range of chunks, and compares its bytes with what was written as soon as it is there. */
+struct world_call *world_range_read_start(struct world *world, size_t node, const struct replica_id *volume,
+                                          const struct replica_content_id *content,
+                                          struct replica_range range);
 
 /* Any request whose effects the oracles need not know of; its token is drawn here. */
 struct world_call *world_call_request(struct world *world, size_t node,

@@ -115,8 +115,8 @@ struct store {
 void store_make_id(struct gossip_random *random, uint16_t file, uint64_t length,
                    struct replica_content_id *ret_id);
 uint16_t store_file_number(const struct replica_content_id *id);
-void store_init(struct store *store, const struct replica_content_id *ids, uint32_t n, bool whole);
-void store_close(struct store *store);
+void store_files_init(struct store *store, const struct replica_content_id *ids, uint32_t n, bool whole);
+void store_files_close(struct store *store);
 /* As replica_contents_write. ret_known: the piece was already present. */
 int store_take(struct store *store, uint16_t number, struct replica_piece piece, bool *ret_known);
 bool store_has_chunk(const struct store_file *file, uint32_t chunk);

@@ -140,7 +140,7 @@ static void make_node(struct fan *fan, uint32_t node)
     gossip_random_id(&fan->random, &self->id);
     self->zone = figures->zone = node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
-    store_init(&self->store, fan->contents, options->files, node == 0);
+    store_files_init(&self->store, fan->contents, options->files, node == 0);
     /* An option that is off draws no random number, so that it does not change other simulations. */
     if (options->older > 0)
         turns = gossip_random_below(&fan->random, 100) >= options->older;
@@ -195,7 +195,7 @@ void fanout_run_end(struct fan *fan)
         fan->result->zone_bytes_max = larger(fan->result->zone_bytes_max, fan->zones[i].bytes_in);
     for (uint32_t i = 0; i < fan->nodes_n; i++) {
         gossip_swarm_destroy(&fan->nodes[i].swarm);
-        store_close(&fan->nodes[i].store);
+        store_files_close(&fan->nodes[i].store);
         reader_close(&fan->nodes[i].reader);
     }
     pairs_close(fan);

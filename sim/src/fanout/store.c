@@ -150,7 +150,7 @@ static void init_file(struct store_file *file, const struct replica_content_id *
         set_bit(file->page_bits, i);
 }
 
-void store_init(struct store *store, const struct replica_content_id *ids, uint32_t n, bool whole)
+void store_files_init(struct store *store, const struct replica_content_id *ids, uint32_t n, bool whole)
 {
     *store =
         (struct store){.contents = {&OPS}, .files = fanout_run_calloc(n, sizeof *store->files), .files_n = n};
@@ -161,7 +161,7 @@ void store_init(struct store *store, const struct replica_content_id *ids, uint3
     }
 }
 
-void store_close(struct store *store)
+void store_files_close(struct store *store)
 {
     for (uint32_t i = 0; i < store->files_n; i++) {
         free(store->files[i].chunk_bits);

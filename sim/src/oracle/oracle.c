@@ -150,6 +150,14 @@ void oracle_read(struct world *world, size_t node, const struct replica_content_
         world_fail(world, "node %zu shows a reader other bytes than were written", node);
 }
 
+void oracle_read_range(struct world *world, size_t node, const struct replica_content_id *content,
+                       uint64_t offset, const uint8_t *bytes, size_t n)
+{
+    const uint8_t *written = written_as(world, content);
+    if (written != NULL && memcmp(bytes, written + offset, n) != 0)
+        world_fail(world, "node %zu shows a reader other bytes than were written", node);
+}
+
 void oracle_call_started(struct world *world, struct world_call *call)
 {
     const struct oracle *oracle = world->oracle;

@@ -37,6 +37,8 @@ void oracle_sent(struct world *world, size_t node, const struct gossip_send *sen
 /* Somebody there reads all bytes of a content. */
 void oracle_read(struct world *world, size_t node, const struct replica_content_id *content,
                  const uint8_t *bytes, size_t n);
+void oracle_read_range(struct world *world, size_t node, const struct replica_content_id *content,
+                       uint64_t offset, const uint8_t *bytes, size_t n);
 void oracle_call_started(struct world *world, struct world_call *call);
 void oracle_call_answered(struct world *world, struct world_call *call);
 void oracle_node_loaded(struct world *world, size_t node); /* before its first step */

@@ -2,7 +2,7 @@
  * further than this when its time comes does not take place.
  *
  * Survived, by any number of nodes, in any order, at once: ends of processes, losses of power, pauses, cuts,
- * lost, doubled and late messages, slow and full disks, failed syncs, wrong clocks. While such faults last a
+ * lost, doubled and late messages, slow and full disks, small caches, failed syncs and file operations, wrong clocks. While such faults last a
  * cluster may refuse, never lie, and once they are over it recovers by itself.
  *
  * Survived by a minority: the loss of what was synced. In each configuration (a volume's voters, with the

@@ -8,35 +8,41 @@
 
 #include <assert.h>
 
-#define NODES_MIN_DRAWN 3
-#define NODES_MAX_DRAWN 9
-#define OPS_MIN_DRAWN   20
-#define OPS_MAX_DRAWN   100
-#define GAP_MS          150  /* between operations, mostly … */
-#define PAUSE_MS        3000 /* … and sometimes */
-#define AFTER_MS        3    /* from an edit, which is applied by then, to its commit */
-#define FOR_MS_MIN      50   /* how long a fault lasts, doubled a drawn number of times */
-#define FOR_DOUBLINGS   8
-#define HISTORY_MS_MAX  20000 /* of what is replaced early, nothing is left in the end */
-#define HOUR_MS         3600000
-#define SOON_MS         200    /* a commit takes about half of it */
-#define SLOW_SYNC_MS    120    /* much is lost at once */
-#define WRITES_AHEAD    20     /* so soon a write may fail */
-#define PPM_MAX         1000   /* a bad clock; good ones stay below 100 */
-#define LOG_BYTES_MAX   6000   /* some ten commits */
-#define LARGE_BYTES     70000  /* does not travel in a delta record */
-#define CALM_EVERY      20     /* plans */
-#define CALM_MS         200000 /* collection takes up to three minutes */
-#define RESTLESS_EVERY  25     /* plans in which voters may change */
-#define ROUNDS          15     /* so that their volume has had more voters than its configuration can name */
-#define ROUND_MS        5000   /* a change takes about half of it */
-#define SIDES_MAX       5      /* of a ring or around a bridge; a ring of three has no gap */
-#define SHAPE_MS_MIN    1000   /* until time-outs have taken some for dead … */
-#define SHAPE_MS_MAX    15000  /* … and voters have given up a leader again and again */
-#define NARROWS_MAX     4
-#define RATE_MIN        50  /* kB a second: a chunk takes twenty seconds … */
-#define RATE_DOUBLINGS  6   /* … or a third of one */
-#define MORE_MS_MAX     300 /* for a sync or a message: below what time-outs take for dead, and above */
+#define NODES_MIN_DRAWN  3
+#define NODES_MAX_DRAWN  9
+#define OPS_MIN_DRAWN    20
+#define OPS_MAX_DRAWN    100
+#define GAP_MS           150  /* between operations, mostly … */
+#define PAUSE_MS         3000 /* … and sometimes */
+#define AFTER_MS         3    /* from an edit, which is applied by then, to its commit */
+#define FOR_MS_MIN       50   /* how long a fault lasts, doubled a drawn number of times */
+#define FOR_DOUBLINGS    8
+#define HISTORY_MS_MAX   20000 /* of what is replaced early, nothing is left in the end */
+#define HOUR_MS          3600000
+#define SOON_MS          200    /* a commit takes about half of it */
+#define SLOW_SYNC_MS     120    /* much is lost at once */
+#define WRITES_AHEAD     20     /* so soon a write may fail */
+#define PPM_MAX          1000   /* a bad clock; good ones stay below 100 */
+#define LOG_BYTES_MAX    6000   /* some ten commits */
+#define LARGE_BYTES      70000  /* does not travel in a delta record */
+#define CALM_EVERY       20     /* plans */
+#define CALM_MS          200000 /* collection takes up to three minutes */
+#define RESTLESS_EVERY   25     /* plans in which voters may change */
+#define ROUNDS           15     /* so that their volume has had more voters than its configuration can name */
+#define ROUND_MS         5000   /* a change takes about half of it */
+#define SIDES_MAX        5      /* of a ring or around a bridge; a ring of three has no gap */
+#define SHAPE_MS_MIN     1000   /* until time-outs have taken some for dead … */
+#define SHAPE_MS_MAX     15000  /* … and voters have given up a leader again and again */
+#define NARROWS_MAX      4
+#define RATE_MIN         50  /* kB a second: a chunk takes twenty seconds … */
+#define RATE_DOUBLINGS   6   /* … or a third of one */
+#define MORE_MS_MAX      300 /* for a sync or a message: below what time-outs take for dead, and above */
+#define STORE_PERCENT    30  /* of the plans have faults of the store of contents */
+#define VERSIONS_PERCENT 8   /* have a growing file of several chunks, which is slow to hash */
+#define VERSIONS_MAX     3
+#define RANGES_MAX       8   /* reads of each version */
+#define OPERATIONS_AHEAD 12  /* about as many file operations as one content needs */
+#define SPREAD_MS        500 /* in which a version reaches the other nodes */
 
 enum stream {
     STREAM_SETTINGS = 300,
@@ -44,7 +50,8 @@ enum stream {
     STREAM_FAULTS,
     STREAM_ROUNDS,
     STREAM_CLONES,
-    STREAM_NETWORK
+    STREAM_NETWORK,
+    STREAM_STORE
 };
 
 struct drawing {
@@ -111,10 +118,17 @@ static void draw_settings(struct drawing *drawing, uint64_t seed, const struct p
 
 /* Work */
 
+/* These kinds have functions of their own: draw_clone, draw_narrow, draw_store_faults and draw_versions. */
+static bool is_drawn_apart(int kind)
+{
+    return kind == STEP_CLONE || kind == STEP_NARROW || kind == STEP_RANGE || kind == STEP_CACHE ||
+           kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC;
+}
+
 static void set_weights(struct drawing *drawing, const uint64_t usual[STEPS_N], int zero_percent)
 {
     for (int i = 0; i < STEPS_N; i++)
-        if (i != STEP_CLONE && i != STEP_NARROW) /* drawn by themselves: draw_clone, draw_narrow */
+        if (!is_drawn_apart(i))
             drawing->weights[i] =
                 chance(drawing, zero_percent) ? 0 : usual[i] * (uint64_t)draw(drawing, 1, 4);
 }
@@ -391,6 +405,91 @@ static void draw_clone(struct drawing *drawing)
     plan_add(drawing->plan, &step);
 }
 
+/* The store of contents */
+
+static void add_store_fault(struct drawing *drawing, int64_t at_ms, int64_t node)
+{
+    static const enum plan_kind kinds[] = {STEP_TEAR,   STEP_TEAR, STEP_EIO,
+                                           STEP_ENOSPC, STEP_KILL, STEP_POWER};
+    struct plan_step step = {.at_ms = at_ms};
+    step.kind = kinds[draw(drawing, 0, sizeof kinds / sizeof *kinds - 1)];
+    step.values[FIELD_NODE] = node;
+    step.values[FIELD_NODES] = (int64_t)1 << node;
+    step.values[FIELD_OPERATION] = draw(drawing, 1, OPERATIONS_AHEAD);
+    step.values[FIELD_FOR] = draw(drawing, FOR_MS_MIN, 2 * SPREAD_MS);
+    plan_add(drawing->plan, &step);
+}
+
+/* Mostly on the nodes that do not vote, since a full voter only refuses. */
+static void add_cache_limit(struct drawing *drawing, int64_t at_ms, int64_t for_ms, int64_t bytes)
+{
+    int64_t caches = all_nodes(drawing) & ~(((int64_t)1 << drawing->plan->settings[SETTING_FOUNDERS]) - 1);
+    struct plan_step step = {.at_ms = at_ms, .kind = STEP_CACHE};
+    step.values[FIELD_NODES] = caches != 0 && chance(drawing, 80) ? caches : draw_nodes(drawing);
+    step.values[FIELD_SIZE] = bytes;
+    step.values[FIELD_FOR] = for_ms;
+    plan_add(drawing->plan, &step);
+}
+
+/* Faults that hit the small files of the usual work. */
+static void draw_store_faults(struct drawing *drawing, uint64_t ops)
+{
+    if (chance(drawing, 50)) {
+        int64_t at_ms = draw_moment(drawing), bytes = draw(drawing, 1, 4 * LARGE_BYTES);
+        add_cache_limit(drawing, at_ms, draw(drawing, 1, drawing->at_ms + 1), bytes);
+    }
+    for (int64_t n = draw(drawing, 0, (int64_t)ops / 4); n > 0; n--) {
+        int64_t at_ms = draw_moment(drawing);
+        add_store_fault(drawing, at_ms, draw(drawing, 0, drawing->plan->settings[SETTING_NODES] - 1));
+    }
+}
+
+/* A node reads parts of the version that `put` writes, and some of the reads meet a fault. */
+static void add_range_reads(struct drawing *drawing, struct plan_step put, int64_t reader)
+{
+    struct plan_step step = put;
+    step.kind = STEP_RELOAD;
+    step.at_ms += SPREAD_MS;
+    step.values[FIELD_NODE] = reader;
+    plan_add(drawing->plan, &step);
+    for (int64_t n = draw(drawing, 1, RANGES_MAX); n > 0; n--) {
+        step.at_ms += draw(drawing, 1, SPREAD_MS);
+        step.kind = chance(drawing, 85) ? STEP_RANGE : STEP_READ;
+        step.values[FIELD_CHUNK] = draw(drawing, 0, PLAN_BYTES_MAX / REPLICA_CHUNK_SIZE);
+        step.values[FIELD_CHUNKS] = chance(drawing, 80) ? 1 : 2;
+        plan_add(drawing->plan, &step);
+        if (chance(drawing, 20))
+            add_store_fault(drawing, step.at_ms + draw(drawing, 0, GAP_MS), reader);
+    }
+}
+
+/* A file of several chunks grows. Its versions have one fill, so they share their first chunks. */
+static void draw_versions(struct drawing *drawing)
+{
+    const int64_t chunk = REPLICA_CHUNK_SIZE, last = drawing->plan->settings[SETTING_NODES] - 1;
+    struct plan_step put = {.at_ms = draw_moment(drawing), .kind = STEP_PUT};
+    put.values[FIELD_PATH] = draw(drawing, 0, 3); /* none is below another */
+    put.values[FIELD_BYTES] = draw(drawing, 2 * chunk, 4 * chunk);
+    put.values[FIELD_FILL] = draw(drawing, 2, 1000000);
+    if (chance(drawing, 70))
+        add_cache_limit(drawing, put.at_ms, (VERSIONS_MAX + 1) * PAUSE_MS, draw(drawing, chunk, 4 * chunk));
+    for (int64_t n = draw(drawing, 2, VERSIONS_MAX); n > 0; n--) {
+        put.values[FIELD_NODE] = draw(drawing, 0, last);
+        struct plan_step commit = put;
+        commit.kind = STEP_COMMIT;
+        commit.at_ms += AFTER_MS;
+        plan_add(drawing->plan, &put);
+        plan_add(drawing->plan, &commit);
+        add_range_reads(drawing, put, last);
+        if (chance(drawing, 50)) {
+            int64_t at_ms = put.at_ms + draw(drawing, 0, GAP_MS);
+            add_store_fault(drawing, at_ms, draw(drawing, 0, last));
+        }
+        put.at_ms += draw(drawing, GAP_MS, PAUSE_MS);
+        put.values[FIELD_BYTES] += draw(drawing, 1, chunk);
+    }
+}
+
 /* A drawn bound gives way to a fixed one. */
 static void put_in_order(const struct plan_size *size, int64_t *settings, enum plan_setting min,
                          enum plan_setting max)
@@ -442,5 +541,10 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
         draw_shape(&drawing);
     if (chance(&drawing, 20))
         draw_narrow(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_STORE);
+    if (chance(&drawing, STORE_PERCENT))
+        draw_store_faults(&drawing, ops);
+    if (chance(&drawing, VERSIONS_PERCENT))
+        draw_versions(&drawing);
     apply_fixed(size, ret_plan);
 }

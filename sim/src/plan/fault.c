@@ -4,6 +4,8 @@
 #include "plan/atlas.h"
 #include "plan/inside.h"
 
+#include "replica/error.h"
+
 #include <assert.h>
 
 #define ASKING_MS 3000   /* for so long a store that starts waits for answers (away_ms of the control log) */
@@ -24,7 +26,8 @@ static int64_t sum(const struct run *run, enum plan_kind kind, size_t node, enum
 static bool takes_down(enum plan_kind kind)
 {
     return kind == STEP_STOP || kind == STEP_KILL || kind == STEP_POWER || kind == STEP_DIE ||
-           kind == STEP_WIPE || kind == STEP_ROTTEN || kind == STEP_FULL || kind == STEP_NOSYNC;
+           kind == STEP_WIPE || kind == STEP_ROTTEN || kind == STEP_FULL || kind == STEP_NOSYNC ||
+           kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC;
 }
 
 static bool is_held_down(const struct run *run, size_t node)
@@ -43,6 +46,10 @@ static void restart(struct run *run, enum plan_kind kind, size_t node)
     world_node_crash_at_write(run->world, node, 0);
     world_disk_fail_at_write(run->world, node, 0);
     world_disk_fail_sync(run->world, node, false);
+    world_disk_fail_at_operation(run->world, node, 0, 0);
+    /* Only the process ends, so the next one can read data whose sync has failed. */
+    if (world_disk_has_failed_operation(run->world, node))
+        world_node_crash(run->world, node, true);
     if (world_disk_has_failed(run->world, node))
         world_node_crash(run->world, node, false);
     if (kind == STEP_STOP) /* it may still be on its way out */
@@ -183,6 +190,14 @@ static bool begin_at(struct run *run, const struct plan_step *step, size_t node)
     case STEP_NOSYNC:
         world_disk_fail_sync(world, node, true);
         break;
+    case STEP_TEAR:
+        world_disk_crash_at_operation(world, node, (uint64_t)step->values[FIELD_OPERATION]);
+        break;
+    case STEP_EIO:
+    case STEP_ENOSPC:
+        world_disk_fail_at_operation(world, node, (uint64_t)step->values[FIELD_OPERATION],
+                                     step->kind == STEP_EIO ? REPLICA_E_IO : REPLICA_E_NOSPACE);
+        break;
     case STEP_FLIP:
     case STEP_MISDIRECT:
     case STEP_MAP:
@@ -220,6 +235,9 @@ static void set_lasting(struct run *run, enum plan_kind kind, size_t node)
     switch (kind) {
     case STEP_CROWDED:
         world_disk_fill(run->world, node, sum(run, kind, node, FIELD_FOR) > 0);
+        break;
+    case STEP_CACHE:
+        world_disk_set_cache_size(run->world, node, (uint64_t)sum(run, kind, node, FIELD_SIZE));
         break;
     case STEP_SLOW:
         set_disk(run, node);

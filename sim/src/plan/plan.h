@@ -65,6 +65,10 @@ enum plan_setting {
     X(TARGET, "target", 0, PLAN_PATHS_N - 1)                                                                 \
     X(BYTES, "bytes", 0, PLAN_BYTES_MAX)                                                                     \
     X(FILL, "fill", 0, UINT32_MAX)                                                                           \
+    X(CHUNK, "chunk", 0, 1000)                                                                               \
+    X(CHUNKS, "chunks", 1, 8)                                                                                \
+    X(OPERATION, "operation", 1, 1000)                                                                       \
+    X(SIZE, "size", 1, INT32_MAX)                                                                            \
     X(FOR, "for", 1, PLAN_MS_MAX)                                                                            \
     X(WRITE, "write", 1, 1000)                                                                               \
     X(PLACE, "place", 0, UINT32_MAX)                                                                         \
@@ -92,6 +96,8 @@ enum plan_field {
     X(COMMIT, "commit", "what the view has written is published", FIELD_NODE, FIELD_VOLUME)                  \
     X(RELOAD, "reload", "the view shows what is newest", FIELD_NODE, FIELD_VOLUME)                           \
     X(READ, "read", "a file's bytes are wanted", FIELD_NODE, FIELD_VOLUME, FIELD_PATH)                       \
+    X(RANGE, "range", "some chunks of a file are read; the first wraps around its end", FIELD_NODE,          \
+      FIELD_VOLUME, FIELD_PATH, FIELD_CHUNK, FIELD_CHUNKS)                                                   \
     X(OPEN, "open", "the node opens its view of the volume", FIELD_NODE, FIELD_VOLUME)                       \
     X(CREATE, "create", "a volume is created, if it is missing", FIELD_NODE, FIELD_VOLUME)                   \
     X(RETITLE, "retitle", "a volume takes another's name, if it is free", FIELD_NODE, FIELD_VOLUME,          \
@@ -112,10 +118,16 @@ enum plan_field {
       FIELD_FOR)                                                                                             \
     X(FULL, "full", "that write to the log fails for want of room", FIELD_NODE, FIELD_WRITE, FIELD_FOR)      \
     X(CROWDED, "crowded", "there is no room for contents", FIELD_NODES, FIELD_FOR)                           \
+    X(CACHE, "cache", "the cache size is so many bytes", FIELD_NODES, FIELD_SIZE, FIELD_FOR)                 \
+    X(TEAR, "tear", "power is lost at that file operation of the store", FIELD_NODE, FIELD_OPERATION,        \
+      FIELD_FOR)                                                                                             \
+    X(EIO, "eio", "that file operation of the store fails with EIO", FIELD_NODE, FIELD_OPERATION, FIELD_FOR) \
+    X(ENOSPC, "enospc", "that file operation of the store fails with ENOSPC", FIELD_NODE, FIELD_OPERATION,   \
+      FIELD_FOR)                                                                                             \
     X(NOSYNC, "nosync", "the next sync of the log fails", FIELD_NODE, FIELD_FOR)                             \
     X(SLOW, "slow", "syncs take so much longer", FIELD_NODES, FIELD_MORE, FIELD_FOR)                         \
-    X(FLIP, "flip", "bits of a content are flipped, in silence", FIELD_NODE, FIELD_PLACE)                    \
-    X(MISDIRECT, "misdirect", "a piece of a content is written over another one", FIELD_NODE, FIELD_PLACE)   \
+    X(FLIP, "flip", "a bit of a data file is flipped, in silence", FIELD_NODE, FIELD_PLACE)                  \
+    X(MISDIRECT, "misdirect", "a block of a data file is written over another one", FIELD_NODE, FIELD_PLACE) \
     X(MAP, "map", "a record of the map is damaged", FIELD_NODE, FIELD_PLACE)                                 \
     X(PAUSE, "pause", "processes stand still, then do everything late", FIELD_NODES, FIELD_FOR)              \
     X(BLOCK, "block", "only what is sent and received waits; timers go on", FIELD_NODES, FIELD_FOR)          \

@@ -3,6 +3,7 @@
 #include "plan/inside.h"
 
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -130,9 +131,18 @@ static int put_some(void *context, struct replica_view *view, struct replica_kv_
     return bulk->done < BULK_FILES ? REPLICA_E_AGAIN : 0;
 }
 
-/* Asks for the bytes of what the view shows. */
-static void read_file(struct run *run, size_t node, const struct replica_id *view_id, const char *path)
+static struct replica_range range_of(const struct plan_step *step, const struct replica_content_id *content)
 {
+    uint32_t chunks = replica_merkle_chunks(content->length), count = (uint32_t)step->values[FIELD_CHUNKS];
+    uint32_t first = (uint32_t)step->values[FIELD_CHUNK] % chunks;
+    return (struct replica_range){first, count < chunks - first ? count : chunks - first};
+}
+
+/* Asks for the bytes of what the view shows. */
+static void read_file(struct run *run, const struct plan_step *step, size_t node,
+                      const struct replica_id *view_id)
+{
+    const char *path = PLAN_PATHS[step->values[FIELD_PATH]];
     struct replica_view *view = world_view_find(run->world, node, view_id);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH};
     struct replica_version version;
@@ -141,7 +151,11 @@ static void read_file(struct run *run, size_t node, const struct replica_id *vie
         version.entry.kind == REPLICA_KIND_FILE && version.entry.blob.kind == REPLICA_BLOB_CONTENT) {
         request.volume = replica_view_info(view)->options.volume;
         request.content = version.entry.blob.content;
-        (void)world_call_request(run->world, node, &request);
+        if (step->kind == STEP_RANGE && request.content.length > 0)
+            (void)world_range_read_start(run->world, node, &request.volume, &request.content,
+                                         range_of(step, &request.content));
+        else
+            (void)world_call_request(run->world, node, &request);
     }
     replica_version_close(&version);
 }
@@ -172,7 +186,7 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         (void)world_view_reload_start(run->world, node, view);
         break;
     default:
-        read_file(run, node, view, path);
+        read_file(run, step, node, view);
         break;
     }
 }

@@ -78,6 +78,7 @@ static size_t span_of(enum plan_kind kind)
         return SPAN_PAUSED;
     case STEP_SLOW:
     case STEP_CROWDED:
+    case STEP_CACHE:
         return SPAN_DISK;
     case STEP_CLOCK:
     case STEP_DRIFT:

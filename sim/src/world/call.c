@@ -83,6 +83,8 @@ void call_answer(struct world *world, size_t node, const struct gossip_answer *a
     world_trace(world, "node %zu answers %s %llu: %s", node, call_name(call->kind),
                 (unsigned long long)answer->token,
                 answer->code == 0 ? "ok" : replica_error_symbol(answer->code));
+    if (call->hold != NULL)
+        range_answered(world, call);
     oracle_call_answered(world, call);
 }
 

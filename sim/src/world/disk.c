@@ -1,4 +1,5 @@
 /* What disks do to stores, and stores that come and go. */
+#include "oracle/promises.h"
 #include "world/inside.h"
 
 #include "replica/error.h"
@@ -7,14 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void found_damaged(void *context, const struct replica_content_id *content);
-
 /* Making, copying, unmaking */
 
 static void open_disk(struct disk *disk)
 {
     if (replica_kv_memory_new(&disk->log) != 0 || replica_kv_memory_new(&disk->map) != 0 ||
-        replica_contents_memory_new(&disk->contents) != 0)
+        replica_disk_memory_new(&disk->files) != 0)
         abort();
 }
 
@@ -24,7 +23,7 @@ static void move_in(struct world *world, size_t at)
     struct node *node = node_at(world, at);
     node->identity++;
     node->principal.store = node->disk.store;
-    replica_contents_memory_disk_on_damage(node->disk.contents, found_damaged, node);
+    world_disk_fill(world, at, node->full);
 }
 
 void disk_new(struct world *world, size_t at)
@@ -49,30 +48,22 @@ static void free_disk(struct disk *disk)
     for (size_t i = 0; i < disk->drafts_n; i++)
         free(disk->drafts[i].bytes);
     free(disk->drafts);
-    free(disk->quarantine);
-    replica_contents_destroy(&disk->contents);
+    assert(disk->contents == NULL);
+    disk->files->ops->destroy(disk->files);
     replica_kv_destroy(&disk->log);
     replica_kv_destroy(&disk->map);
 }
 
-static void set_aside(struct disk *disk, const struct replica_content_id *content)
-{
-    disk->quarantine = world_grow(disk->quarantine, disk->quarantine_n, &disk->quarantine_capacity,
-                                  sizeof *disk->quarantine);
-    disk->quarantine[disk->quarantine_n++] = *content;
-}
-
 static void copy_disk(const struct disk *from, struct disk *ret_copy)
 {
-    *ret_copy = (struct disk){.store = from->store, .generation = from->generation};
+    *ret_copy = (struct disk){.lies = from->lies, .store = from->store, .generation = from->generation};
     if (replica_kv_memory_copy(from->log, &ret_copy->log) != 0 ||
         replica_kv_memory_copy(from->map, &ret_copy->map) != 0 ||
-        replica_contents_memory_disk_copy(from->contents, &ret_copy->contents) != 0)
+        replica_disk_memory_copy(from->files, &ret_copy->files) != 0)
         abort();
+    replica_disk_memory_crash(ret_copy->files, REPLICA_DISK_MEMORY_LOSE_ALL, 0);
     for (size_t i = 0; i < from->drafts_n; i++)
         disk_add_draft(ret_copy, from->drafts[i].bytes, from->drafts[i].size);
-    for (size_t i = 0; i < from->quarantine_n; i++)
-        set_aside(ret_copy, &from->quarantine[i]);
 }
 
 uint64_t disk_add_draft(struct disk *disk, const void *bytes, size_t n)
@@ -159,17 +150,7 @@ void disk_close(struct node *node)
 
 /* Syncs and power */
 
-/* What was taken in has its room, also on a disk that is full by now. */
-int disk_sync_contents(struct node *node)
-{
-    int rv;
-    replica_contents_memory_disk_fail(node->disk.contents, 0);
-    rv = replica_contents_sync(node->disk.contents);
-    replica_contents_memory_disk_fail(node->disk.contents, node->full ? REPLICA_E_NOSPACE : 0);
-    return rv;
-}
-
-/* Each kv loses a suffix of its own, contents a part of what is not complete. */
+/* Each kv loses a suffix of its own, and the files any part of what was not synced. */
 void disk_lose_power(struct world *world, size_t at)
 {
     struct disk *disk = &node_at(world, at)->disk;
@@ -181,7 +162,12 @@ void disk_lose_power(struct world *world, size_t at)
                 keep_map, map);
     replica_kv_memory_crash(disk->log, keep_log);
     replica_kv_memory_crash(disk->map, keep_map);
-    replica_contents_memory_disk_crash(disk->contents, gossip_random_next(&random));
+    const struct replica_disk_memory_stats *stats = replica_disk_memory_stats(disk->files), before = *stats;
+    replica_disk_memory_crash(disk->files, REPLICA_DISK_MEMORY_LOSE_SOME, gossip_random_next(&random));
+    if (stats->torn_blocks > before.torn_blocks)
+        oracle_mark(world, WORLD_MARK_WRITE_TORN);
+    if (stats->lost_names > before.lost_names)
+        oracle_mark(world, WORLD_MARK_NAME_LOST);
 }
 
 void world_disk_set(struct world *world, size_t at, const struct world_disk *disk)
@@ -194,7 +180,7 @@ void world_disk_set(struct world *world, size_t at, const struct world_disk *dis
 void world_disk_fill(struct world *world, size_t at, bool full)
 {
     node_at(world, at)->full = full;
-    replica_contents_memory_disk_fail(node_at(world, at)->disk.contents, full ? REPLICA_E_NOSPACE : 0);
+    replica_disk_memory_set_limit(node_at(world, at)->disk.files, full ? 0 : UINT64_MAX);
 }
 
 void world_disk_fail_at_write(struct world *world, size_t at, uint64_t k)
@@ -214,69 +200,17 @@ bool world_disk_has_failed(const struct world *world, size_t at)
 
 /* Damage */
 
-/* Said to its node as the shipped one does it: by an event of its own, after this step. */
-static void tell_damage(struct world *world, size_t at, const struct replica_content_id *content)
-{
-    struct event *event = queue_event_new(EVENT_DAMAGED, world->now_ms, at, node_at(world, at)->life, 0);
-    event->content = *content;
-    queue_push(&world->queue, event);
-}
-
-static void found_damaged(void *context, const struct replica_content_id *content)
-{
-    struct node *node = context;
-    set_aside(&node->disk, content);
-    tell_damage(node->world, (size_t)(node - node->world->nodes), content);
-}
-
-void disk_tell_damage(struct world *world, size_t at)
-{
-    const struct disk *disk = &node_at(world, at)->disk;
-    for (size_t i = 0; i < disk->quarantine_n; i++)
-        tell_damage(world, at, &disk->quarantine[i]);
-}
-
-/* One of those that are complete; false: there is none. */
-static bool pick_content(const struct node *node, uint64_t draw, struct replica_content_id *ret_content)
-{
-    struct replica_content_id content;
-    enum replica_contents_state state;
-    uint64_t n = 0, turn = 0;
-    for (int pass = 0; pass < 2; pass++) {
-        const struct replica_content_id *after = NULL;
-        while (replica_contents_next(node->disk.contents, after, &content, &state) == 0) {
-            after = &content;
-            if (state != REPLICA_CONTENTS_COMPLETE || content.length == 0)
-                continue;
-            if (pass == 0)
-                n++;
-            else if (turn++ == draw % n) {
-                *ret_content = content;
-                return true;
-            }
-        }
-        if (n == 0)
-            return false;
-    }
-    return false;
-}
-
 bool world_disk_damage(struct world *world, size_t at, enum world_damage damage, uint64_t draw)
 {
     static const char *const names[] = {"flipped bit", "misdirected write", "damaged map", "damaged log"};
     struct node *node = node_at(world, at);
-    struct replica_content_id content;
     world_trace(world, "node %zu has a %s", at, names[damage]);
-    node->disk.lies = node->disk.lies || damage == WORLD_DAMAGE_FLIP || damage == WORLD_DAMAGE_MISDIRECT;
+    node->disk.lies = node->disk.lies || damage != WORLD_DAMAGE_MAP;
     switch (damage) {
     case WORLD_DAMAGE_FLIP:
-        return pick_content(node, draw, &content) &&
-               replica_contents_memory_disk_damage(node->disk.contents, &content, draw % content.length) == 0;
+        return replica_disk_memory_flip_any(node->disk.files, draw);
     case WORLD_DAMAGE_MISDIRECT:
-        if (!pick_content(node, draw, &content))
-            return false;
-        replica_contents_memory_disk_misdirect(node->disk.contents, &content);
-        return true;
+        return replica_disk_memory_misdirect(node->disk.files, draw);
     case WORLD_DAMAGE_MAP:
         return replica_kv_memory_damage(node->disk.map, draw);
     case WORLD_DAMAGE_LOG:
@@ -293,7 +227,8 @@ bool world_disk_is_damaged(const struct world *world, size_t at)
 void world_disk_damage_content(struct world *world, size_t at, const struct replica_content_id *content)
 {
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_DAMAGED, .content = *content};
-    if (replica_contents_remove(node_at(world, at)->disk.contents, content) == 0)
+    if (node_at(world, at)->peer != NULL &&
+        replica_contents_remove(node_at(world, at)->disk.contents, content) == 0)
         shell_step(world, at, &event);
 }
 

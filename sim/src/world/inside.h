@@ -4,6 +4,8 @@
  *   life.c     starts and ends of processes
  *   node.c     … by hand, as a scenario wants them
  *   disk.c     what disks do to stores
+ *   storage.c  the store of contents of a running node
+ *   range.c    reads of ranges of contents
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
@@ -20,7 +22,8 @@
 #include "oracle/oracle.h"
 #include "sim/world.h"
 
-#include "replica/contents_memory.h"
+#include "replica/contents_store.h"
+#include "replica/disk_memory.h"
 #include "replica/kv_memory.h"
 
 #include <assert.h>
@@ -30,6 +33,8 @@
 #define FOUNDERS_MAX  5 /* as many as vote for the control log */
 #define FAILURE_MAX   512
 #define LEAVE_MS      100 /* from a node's last words to the end of its process */
+/* What every node tells the others that it has free. */
+#define WORLD_CAPACITY_FREE ((uint64_t)1 << 40)
 
 enum event_kind {
     EVENT_WAKE,
@@ -38,6 +43,7 @@ enum event_kind {
     EVENT_UPLOADED,
     EVENT_SYNCED, /* the log, with the contents */
     EVENT_MAP_SYNCED,
+    EVENT_FLUSH,   /* of the contents */
     EVENT_SETTLE,  /* a draft is hashed … */
     EVENT_SETTLED, /* … and its node hears so */
     EVENT_DAMAGED, /* a content was found so */
@@ -54,13 +60,13 @@ struct event {
     uint64_t life;                         /* of node: an event of an earlier life is void; 0: any */
     enum gossip_module module;
     uint8_t type;
-    bool passed; /* through the receiver's downlink, and to its disk */
+    bool passed; /* through the receiver's downlink, and to its disk; of a sync: the contents are done */
     struct replica_content_id content;
     struct replica_piece piece;
     struct replica_id view;
     uint64_t draft;
     int code;
-    size_t count; /* kv batches that a sync covers */
+    size_t count; /* kv batches that a sync covers; for the log, counted from its first one */
     uint64_t batch;
     size_t size;
     uint8_t bytes[];
@@ -99,15 +105,14 @@ struct draft {
 
 /* A store: what outlives its process, and can be copied. */
 struct disk {
-    bool lies; /* contents were damaged there in silence */
+    bool lies; /* contents, or the log with their records, were damaged there in silence */
     struct replica_id store;
     uint64_t generation;
     struct replica_kv *log, *map;
-    struct replica_contents *contents;
-    struct draft *drafts; /* by number - 1 */
+    struct replica_disk *files;
+    struct replica_contents *contents; /* on files and log; NULL while the node is down */
+    struct draft *drafts;              /* by number - 1 */
     size_t drafts_n, drafts_capacity;
-    struct replica_content_id *quarantine; /* contents that were found damaged */
-    size_t quarantine_n, quarantine_capacity;
 };
 
 /* What one thing after the other passes through. */
@@ -153,10 +158,18 @@ struct node {
     struct lane up, down, disk_lane;
     uint32_t side; /* in a partition */
     bool isolated, core;
-    bool full;                       /* takes in no more bytes; what it has taken in has its room */
+    bool full;                       /* its disk allocates no more blocks */
     uint64_t writes, crash_at_write; /* 0: not planned */
     uint64_t fail_at_write;          /* 0: not planned */
     bool fail_sync;
+    struct {
+        int code; /* 0: none is planned */
+        bool loses_power;
+        uint64_t injected_before;
+    } disk_fault;                   /* It lasts until the process ends. */
+    uint64_t cache_bytes;           /* 0: no limit */
+    uint64_t stored_bytes, punches; /* as last seen, for marks */
+    bool is_flush_planned;
     bool failed;   /* a write or sync did: nothing is written any more */
     bool leaving;  /* its process is about to end */
     bool renewing; /* it is about to become another store */
@@ -185,7 +198,9 @@ struct world_call {
     size_t size;
     uint64_t draft; /* 0: inline */
     uint64_t mtime_ms;
-    struct replica_content_id content; /* of bytes, also when they are inline */
+    struct replica_content_id content;  /* of bytes, also when they are inline */
+    struct replica_range range;         /* of a read of a range; otherwise empty */
+    struct replica_contents_hold *hold; /* on that range, until the answer */
     uint64_t started_ms;
     size_t calls_before; /* how many calls had begun when it did */
     struct oracle_call oracle;
@@ -271,12 +286,23 @@ void disk_rename(struct world *world, size_t node); /* another identity, as it i
 void disk_new(struct world *world, size_t node);    /* an empty one, of a new store */
 void disk_close(struct node *node);
 void disk_lose_power(struct world *world, size_t node);
-int disk_sync_contents(struct node *node);
 /* If it was found damaged: an empty one in its place, which the next life fills from the log. */
 bool disk_rebuild_map(struct world *world, size_t node);
 uint64_t disk_add_draft(struct disk *disk, const void *bytes, size_t n);
-void disk_tell_damage(struct world *world,
-                      size_t node); /* what an earlier life found, and may not have again yet */
+
+int storage_open(struct node *node);
+void storage_close(struct node *node);       /* like a kill; it does nothing if the store is not open */
+void storage_tell_damage(struct node *node); /* what earlier lives found, and have not repaired */
+/* Whether an injected fault has hit the disk in this life. */
+bool storage_has_failed(const struct node *node);
+/* Stops the node if its disk has lost power, or if `code`, the result of a step, is the injected error. */
+bool storage_ends_life(struct world *world, size_t node, int code);
+int storage_ingest(struct node *node, const struct draft *draft, struct replica_content_id *ret_content);
+void storage_after_step(struct world *world, size_t node); /* plans a flush if one is needed */
+int storage_flush(struct node *node);
+
+void range_answered(struct world *world, struct world_call *call);
+void range_release_all(struct world *world, size_t node);
 
 bool life_may_vote(const struct world *world, size_t node);
 void life_close(struct node *node);

@@ -29,7 +29,8 @@ static void choose_options(const struct world *world, size_t at, struct gossip_p
     options->self.generation = node->disk.generation;
     memcpy(options->secret.bytes, node->disk.store.bytes, REPLICA_ID_SIZE); /* nobody lies here */
     options->self.roles = life_may_vote(world, at) ? GOSSIP_MEMBER_VOTE : 0;
-    options->self.capacity_free = (uint64_t)1 << 40;
+    options->self.capacity_free = WORLD_CAPACITY_FREE;
+    options->contents_limit = node->cache_bytes;
     options->self.endpoint = node->endpoint;
     options->directory = world->directory;
     options->seed = world->options.seed * 1000003 + at * 1009 + node->life;
@@ -43,7 +44,9 @@ static int load(struct world *world, size_t at)
     struct node *node = node_at(world, at);
     struct gossip_peer_options options;
     const char *join[FOUNDERS_MAX];
-    int rv;
+    int rv = storage_open(node);
+    if (rv != 0)
+        return rv;
     choose_options(world, at, &options);
     for (size_t i = 0; i < world->options.founders; i++)
         join[i] = world->nodes[i].endpoint;
@@ -52,6 +55,8 @@ static int load(struct world *world, size_t at)
     rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
     if (rv == REPLICA_E_CORRUPT && disk_rebuild_map(world, at))
         rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
+    if (rv != 0)
+        storage_close(node);
     return rv;
 }
 
@@ -91,7 +96,7 @@ void life_start(struct world *world, size_t at)
     }
     world_trace(world, "node %zu starts, life %llu", at, (unsigned long long)node->life);
     oracle_node_loaded(world, at);
-    disk_tell_damage(world, at);
+    storage_tell_damage(node);
     shell_step(world, at, &event);
 }
 
@@ -102,6 +107,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     world_trace(world, "node %zu dies", at);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
+    storage_close(node);
     if (!lose_nothing)
         disk_lose_power(world, at);
     node->crash_at_write = node->fail_at_write = 0;
@@ -150,5 +156,6 @@ void life_close(struct node *node)
 {
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
+    storage_close(node);
     disk_close(node);
 }

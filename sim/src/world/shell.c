@@ -38,6 +38,11 @@ void shell_init(struct node *node)
 
 /* Durability */
 
+static size_t log_position(const struct node *node)
+{
+    return replica_kv_memory_synced(node->disk.log) + replica_kv_memory_pending(node->disk.log);
+}
+
 static void sync_if_needed(struct world *world, size_t at)
 {
     struct node *node = node_at(world, at);
@@ -52,10 +57,11 @@ static void sync_if_needed(struct world *world, size_t at)
     event = queue_event_new(EVENT_SYNCED, world->now_ms + draw_delay(&random, &node->disk_is.sync), at,
                             node->life, 0);
     event->batch = node->batch;
-    event->count = replica_kv_memory_pending(node->disk.log);
     /* Contents go first: they may be safe long before the log is, or only just. */
-    if (draw_chance(&random, 50) && disk_sync_contents(node) == 0)
-        event->code = 1;
+    event->passed = draw_chance(&random, 50);
+    if (event->passed)
+        event->code = replica_contents_sync(node->disk.contents);
+    event->count = log_position(node);
     queue_push(&world->queue, event);
 }
 
@@ -74,6 +80,31 @@ static void fail_store(struct world *world, size_t at, int code)
     call_gone(world, at, true);
 }
 
+/* A sync or flush of the contents may fail only because of a fault. */
+static void fail_contents(struct world *world, size_t at, int code)
+{
+    struct node *node = node_at(world, at);
+    if (life_ends_damaged(world, at, code))
+        return;
+    if (!storage_has_failed(node))
+        world_fail(world, "node %zu: contents cannot be synced: %s", at, replica_error_text(code));
+    else if (!node->failed)
+        fail_store(world, at, code);
+}
+
+/* The sync of the log begins after that of the contents, so it covers their records. The store may also have synced
+ * the log by itself meanwhile. */
+static int finish_sync(struct node *node, const struct event *event)
+{
+    size_t before = log_position(node);
+    int rv = event->passed ? event->code : replica_contents_sync(node->disk.contents);
+    size_t covered = log_position(node) > before ? log_position(node) : event->count;
+    size_t durable = replica_kv_memory_synced(node->disk.log);
+    if (rv == 0 && covered > durable)
+        replica_kv_memory_sync_first(node->disk.log, covered - durable);
+    return rv;
+}
+
 static void synced(struct world *world, const struct event *event)
 {
     struct node *node = &world->nodes[event->node];
@@ -85,9 +116,11 @@ static void synced(struct world *world, const struct event *event)
         fail_store(world, event->node, node->full ? REPLICA_E_NOSPACE : REPLICA_E_IO);
         return;
     }
-    if (event->code == 0 && disk_sync_contents(node) != 0)
-        world_fail(world, "node %u: contents cannot be synced", event->node);
-    replica_kv_memory_sync_first(node->disk.log, event->count);
+    int rv = finish_sync(node, event);
+    if (rv != 0) {
+        fail_contents(world, event->node, rv);
+        return;
+    }
     node->synced = event->batch;
     gossip_outbox_synced(&node->outbox, node->synced);
     step.synced = node->synced;
@@ -218,7 +251,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
 {
     struct node *node = node_at(world, at);
     int rv;
-    if (node->peer == NULL || world->failed || !makes_progress(world, at))
+    if (node->peer == NULL || world->failed || !makes_progress(world, at) || storage_ends_life(world, at, 0))
         return;
     event->time.now_ms = clock_local(&node->clock, world->now_ms);
     event->time.wall_ms = clock_wall(&node->clock, world->now_ms);
@@ -228,7 +261,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     rv = gossip_peer_step(node->peer, event, &world->update);
     world_mix(world, world->now_ms << 24 | (uint64_t)event->kind << 16 | at);
     world->steps++;
-    if (life_ends_damaged(world, at, rv))
+    if (storage_ends_life(world, at, rv) || life_ends_damaged(world, at, rv))
         return;
     if (rv != 0) {
         world_fail(world, "node %zu: event %d of module %d: %s", at, (int)event->kind, (int)event->module,
@@ -261,6 +294,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     send_all(world, at);
     gossip_outbox_check_invariants(&node->outbox, node->synced);
     sync_if_needed(world, at);
+    storage_after_step(world, at);
     if (world->update.renew)
         life_plan_renewal(world, at);
 }
@@ -285,8 +319,7 @@ static void settle(struct world *world, const struct event *event)
     settled->view = event->view;
     settled->draft = event->draft;
     if (draft->size > REPLICA_INLINE_MAX)
-        settled->code =
-            replica_contents_ingest(node->disk.contents, draft->bytes, draft->size, &settled->content);
+        settled->code = storage_ingest(node, draft, &settled->content);
     queue_push(&world->queue, settled);
 }
 
@@ -360,13 +393,22 @@ static void map_synced(struct world *world, const struct event *event)
     shell_step(world, event->node, &step);
 }
 
+static void flush(struct world *world, const struct event *event)
+{
+    struct node *node = &world->nodes[event->node];
+    int rv = node->failed ? 0 : storage_flush(node);
+    if (rv != 0)
+        fail_contents(world, event->node, rv);
+}
+
 static void damaged(struct world *world, const struct event *event)
 {
     struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_DAMAGED, .content = event->content};
     struct event *again;
     shell_step(world, event->node, &step);
-    if (replica_contents_state(world->nodes[event->node].disk.contents, &event->content) >=
-        REPLICA_CONTENTS_FILLED)
+    if (world->nodes[event->node].peer == NULL ||
+        replica_contents_state(world->nodes[event->node].disk.contents, &event->content) >=
+            REPLICA_CONTENTS_FILLED)
         return;
     again = queue_event_copy(event);
     again->at_ms = world->now_ms + HEAL_MS;
@@ -390,7 +432,7 @@ void shell_event(struct world *world, const struct event *event)
         [EVENT_WAKE] = wake,         [EVENT_MESSAGE] = message, [EVENT_PIECE] = piece,
         [EVENT_UPLOADED] = uploaded, [EVENT_SYNCED] = synced,   [EVENT_MAP_SYNCED] = map_synced,
         [EVENT_SETTLE] = settle,     [EVENT_SETTLED] = settled, [EVENT_DAMAGED] = damaged,
-        [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,
+        [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,     [EVENT_FLUSH] = flush,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

@@ -105,12 +105,15 @@ static int read_content(struct world *world, size_t at, const struct replica_id 
     if (room == NULL)
         abort();
     for (int i = 0; i < 2 && rv == REPLICA_E_CORRUPT; i++) {
-        struct replica_contents *contents = node_at(world, at)->disk.contents;
         if (i > 0)
             world_disk_damage_content(world, at, content);
-        rv = replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED
+        if (node_at(world, at)->peer == NULL)
+            return WORLD_GONE;
+        rv = replica_contents_state(node_at(world, at)->disk.contents, content) < REPLICA_CONTENTS_FILLED
                  ? fetch(world, at, volume, content)
                  : 0;
+        if (rv == 0 && node_at(world, at)->peer == NULL)
+            return WORLD_GONE;
         if (rv == 0)
             rv = replica_contents_read(node_at(world, at)->disk.contents, content, 0, room,
                                        (size_t)content->length, &n);

@@ -1,0 +1,62 @@
+/* Reads of a range of chunks. As in the shipped node, the reader holds the range from the request until it has read. */
+#include "oracle/promises.h"
+#include "world/inside.h"
+
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <stdlib.h>
+
+struct world_call *world_range_read_start(struct world *world, size_t at, const struct replica_id *volume,
+                                          const struct replica_content_id *content,
+                                          struct replica_range range)
+{
+    struct node *node = node_at(world, at);
+    struct world_call *call = call_add(world, CALL_FETCH, at);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
+                                          .volume = *volume,
+                                          .content = *content,
+                                          .first = range.first,
+                                          .count = range.count};
+    call->content = *content;
+    call->range = range;
+    world_trace(world, "node %zu reads %u chunks from chunk %u of %02x%02x (%llu)", at, range.count,
+                range.first, content->root[0], content->root[1], (unsigned long long)call->token);
+    if (node->peer != NULL)
+        (void)replica_contents_hold(node->disk.contents, content, range, &call->hold);
+    call_ask(world, call, &request);
+    return call;
+}
+
+static void read_range(struct world *world, const struct world_call *call)
+{
+    const struct node *node = node_at(world, call->node);
+    size_t size = call->range.count * REPLICA_CHUNK_SIZE, n = 0;
+    uint64_t offset = call->range.first * REPLICA_CHUNK_SIZE;
+    uint8_t *bytes = malloc(size);
+    if (bytes == NULL)
+        abort();
+    int rv = replica_contents_read(node->disk.contents, &call->content, offset, bytes, size, &n);
+    if (rv == 0)
+        oracle_read_range(world, call->node, &call->content, offset, bytes, n);
+    else if (!node->disk.lies && !storage_has_failed(node))
+        world_fail(world, "node %zu cannot read a range that it has fetched and holds: %s", call->node,
+                   replica_error_text(rv));
+    if (rv == 0 && replica_contents_state(node->disk.contents, &call->content) == REPLICA_CONTENTS_PARTIAL)
+        oracle_mark(world, WORLD_MARK_PARTIAL_READ);
+    free(bytes);
+}
+
+void range_answered(struct world *world, struct world_call *call)
+{
+    if (call->code == 0)
+        read_range(world, call);
+    replica_contents_unhold(&call->hold);
+}
+
+void range_release_all(struct world *world, size_t node)
+{
+    for (size_t i = 0; i < world->calls_n; i++)
+        if (world->calls[i]->node == node)
+            replica_contents_unhold(&world->calls[i]->hold);
+}

@@ -1,0 +1,216 @@
+/* The store of contents of a running node. It is the shipped store on a memory disk, and each life of the node opens
+ * it again, which runs its recovery. */
+#include "oracle/promises.h"
+#include "world/inside.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+
+#define FLUSH_MS_MAX 3000 /* The shipped node flushes every few seconds. */
+
+static const struct replica_disk_memory_stats *stats_of(const struct node *node)
+{
+    return replica_disk_memory_stats(node->disk.files);
+}
+
+/* Damage */
+
+/* As in the shipped node, the peer hears of damage by a separate event, after the current step. */
+static void tell_damage(struct node *node, const struct replica_content_id *content)
+{
+    struct world *world = node->world;
+    struct event *event =
+        queue_event_new(EVENT_DAMAGED, world->now_ms, (size_t)(node - world->nodes), node->life, 0);
+    event->content = *content;
+    queue_push(&world->queue, event);
+}
+
+static void on_damage(void *context, const struct replica_content_id *content, const char *where)
+{
+    struct node *node = context;
+    size_t at = (size_t)(node - node->world->nodes);
+    world_trace(node->world, "node %zu finds damage in %s", at, where);
+    oracle_mark(node->world, WORLD_MARK_DAMAGE_FOUND);
+    if (!node->disk.lies)
+        world_fail(node->world, "node %zu finds a damaged content, although its disk kept what was synced",
+                   at);
+    tell_damage(node, content);
+}
+
+void storage_tell_damage(struct node *node)
+{
+    struct replica_content_id content;
+    for (bool first = true;
+         replica_contents_damaged_next(node->disk.contents, first ? NULL : &content, &content) == 0;
+         first = false)
+        tell_damage(node, &content);
+}
+
+/* Checks and marks */
+
+static void inspect(struct node *node, bool is_starting)
+{
+    struct replica_contents *contents = node->disk.contents;
+    struct replica_contents_totals totals;
+    struct replica_content_id content;
+    enum replica_contents_state state;
+    uint64_t stored = 0;
+    if (node->disk.lies || node->disk_fault.code != 0)
+        return;
+    replica_contents_check_invariants(contents);
+    for (bool first = true; replica_contents_next(contents, first ? NULL : &content, &content, &state) == 0;
+         first = false) {
+        stored += replica_contents_stored(contents, &content, REPLICA_RANGE_ALL);
+        if (is_starting && state == REPLICA_CONTENTS_PARTIAL)
+            oracle_mark(node->world, WORLD_MARK_PARTIAL_RECOVERED);
+    }
+    replica_contents_totals(contents, &totals);
+    if (stored > totals.bytes - totals.reserved)
+        oracle_mark(node->world, WORLD_MARK_CHUNKS_SHARED);
+}
+
+/* Opening and closing */
+
+int storage_open(struct node *node)
+{
+    struct replica_contents_options options = {
+        .log = node->disk.log, .capacity = node->cache_bytes, .on_damage = on_damage, .context = node};
+    assert(node->disk.contents == NULL);
+    int rv = replica_contents_open(node->disk.files, &options, &node->disk.contents);
+    node->is_flush_planned = false;
+    node->stored_bytes = 0;
+    node->punches = stats_of(node)->punches;
+    if (rv == 0)
+        inspect(node, true);
+    return rv;
+}
+
+void storage_close(struct node *node)
+{
+    if (node->disk.contents == NULL)
+        return;
+    if (!node->world->failed)
+        inspect(node, false);
+    range_release_all(node->world, (size_t)(node - node->world->nodes));
+    replica_contents_destroy(&node->disk.contents);
+    if (stats_of(node)->handles != 0)
+        world_fail(node->world, "node %zu leaks an open file", (size_t)(node - node->world->nodes));
+    replica_disk_memory_fail(node->disk.files, 0, 0, 0);
+    node->disk_fault.code = 0;
+}
+
+/* Injected faults */
+
+bool storage_has_failed(const struct node *node)
+{
+    return node->disk_fault.code != 0 && stats_of(node)->injected > node->disk_fault.injected_before;
+}
+
+static void plan_fault(struct node *node, uint64_t k, int code, bool loses_power)
+{
+    if (node->peer == NULL || storage_has_failed(node))
+        return;
+    node->disk_fault.code = k == 0 ? 0 : code;
+    node->disk_fault.loses_power = loses_power;
+    node->disk_fault.injected_before = stats_of(node)->injected;
+    replica_disk_memory_fail(node->disk.files, k - 1, k == 0 ? 0 : loses_power ? UINT64_MAX : 1, code);
+}
+
+void world_disk_fail_at_operation(struct world *world, size_t at, uint64_t k, int code)
+{
+    plan_fault(node_at(world, at), k, code, false);
+}
+
+void world_disk_crash_at_operation(struct world *world, size_t at, uint64_t k)
+{
+    /* With IO, the dying store would take unreadable chunks for damaged ones. */
+    plan_fault(node_at(world, at), k, REPLICA_E_NOMEM, true);
+}
+
+bool world_disk_has_failed_operation(const struct world *world, size_t at)
+{
+    return storage_has_failed(node_at(world, at));
+}
+
+bool storage_ends_life(struct world *world, size_t at, int code)
+{
+    struct node *node = node_at(world, at);
+    if (!storage_has_failed(node))
+        return false;
+    bool loses_power = node->disk_fault.loses_power;
+    oracle_mark(world, loses_power ? WORLD_MARK_DIED_IN_STORE : WORLD_MARK_DISK_ERROR);
+    if (!loses_power && code != node->disk_fault.code)
+        return false;
+    life_stop(world, at, !loses_power);
+    return true;
+}
+
+/* Space */
+
+void world_disk_set_cache_size(struct world *world, size_t at, uint64_t bytes)
+{
+    struct node *node = node_at(world, at);
+    struct gossip_peer_event event = {
+        .kind = GOSSIP_PEER_EVENT_CAPACITY, .size = bytes, .bytes = WORLD_CAPACITY_FREE};
+    node->cache_bytes = bytes;
+    if (node->peer == NULL)
+        return;
+    replica_contents_set_capacity(node->disk.contents, bytes);
+    shell_step(world, at, &event);
+}
+
+/* As in the shipped node, uncommitted data may exceed the cache size. */
+int storage_ingest(struct node *node, const struct draft *draft, struct replica_content_id *ret_content)
+{
+    replica_contents_set_capacity(node->disk.contents, 0);
+    int rv = replica_contents_ingest(node->disk.contents, draft->bytes, draft->size, ret_content);
+    replica_contents_set_capacity(node->disk.contents, node->cache_bytes);
+    if (rv == REPLICA_E_NOSPACE)
+        oracle_mark(node->world, WORLD_MARK_STORE_FULL);
+    return rv;
+}
+
+static void mark_eviction(struct node *node)
+{
+    struct replica_contents_totals totals;
+    replica_contents_totals(node->disk.contents, &totals);
+    if (totals.bytes - totals.reserved < node->stored_bytes)
+        oracle_mark(node->world, WORLD_MARK_EVICTED);
+    node->stored_bytes = totals.bytes - totals.reserved;
+}
+
+/* Durability */
+
+void storage_after_step(struct world *world, size_t at)
+{
+    struct node *node = node_at(world, at);
+    if (node->cache_bytes != 0)
+        mark_eviction(node);
+    else
+        node->stored_bytes = 0;
+    if (node->is_flush_planned)
+        return;
+    struct replica_contents_status status = replica_contents_status(node->disk.contents);
+    if (!status.needs_flush && status.releasing == 0)
+        return;
+    struct gossip_random random = draw_begin(world, DRAW_SYNC, at, 2);
+    node->is_flush_planned = true;
+    queue_push(&world->queue,
+               queue_event_new(EVENT_FLUSH, world->now_ms + draw_between(&random, 1, FLUSH_MS_MAX), at,
+                               node->life, 0));
+}
+
+int storage_flush(struct node *node)
+{
+    node->is_flush_planned = false;
+    int rv = replica_contents_flush(node->disk.contents);
+    if (rv == 0)
+        rv = replica_contents_sync(node->disk.contents);
+    if (stats_of(node)->punches > node->punches)
+        oracle_mark(node->world, WORLD_MARK_PUNCHED);
+    node->punches = stats_of(node)->punches;
+    if (rv == 0)
+        inspect(node, false);
+    return rv;
+}

@@ -55,7 +55,6 @@ target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=replica_file_rea
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)
 target_link_options(test_node_file_ahead PRIVATE LINKER:--wrap=node_request LINKER:--wrap=node_now_ms)
-target_link_options(test_node_pieces PRIVATE LINKER:--wrap=node_step)
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_bench_answer PRIVATE LINKER:--wrap=node_now_ms LINKER:--wrap=node_get_config LINKER:--wrap=node_wire_tell)
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)

@@ -20,7 +20,6 @@ struct swarm_packet {
     struct replica_content_id content;
     struct replica_piece piece;
     uint64_t sent; /* bytes of the upload that is done */
-    bool looked;   /* its receiver has had its look_ms */
     size_t size;
     uint8_t data[];
 };
@@ -145,6 +144,15 @@ static uint64_t zone(void *context, const struct replica_id *store)
     return node == SIZE_MAX ? 0 : c->net->nodes[node].zone;
 }
 
+static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
+{
+    const struct context *c = context;
+    const struct swarm_net_node *node = &c->net->nodes[c->node];
+    (void)update;
+    return node->make_space == NULL ? REPLICA_E_NOSPACE
+                                    : node->make_space(c->net, c->node, bytes, is_prefetch);
+}
+
 /* Making */
 
 void swarm_net_restart(struct swarm_net *net, size_t node, const struct gossip_swarm_options *options)
@@ -156,6 +164,7 @@ void swarm_net_restart(struct swarm_net *net, size_t node, const struct gossip_s
                                                .may_read = may_read,
                                                .belongs = belongs,
                                                .needed = needed,
+                                               .make_space = make_space,
                                                .zone = zone};
     contexts[node] = (struct context){net, node};
     gossip_swarm_options_default(&defaults);
@@ -390,18 +399,6 @@ static bool is_lost(struct swarm_net *net, const struct swarm_packet *packet)
            gossip_random_below(&net->random, 100) < net->loss_percent;
 }
 
-/* The same piece once more, when its receiver is done with it. */
-static void look(struct swarm_net *net, const struct swarm_packet *packet)
-{
-    struct swarm_packet *later =
-        make_packet(PACKET_PIECE, packet->from, packet->to, net->now_ms + net->nodes[packet->to].look_ms,
-                    packet->data, packet->size);
-    later->content = packet->content;
-    later->piece = packet->piece;
-    later->looked = true;
-    push(net, later);
-}
-
 /* The chunks that were written are one event, and each error is another. */
 static void write_run(struct swarm_net *net, const struct swarm_packet *packet,
                       struct gossip_swarm_event *event)
@@ -458,14 +455,8 @@ static void arrive(struct swarm_net *net, const struct swarm_packet *packet)
     case PACKET_PIECE:
         event.kind = GOSSIP_SWARM_EVENT_PIECE;
         event.bytes = packet->size;
-        if (node->look_ms > 0 && packet->piece.kind == REPLICA_PIECE_PAGE && !packet->looked) {
-            look(net, packet);
-            event.code = REPLICA_E_AGAIN;
-        } else {
-            write_run(net, packet, &event);
-            return;
-        }
-        break;
+        write_run(net, packet, &event);
+        return;
     }
     swarm_net_step(net, packet->to, &event);
 }

@@ -11,6 +11,8 @@
 #define SWARM_NODES_MAX  64
 #define SWARM_LATENCY_MS 5
 
+struct swarm_net;
+
 struct swarm_net_node {
     struct gossip_swarm *swarm;
     struct replica_contents *contents;
@@ -21,7 +23,6 @@ struct swarm_net_node {
     /* behaviour */
     bool dead;         /* hears and says nothing */
     bool mute;         /* hears, but sends no bytes and no words */
-    uint64_t look_ms;  /* that it takes to look which chunks of a page are there already */
     bool hangs;        /* its disk takes what arrives, and is never done with it */
     bool lies;         /* sends wrong bytes */
     bool lies_in_runs; /* sends wrong bytes after the first chunk of a run */
@@ -29,6 +30,8 @@ struct swarm_net_node {
     bool stranger;     /* may not read the volume */
     bool denies;       /* nothing belongs to the volume, as far as it knows */
     bool forgot;       /* nothing on it needs any content */
+    int (*make_space)(struct swarm_net *net, size_t node, uint64_t bytes,
+                      bool is_prefetch); /* NULL: NOSPACE */
     uint64_t zone;
     uint64_t rate; /* bytes per ms of its uplink */
     uint64_t busy_until_ms;

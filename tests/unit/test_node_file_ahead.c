@@ -13,6 +13,7 @@ uint64_t __wrap_node_request(struct node *node, const struct gossip_peer_request
 static const struct replica_content_id CONTENT = {.root = {1}, .length = 1024 * MIB};
 
 static struct node_store store;
+static struct node_config config;
 static struct node node;
 static struct node_file *file;
 static uint64_t now_ms;
@@ -44,6 +45,8 @@ static int open_file(void **state)
     setup_files(state);
     store.contents = ((struct fixture *)*state)->contents;
     node.store = &store;
+    node.config = &config;
+    config.cache_size = 0;
     now_ms = 1000;
     assert_int_equal(replica_contents_begin(store.contents, &CONTENT), 0);
     assert_int_equal(node_loop_new(&node.loop), 0);
@@ -103,10 +106,10 @@ static void a_slow_reader_is_reported_at_once(void **state)
     expect_reports((struct file_chunks[]){{2, 2}}, 1);
 }
 
-static void a_content_with_little_space_is_reported_chunk_by_chunk(void **state)
+static void reads_in_a_small_cache_are_reported_chunk_by_chunk(void **state)
 {
     (void)state;
-    assert_int_equal(replica_contents_narrow(store.contents, &CONTENT, 8 * MIB), 0);
+    config.cache_size = 128 * MIB;
     read_chunks(0, 3);
     expect_reports((struct file_chunks[]){{0, 1}, {1, 1}, {2, 1}}, 3);
 }
@@ -116,7 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_fast_reader_is_reported_in_batches, open_file, close_file),
         cmocka_unit_test_setup_teardown(a_slow_reader_is_reported_at_once, open_file, close_file),
-        cmocka_unit_test_setup_teardown(a_content_with_little_space_is_reported_chunk_by_chunk, open_file,
+        cmocka_unit_test_setup_teardown(reads_in_a_small_cache_are_reported_chunk_by_chunk, open_file,
                                         close_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

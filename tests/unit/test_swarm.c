@@ -167,25 +167,6 @@ static void full_receiver_holds_nobody_up(void **state)
     assert_true(hanging <= 2 * usual);
 }
 
-/* A page of ids has come, and its chunks are looked for on the disk: nobody is taken for dead meanwhile, and it is asked for
- * once. */
-static void a_page_may_take_long(void **state)
-{
-    struct swarm_net *net = swarm_net_new(3, 3, NULL);
-    struct replica_content_id large = swarm_net_put(net, 0, 3, 40 * MIB),
-                              small = swarm_net_put(net, 0, 4, 3 * KIB);
-    (void)state;
-    net->nodes[1].look_ms = 8000; /* four times the shortest deadline */
-    swarm_net_want(net, 1, &large, 0, 0);
-    swarm_net_run(net, 7900);
-    assert_true(net->nodes[0].uploaded <= 40 * REPLICA_HASH_SIZE);
-    swarm_net_want(net, 1, &small, 0, 7);
-    assert_true(swarm_net_run_until_answer(net, 1, 7, 3 * SWARM_LATENCY_MS));
-    assert_int_equal(net->nodes[1].code, 0);
-    assert_true(swarm_net_run_until_filled(net, 1, &large, 2000));
-    swarm_net_destroy(&net);
-}
-
 /* Without a token the search goes on for ever, backing off, until somebody has it. */
 static void want_goes_on(void **state)
 {
@@ -662,7 +643,6 @@ int main(void)
         cmocka_unit_test(receivers_pass_chunks_on),
         cmocka_unit_test(stuck_receiver_is_passed_by),
         cmocka_unit_test(full_receiver_holds_nobody_up),
-        cmocka_unit_test(a_page_may_take_long),
         cmocka_unit_test(want_goes_on),
         cmocka_unit_test(want_ends_with_the_need),
         cmocka_unit_test(unwant_ends_the_fetch),

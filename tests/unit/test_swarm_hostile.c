@@ -476,6 +476,20 @@ static int no_begin(struct replica_contents *contents, const struct replica_cont
     (void)id;
     return 0;
 }
+static void no_end(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    (void)contents;
+    (void)id;
+}
+static int no_reserve(struct replica_contents *contents, const struct replica_content_id *id, uint64_t bytes,
+                      uint64_t *ret_lacking)
+{
+    (void)contents;
+    (void)id;
+    (void)bytes;
+    *ret_lacking = 0;
+    return 0;
+}
 static size_t no_holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
 {
     (void)context;
@@ -489,7 +503,8 @@ static size_t no_holders(void *context, const struct replica_id *volume, struct 
  * time. */
 static void wants_are_bounded(void **state)
 {
-    static const struct replica_contents_ops ops = {.state = no_state, .begin = no_begin, .widen = no_begin};
+    static const struct replica_contents_ops ops = {
+        .state = no_state, .begin = no_begin, .end = no_end, .reserve = no_reserve};
     struct replica_contents contents = {.ops = &ops};
     struct gossip_swarm_directory directory = {.holders = no_holders};
     struct gossip_swarm_options options;

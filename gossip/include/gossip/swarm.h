@@ -86,8 +86,7 @@ enum gossip_swarm_event_kind {
                                     follows is brought to whoever reads in order */
     GOSSIP_SWARM_EVENT_UNWANT, /* one WANT of content without token is taken back; the last one ends the fetch (what was fetched stays) */
     GOSSIP_SWARM_EVENT_CANCEL, /* the caller of token has gone */
-    GOSSIP_SWARM_EVENT_PIECE, /* the shell verified and wrote (or not: code) a piece that came from `source`; AGAIN: it has come, that
-                                 takes long, and this event follows once more */
+    GOSSIP_SWARM_EVENT_PIECE, /* the shell verified and wrote (or not: code) a piece that came from `source` */
     GOSSIP_SWARM_EVENT_UPLOADED, /* the shell handed an upload to the transport, or dropped it */
     GOSSIP_SWARM_EVENT_MEMBER_DEAD,
 };

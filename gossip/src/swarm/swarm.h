@@ -204,7 +204,6 @@ struct swarm_request {
     bool far;     /* … of another zone */
     bool sent;
     uint32_t usual_ms;         /* what a chunk from there takes others; 0: not known, or not in a turn */
-    bool here;                 /* it has come, but the shell is not done with it */
     uint32_t index, following; /* the first piece, and the further chunks of the run */
     uint64_t missing;          /* bit i: piece index + i has not arrived */
     uint32_t bytes;            /* of the credit; 0 for turns and runs, which the pace limits */
@@ -298,6 +297,7 @@ struct swarm_fetch {
     bool searched_former; /* … and the former ones */
     bool begun;
     bool searching, scanning;
+    bool has_retried; /* for lack of space, since the last piece that was stored */
 };
 
 struct swarm_upload {
@@ -543,6 +543,8 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
 bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
 /* Reports refusals to those who want the content. True: the fetch pauses until its next search. */
 bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
+/* A piece has found no space. True: the fetch reserves its space again, or has ended. False: it has tried that already. */
+bool swarm_space_retries(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* Whether the content only passes through the cache, so that others cannot rely on its chunks staying here. */
 bool swarm_space_is_transient(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 

@@ -238,6 +238,7 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     struct swarm_large *large = fetch->large;
     fetch->progress_ms = swarm->now_ms;
     fetch->level = 0;
+    fetch->has_retried = false;
     for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
         SWARM_ITEM(link, struct swarm_waiter, in_fetch)->received_bytes +=
             run.kind == REPLICA_PIECE_CHUNK ? bytes : 0;

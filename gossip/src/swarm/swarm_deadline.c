@@ -56,15 +56,10 @@ static void expire(struct gossip_swarm *swarm, struct swarm_request *request, st
     swarm_holder_try_next(swarm, holder->fetch, update);
 }
 
-/* The oldest one that may be lost. */
 static struct swarm_request *oldest(const struct swarm_peer *peer)
 {
-    for (struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
-        if (!request->here)
-            return request;
-    }
-    return NULL;
+    return swarm_link_alone(&peer->requests) ? NULL
+                                             : SWARM_ITEM(peer->requests.next, struct swarm_request, in_peer);
 }
 
 static void expire_some(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
@@ -207,8 +202,6 @@ void swarm_deadline_member_dead(struct gossip_swarm *swarm, const struct replica
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
         struct swarm_holder *holder = request->holder;
         next = link->next;
-        if (request->here)
-            continue;
         if (request->turn) { /* it may have left already, and would come twice */
             request->lost_ms = request->asked_ms + swarm_turn_patience_ms(swarm, swarm->taking, request->far);
             continue;

@@ -114,7 +114,7 @@ static void tally_piece(struct gossip_swarm *swarm, const struct gossip_swarm_ev
 
 void swarm_report_event(struct gossip_swarm *swarm, const struct gossip_swarm_event *event)
 {
-    if (event->kind == GOSSIP_SWARM_EVENT_PIECE && event->code != REPLICA_E_AGAIN) {
+    if (event->kind == GOSSIP_SWARM_EVENT_PIECE) {
         if (event->code == 0)
             count(&swarm->receiving, event->bytes, swarm->now_ms);
         tally_piece(swarm, event);

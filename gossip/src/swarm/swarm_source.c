@@ -229,6 +229,8 @@ static void failed(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         swarm_arrival_restart(swarm, fetch, update);
         return;
     default: /* no space, or the disk fails: nobody else's bytes would do better now */
+        if (event->code == REPLICA_E_NOSPACE && swarm_space_retries(swarm, fetch, update))
+            return;
         swarm_arrival_note_room(fetch, event->code, update);
         swarm_fetch_release(swarm, fetch);
         fetch->begun = false; /* so it takes no turns, which others could have */
@@ -242,8 +244,7 @@ static void complete(struct gossip_swarm *swarm, struct swarm_request *request, 
                      struct gossip_update *update)
 {
     struct swarm_holder *holder = request->holder;
-    if (!request->here)
-        swarm_source_measure(swarm, holder->peer, request->asked_ms);
+    swarm_source_measure(swarm, holder->peer, request->asked_ms);
     if (request->turn) {
         swarm_pace_taken(swarm, request, is_buffered);
         swarm_zone_compare(swarm, request);
@@ -283,10 +284,6 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
         if (event->code ==
             REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */
             failed(swarm, fetch, event, false, update);
-    } else if (event->code == REPLICA_E_AGAIN) {
-        if (!request->here)
-            swarm_source_measure(swarm, request->holder->peer, request->asked_ms);
-        request->here = true;
     } else {
         swarm_peer_request_release(swarm, request, false);
         failed(swarm, fetch, event, true, update);

@@ -188,6 +188,20 @@ bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
     return true;
 }
 
+/* Other programs may have filled the disk since the reservation, or a piece that was cancelled has used it up. */
+bool swarm_space_retries(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
+{
+    uint64_t lacking;
+    if (fetch->has_retried || fetch->scanning)
+        return false;
+    fetch->has_retried = true;
+    fetch->begun = false;
+    swarm_fetch_release(swarm, fetch);
+    (void)replica_contents_reserve(swarm->contents, &fetch->content, 0, &lacking);
+    swarm_holder_begin_asking(swarm, fetch, update);
+    return true;
+}
+
 /* Eviction */
 
 bool gossip_swarm_is_wanted_whole(const struct gossip_swarm *swarm, const struct replica_content_id *content)

@@ -148,12 +148,10 @@ void gossip_update_upload(struct gossip_update *update, const struct replica_id 
             (struct gossip_upload){.to = *to, .content = *content, .piece = piece, .following = following};
 }
 
-void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft,
-                          bool exceeds)
+void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft)
 {
     if (RESERVE(update, settles))
-        update->settles[update->settles_n++] =
-            (struct gossip_settle){.view = *view, .draft = draft, .exceeds = exceeds};
+        update->settles[update->settles_n++] = (struct gossip_settle){.view = *view, .draft = draft};
 }
 
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,

@@ -66,8 +66,8 @@ enum gossip_peer_request_kind {
     /* volume, content, first: that chunk, which was here, has been read → nothing, at once. What follows is
      * brought to whoever reads in order */
     GOSSIP_PEER_WAS_READ,
-    /* bytes: so many were refused for want of space → nothing, when some of what is only cached was let go
-     * of: they may fit now. NOSPACE: there is nothing of that; BUSY: others are reading it; ask again */
+    /* bytes: evicts up to so many → nothing, if any were freed. NOSPACE: nothing is only cached; BUSY: it is in use, so
+     * ask again */
     GOSSIP_PEER_MAKE_SPACE,
     /* dry_run: lets go of contents that nothing needs here → struct gossip_released; BUSY: not now. Of those
      * in `offered` only, if there are any; else of those that `volume` names, if it is given */
@@ -141,24 +141,19 @@ struct gossip_pin {
     bool rests;               /* it keeps nothing until its volume, which is deleted, is undeleted */
 };
 
-/* One part in so many of the limit is kept free of what is cached, for what comes in. */
-#define GOSSIP_PEER_SPARE 10
-
 enum gossip_peer_event_kind {
     GOSSIP_PEER_EVENT_START,
     GOSSIP_PEER_EVENT_TIMER,
     GOSSIP_PEER_EVENT_MESSAGE, /* module, message */
     GOSSIP_PEER_EVENT_SYNCED,  /* batches up to synced are durable */
     GOSSIP_PEER_EVENT_REQUEST, /* request, borrowed until the step returns (its edit context longer) */
-    /* view, draft, size: became content (or inline bytes), or code. may_exceed: if there is no space, the store
-     * can take it beyond its limit */
+    /* view, draft, size: became content (or inline bytes), or code */
     GOSSIP_PEER_EVENT_SETTLED,
     GOSSIP_PEER_EVENT_PIECE,      /* source, content, piece, following, bytes, code */
     GOSSIP_PEER_EVENT_UPLOADED,   /* source: the receiver, content, piece, bytes, code */
     GOSSIP_PEER_EVENT_RESOLVED,   /* endpoints of the --join names, resolved anew */
     GOSSIP_PEER_EVENT_MAP_SYNCED, /* the map kv is durable as of when the update's map_mark was taken */
-    /* size: of all contents that this store may hold; exceeding: how much of that is only for drafts that were
-     * taken beyond its limit; bytes: how many more it can take, a hint for placement */
+    /* size: cached data is evicted while the store holds more; bytes: how many more it can take, a hint for placement */
     GOSSIP_PEER_EVENT_CAPACITY,
     /* content: the shell found its bytes damaged, and let go of them. Said again now and then until it is
      * whole */
@@ -181,8 +176,7 @@ struct gossip_peer_event {
     struct replica_id view;
     uint64_t draft;
     struct replica_blob blob;
-    uint64_t size, exceeding;
-    bool may_exceed;
+    uint64_t size;
     const int64_t *mtime_ns; /* of the draft; NULL: not known */
     struct replica_id source;
     struct replica_content_id content;

@@ -46,10 +46,4 @@ void gossip_quorum_options_default(struct gossip_quorum_options *options);
  * after, token text of the configuration and mode]. Codes: UNAVAILABLE (the old snapshot stays), DELETED.
  * Both: progress answers while it goes on. */
 
-/* The one failure of a COMMIT that passes by itself. A changed file found no free space on this node, though
- * readers hold some that they will give back: the caller may ask for the same commit again in a moment.
- * Whoever does not tells people NOSPACE. BUSY is another matter: this node, or its voters, have too many
- * commits. */
-#define GOSSIP_COMMIT_NO_SPACE_YET REPLICA_E_AGAIN
-
 #endif

@@ -100,7 +100,6 @@ struct gossip_upload {
 struct gossip_settle {
     struct replica_id view;
     uint64_t draft;
-    bool exceeds; /* nothing goes for it: the store is to take it though that is more than its limit */
 };
 
 /* Somebody did what no sound node does. For the operator: nothing depends on it. */
@@ -190,8 +189,7 @@ void gossip_update_progress(struct gossip_update *update, uint64_t token,
 void gossip_update_upload(struct gossip_update *update, const struct replica_id *to,
                           const struct replica_content_id *content, struct replica_piece piece,
                           uint32_t following);
-void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft,
-                          bool exceeds);
+void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft);
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,
                         const struct replica_id *volume, const struct replica_id *store,
                         const struct replica_content_id *content);

@@ -290,29 +290,20 @@ static int synced(struct gossip_peer *peer, const struct gossip_peer_event *even
     return rv;
 }
 
-/* A draft was to become a content. It is tried again in three cases, as the draft is there still: there was no
- * space for it, and some was made now; none can be made, but the store may exceed its limit for it; or the
- * shell found its bytes among the contents, and these were collected, as nothing named them, before this step
- * could. */
+/* A draft was to become a content. If the shell found its bytes among the contents, and these were collected or evicted
+ * before this step, it is tried again: the draft is still there. */
 static int settled(struct gossip_peer *peer, const struct gossip_peer_event *event,
                    struct gossip_update *update)
 {
-    struct gossip_peer_event ended = *event;
-    bool again = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT &&
-                 replica_contents_state(peer->contents, &event->blob.content) < REPLICA_CONTENTS_FILLED &&
-                 !replica_contents_is_derived(peer->contents, &event->blob.content);
+    const bool is_content = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT;
     const struct replica_view *view = replica_view_find(peer->views, &event->view);
-    bool exceeds = false;
-    if (event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT && view != NULL)
+    if (is_content && view != NULL)
         peer_usage_write(peer, &replica_view_info(view)->options.volume, &event->blob.content);
-    if (event->code == REPLICA_E_NOSPACE) {
-        ended.code = peer_evict_for(peer, event->size, false, update);
-        exceeds = ended.code == REPLICA_E_NOSPACE && event->may_exceed;
-        again = ended.code == 0 || exceeds;
-    }
-    if (!again)
-        return to_quorum(peer, GOSSIP_QUORUM_EVENT_SETTLED, &ended, NULL, update);
-    gossip_update_settle(update, &event->view, event->draft, exceeds);
+    if (!is_content ||
+        replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||
+        replica_contents_is_derived(peer->contents, &event->blob.content))
+        return to_quorum(peer, GOSSIP_QUORUM_EVENT_SETTLED, event, NULL, update);
+    gossip_update_settle(update, &event->view, event->draft);
     return 0;
 }
 

@@ -25,7 +25,7 @@ int quorum_writer_build_settle_next(struct commit *commit, struct replica_view *
     assert(commit->draft == 0); /* the shell settles one at a time */
     rv = replica_view_settle_next(view, commit->settled, &commit->draft);
     if (rv == 0) {
-        gossip_update_settle(update, &commit->view, commit->draft, false);
+        gossip_update_settle(update, &commit->view, commit->draft);
         return 0;
     }
     if (rv != REPLICA_E_NOTFOUND)
@@ -40,10 +40,8 @@ static const char *why_unsettled(int code)
 {
     switch (code) {
     case REPLICA_E_NOSPACE:
-    case GOSSIP_COMMIT_NO_SPACE_YET:
-        return "there is no room on this node for this changed file; nothing was committed: make room on its "
-               "disk, "
-               "let go of what is pinned (`remora pin` lists it), or raise its --cache-size or --capacity";
+        return "there is no room on this node for this changed file; nothing was committed: free disk space, "
+               "release pinned data (`remora pin` lists it), or on a voter raise --capacity";
     case REPLICA_E_ABSENT:
         return "no node has the unchanged part of this changed file any more, because it is damaged or its "
                "version was deleted; nothing was committed: write the whole file again, or remove it, and "
@@ -84,8 +82,8 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
             update);
         return rv != 0 ? rv : replica_view_lost_forget_draft(view, event->draft, &update->log, &lost);
     }
-    if (event->code != 0) { /* BUSY, of a draft: readers hold the space that it needs */
-        const int code = event->code == REPLICA_E_BUSY ? GOSSIP_COMMIT_NO_SPACE_YET : event->code;
+    if (event->code != 0) {
+        const int code = event->code;
         char reason[REASON_MAX], advice[GOSSIP_SPACE_ADVICE_SIZE] = "";
         if (code == REPLICA_E_NOSPACE) {
             quorum->space_refusals++;

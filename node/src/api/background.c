@@ -85,8 +85,6 @@ static void on_errand(void *context, int code, const uint8_t *result, size_t n, 
     if (!final)
         return;
     view = replica_view_find(gossip_peer_views(node_get_peer(errand->api->node)), &errand->view);
-    if (code == GOSSIP_COMMIT_NO_SPACE_YET)
-        code = REPLICA_E_NOSPACE;
     node_request_reason(code, result, n, reason, sizeof reason);
     if (errand->kind == API_ERRAND_COMMIT && view != NULL &&
         note_unpublished(errand->api, &errand->view, code == 0 ? NULL : reason) && code != 0)

@@ -33,8 +33,8 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
                          void (*done)(struct api_call *call, int code))
 {
     struct node_space_waiter *waiter = &call->space_waiter;
-    waiter->bytes = bytes;
-    waiter->needs_capacity = needs_capacity;
+    waiter->disk_bytes = bytes;
+    waiter->capacity_bytes = needs_capacity ? bytes : 0;
     waiter->timeout_ms = call->timeout_ms;
     waiter->done = on_space;
     waiter->context = call;

@@ -3,7 +3,7 @@
  *
  *   reading ──▸ naming ──▸ the next slice, or answered
  *      ▴         │ no space
- *      └─────────┴─▸ free space is asked for, which a cache can make
+ *      └─────────┴─▸ cached data is evicted
  *
  *   reading   a worker makes contents of a slice's bytes
  *   naming    steps of the peer put its entries into the view
@@ -26,6 +26,7 @@
 #define PUT_ENTRIES_MAX 4096        /* of a message; 4 MiB hold few more */
 #define SLICE_BYTES     (64u << 20) /* read before they are named */
 #define SLICE_ENTRIES   256
+#define REREADS_MAX     16  /* of contents that were gone before they had a name */
 #define BLOCK_SIZE      512 /* the unit of stx_blocks */
 
 struct item {
@@ -52,18 +53,19 @@ struct putting {
     int64_t now_ns;
     size_t first, next; /* the slice */
     size_t at;          /* the item in hand */
+    unsigned rereads;
     uint64_t bytes, total;
-    bool filled; /* something of it lies in contents */
+    uint64_t expected; /* of the slice, for node_uncommitted_expect */
+    bool filled;       /* something of it lies in contents */
     int code;
 };
 
 static void free_putting(void *state)
 {
     struct putting *putting = state;
-    for (size_t i = 0; i < putting->n; i++) {
-        node_oversize_settled(api_node(putting->call->api), &putting->items[i], NULL);
+    node_uncommitted_expect(api_node(putting->call->api), &putting->expected, 0);
+    for (size_t i = 0; i < putting->n; i++)
         replica_buffer_close(&putting->items[i].xattrs);
-    }
     free(putting->items);
     free(putting->arena);
     free(putting);
@@ -375,7 +377,7 @@ static int put_one(struct putting *putting, struct replica_view *view, const str
         return rv;
     if (item->entry.kind == REPLICA_KIND_FILE && item->entry.blob.kind == REPLICA_BLOB_CONTENT &&
         replica_contents_state(putting->contents, &item->entry.blob.content) < REPLICA_CONTENTS_FILLED)
-        return REPLICA_E_BUSY; /* collected between its reading and its naming */
+        return REPLICA_E_ABSENT; /* collected or evicted between its reading and its naming */
     return replica_view_put(view, item->path, &item->entry, log);
 }
 
@@ -418,18 +420,24 @@ static void on_named(struct api_call *call, void *context, int code, const uint8
 {
     struct putting *putting = call->state;
     struct replica_buffer reply;
+    uint64_t stored = 0;
     (void)context;
-    if (code != 0) {
-        fail_put(call, code, result, n);
+    if (code != 0 && (code != REPLICA_E_ABSENT || ++putting->rereads > REREADS_MAX)) {
+        fail_put(call, code == REPLICA_E_ABSENT ? REPLICA_E_BUSY : code, result, n);
         return;
     }
-    assert(putting->at == putting->next);
-    putting->first = putting->next;
+    for (size_t i = putting->at; i < putting->next; i++) /* They are read again. */
+        putting->bytes -=
+            putting->items[i].entry.kind == REPLICA_KIND_FILE ? putting->items[i].entry.size : 0;
+    for (; putting->first < putting->at; putting->first++)
+        stored += putting->items[putting->first].takes;
+    node_uncommitted_add(api_node(call->api), &putting->view, false, stored);
     api_call_reset_space(call);
     if (putting->first < putting->n) {
         begin_slice(call);
         return;
     }
+    node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 1);
     api_pack_uint(&reply, "count", putting->n);
@@ -486,22 +494,13 @@ static void on_space(struct api_call *call, int code)
     fail_put(call, code, NULL, 0);
 }
 
-static void ask_for_space(struct api_call *call)
-{
-    const struct putting *putting = call->state;
-    const struct item *item = &putting->items[putting->at];
-    assert(putting->at < putting->n);
-    if (node_oversize_take(api_node(call->api), item, item->takes, false))
-        begin_slice(call);
-    else
-        api_call_make_space(call, item->takes, true, on_space);
-}
-
 static void on_slice(struct api_call *call)
 {
     struct putting *putting = call->state;
     if (putting->code == REPLICA_E_NOSPACE) {
-        ask_for_space(call);
+        node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
+        api_call_make_space(call, putting->items[putting->at].takes, node_votes(api_node(call->api)),
+                            on_space);
         return;
     }
     if (putting->code != 0) {
@@ -509,11 +508,6 @@ static void on_slice(struct api_call *call)
         return;
     }
     assert(putting->next > putting->first || putting->first == putting->n); /* else the put would never end */
-    for (size_t i = putting->first; i < putting->next; i++)
-        if (putting->items[i].entry.kind == REPLICA_KIND_FILE &&
-            putting->items[i].entry.blob.kind == REPLICA_BLOB_CONTENT)
-            node_oversize_settled(api_node(call->api), &putting->items[i],
-                                  &putting->items[i].entry.blob.content);
     if (slice_has_contents(putting)) {
         putting->filled = true;
         node_step_contents_filled(api_node(call->api));
@@ -528,6 +522,12 @@ static void on_slice(struct api_call *call)
 
 static void begin_slice(struct api_call *call)
 {
+    struct putting *putting = call->state;
+    uint64_t bytes = 0;
+    for (size_t i = putting->first;
+         i < putting->n && i - putting->first < SLICE_ENTRIES && bytes < SLICE_BYTES; i++)
+        bytes += putting->items[i].takes;
+    node_uncommitted_expect(api_node(call->api), &putting->expected, bytes);
     api_job(call, run_slice, on_slice);
 }
 

@@ -1,8 +1,8 @@
 /* view.commit, and view.cancel, which gives one up.
  *
  * The peer does all of it (gossip/quorum_writer.h). While drafts are being hashed it has nothing to tell; the
- * client is told for it that the call goes on. If readers hold the free space that the changed files need on
- * this node, the commit is asked for again, as they will give it back. */
+ * client is told for it that the call goes on. A commit that finds no space is tried a few more times, because
+ * this node and the voters evict cached data in the background. */
 #include "api/fs.h"
 
 #include <assert.h>
@@ -48,13 +48,9 @@ static void commit(struct api_call *call);
 
 static void on_commit_ended(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
-    const bool no_space_yet = code == GOSSIP_COMMIT_NO_SPACE_YET;
-    assert(call->state != NULL);                          /* what this call has seen of the free space */
-    const int why = no_space_yet ? REPLICA_E_BUSY : code; /* as a fetch says it */
-    if ((no_space_yet || code == REPLICA_E_NOSPACE) &&
-        api_call_wait_for_space(call, call->state, why, commit))
-        return;
-    on_committed(call, context, no_space_yet ? REPLICA_E_NOSPACE : code, result, n);
+    assert(call->state != NULL); /* what this call has seen of the free space */
+    if (code != REPLICA_E_NOSPACE || !api_call_wait_for_space(call, call->state, code, commit))
+        on_committed(call, context, code, result, n);
 }
 
 /* Before the voters are asked, drafts are hashed, which the core hears of at its end only: the client's

@@ -246,7 +246,7 @@ static void on_space(struct node_space_waiter *waiter, int code)
 /* A new draft starts with a copy of at most one chunk. */
 static bool wait_for_space(struct file_begin *begin)
 {
-    begin->space_waiter.bytes = REPLICA_CHUNK_SIZE;
+    begin->space_waiter.disk_bytes = REPLICA_CHUNK_SIZE;
     begin->space_waiter.done = on_space;
     begin->space_waiter.context = begin;
     return node_make_space(begin->file->files->node, &begin->space_waiter);

@@ -8,7 +8,7 @@
  *   ASKING ─bytes are here─▸ done
  *     │ ▴          └─touched, or not whole for a descriptor─▸ VERIFYING ─▸ ASKING
  *     ▾ │
- *    WAITING for space or holders
+ *    WAITING for space or holders                              └─no space for the copy─▸ MAKING_SPACE ─▸ ASKING
  *
  * Of a draft only bytes that it rests on can be missing. Who wants a descriptor to it is to
  * have it as it is now: so it is sealed, and made whole. */
@@ -19,6 +19,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "shell/node.h"
+#include "shell/node_make_space.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -29,7 +30,14 @@
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
 #define LOOK_MS          250    /* between looks at deadlines, and before holders are tried again */
 
-enum fetch_state { FETCH_BEGINNING, FETCH_ASKING, FETCH_WAITING, FETCH_VERIFYING, FETCH_SEALING };
+enum fetch_state {
+    FETCH_BEGINNING,
+    FETCH_ASKING,
+    FETCH_WAITING,
+    FETCH_VERIFYING,
+    FETCH_SEALING,
+    FETCH_MAKING_SPACE
+};
 
 struct node_file_fetch {
     struct node_job job; /* VERIFYING, SEALING */
@@ -45,7 +53,9 @@ struct node_file_fetch {
     uint64_t at_ms;                          /* WAITING: when to look again */
     uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
     struct node_space_wait space;            /* WAITING */
-    bool unreached; /* the swarm has given up on the holders, and nothing has come since */
+    struct node_space_waiter space_waiter;   /* MAKING_SPACE */
+    uint64_t expected; /* node_uncommitted_expect, while the content is copied into one file */
+    bool unreached;    /* the swarm has given up on the holders, and nothing has come since */
     unsigned damaged;
     _Atomic uint64_t verified; /* bytes */
     atomic_bool gone;          /* cancelled: for the job */
@@ -61,6 +71,9 @@ static void remove_fetch(struct node_file_fetch *fetch)
     while (*at != fetch)
         at = &(*at)->next;
     *at = fetch->next;
+    node_make_space_cancel(&fetch->space_waiter);
+    if (fetch->expected > 0)
+        node_uncommitted_expect(fetch->file->files->node, &fetch->expected, 0);
     files_version_release(fetch->version);
     node_files_release(&fetch->file);
     free(fetch);
@@ -267,14 +280,38 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
     fetch->token = node_request(fetch->file->files->node, &request, on_answer, fetch);
 }
 
-/* For a file of its own: contents that are only cached are let go of for it. */
-static void ask_for_space(struct node_file_fetch *fetch)
+/* Space for the copy that a descriptor needs */
+
+static void on_space(struct node_space_waiter *waiter, int code)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_MAKE_SPACE, .bytes = fetch->content.length};
-    assert(fetch->token == 0); /* one request at a time */
-    fetch->state = FETCH_ASKING;
-    wake(fetch->file->files, node_now_ms() + LOOK_MS);
-    fetch->token = node_request(fetch->file->files->node, &request, on_answer, fetch);
+    if (code == 0)
+        go_on(waiter->context);
+    else
+        finish(waiter->context, code);
+}
+
+static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint64_t capacity_bytes)
+{
+    struct node_space_waiter *waiter = &fetch->space_waiter;
+    waiter->disk_bytes = disk_bytes;
+    waiter->capacity_bytes = capacity_bytes;
+    waiter->timeout_ms = fetch->fetching->timeout_ms;
+    waiter->done = on_space;
+    waiter->context = fetch;
+    fetch->state = FETCH_MAKING_SPACE;
+    if (!node_make_space(fetch->file->files->node, waiter))
+        finish(fetch, REPLICA_E_NOSPACE);
+}
+
+/* Shared chunks are stored twice until the copy is done. If the cache is too small for that, the copy counts as local data
+ * meanwhile. */
+static void make_space_to_gather(struct node_file_fetch *fetch)
+{
+    struct node *node = fetch->file->files->node;
+    const uint64_t bytes = replica_contents_data_bytes(fetch->file->files->contents, &fetch->content);
+    if (fetch->expected == 0 && 2 * bytes > node_space_measure(node).limit)
+        node_uncommitted_expect(node, &fetch->expected, bytes);
+    make_space(fetch, bytes, bytes);
 }
 
 /* Verifying */
@@ -302,7 +339,7 @@ static void verified(struct node_job *job)
         go_on(fetch);
     else if (fetch->code == REPLICA_E_NOSPACE) {
         fetch->damaged--;
-        ask_for_space(fetch);
+        make_space_to_gather(fetch);
     } else
         finish(fetch, fetch->code);
 }
@@ -367,6 +404,8 @@ static void sealed(struct node_job *job)
         remove_fetch(fetch);
     else if (fetch->code == REPLICA_E_ABSENT && ++fetch->damaged <= FILE_DAMAGES_MAX)
         go_on(fetch);
+    else if (fetch->code == REPLICA_E_NOSPACE)
+        make_space(fetch, replica_draft_data_bytes(fetch->version->draft), 0);
     else
         finish(fetch, fetch->code);
 }

@@ -81,7 +81,7 @@ static bool is_wait_interrupted(struct node_space_waiter *waiter)
 static bool wait_for_space(struct mount_change *change)
 {
     struct node_space_waiter *waiter = &change->space_waiter;
-    waiter->bytes = change->mode & FALLOC_FL_PUNCH_HOLE ? 0 : change->n;
+    waiter->disk_bytes = change->mode & FALLOC_FL_PUNCH_HOLE ? 0 : change->n;
     waiter->done = on_space;
     waiter->is_abandoned = is_wait_interrupted;
     waiter->context = change;

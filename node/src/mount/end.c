@@ -60,8 +60,6 @@ static void on_last_commit(void *context, int code, const uint8_t *result, size_
     struct node_mount *mount = context;
     if (!final)
         return;
-    if (code == GOSSIP_COMMIT_NO_SPACE_YET) /* what is left is published later */
-        code = REPLICA_E_NOSPACE;
     if (code != 0) {
         mounts_take_reason(mount, code, result, n);
         tell_unpublished(mount, code);

@@ -161,7 +161,7 @@ static void committed(void *context, int code, const uint8_t *result, size_t n, 
                  "path=\"%s\" text=\"a signal interrupted the program's fsync of the mount; the node has "
                  "completed it\"",
                  commit->wait.mount->path);
-    mount_wait_end(&commit->wait, code == GOSSIP_COMMIT_NO_SPACE_YET ? ENOSPC : mount_attributes_errno(code));
+    mount_wait_end(&commit->wait, mount_attributes_errno(code));
     free(commit);
 }
 

@@ -41,6 +41,7 @@ static int open_store(struct node *node, char **ret_message)
     struct node_store_options options = {.path = node->config->data,
                                          .capacity = node_space_limit(node->config, node_votes(node)),
                                          .kept_free = node_config_free_space(node->config),
+                                         .is_cache = !node_votes(node),
                                          .on_damage = node_damage_found,
                                          .context = node};
     int rv;
@@ -427,7 +428,7 @@ void node_destroy(struct node **node)
         node_drafts_close(gone);
         node_derived_close(gone);
     }
-    node_oversize_close(gone);
+    node_uncommitted_close(gone);
     node_damage_close(gone);
     node_lost_close(gone);
     node_history_close(gone);

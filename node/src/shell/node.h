@@ -92,6 +92,7 @@ bool node_publishes(const struct node *node, const struct replica_view_info *inf
 /* That draft was synced: it is believed after a loss of power, once this record is durable. */
 void node_drafts_synced(uint64_t draft, struct replica_kv_batch *log);
 const struct node_config *node_get_config(struct node *node);
+bool node_votes(const struct node *node); /* a candidate, by configuration */
 /* Volumes of which some voters are not alive; majority: those that have lost a majority, else the others.
  * ret_names: as many as fit n bytes. Returns how many there are. */
 size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *ret_names, size_t n);
@@ -122,11 +123,11 @@ void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t 
 /* Why a content of that length finds no space here, or not even a few chunks of it at a time (whole: false),
  * and what helps: the second half of a sentence. */
 void node_space_explain(struct node *node, uint64_t length, bool whole, char *ret_text, size_t n);
-/* `who` brings in a file that found no space. True: it is larger than this node, a cache, ever keeps, or nothing
- * goes for it, so there is space for it now, until the voters have it, and he is to try again. Then he says what
- * became of it; NULL: nothing. Not within a step. */
-bool node_oversize_take(struct node *node, const void *who, uint64_t size, bool nothing_goes);
-void node_oversize_settled(struct node *node, const void *who, const struct replica_content_id *content);
+/* Locally written data on a cache (node_uncommitted.c). The caller is about to store `bytes` bytes, in place of *expected,
+ * which starts at 0. It ends with a call for 0 bytes, after node_uncommitted_add if it has stored any. */
+void node_uncommitted_expect(struct node *node, uint64_t *expected, uint64_t bytes);
+/* is_frozen: the bytes belong to the view's commit in flight, and not to its next one. */
+void node_uncommitted_add(struct node *node, const struct replica_id *view, bool is_frozen, uint64_t bytes);
 /* What is pinned, as `remora unpin` takes it ("weights /llama, data /"), for whoever may know of all volumes;
  * "" if nothing is. */
 void node_space_name_pins(struct node *node, char *ret_text, size_t n);

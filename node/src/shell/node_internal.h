@@ -8,7 +8,6 @@
  *   node_arrivals.c  pieces of contents that arrive
  *   node_uploads.c   pieces of contents that leave
  *   node_settle.c    drafts become contents
- *   node_oversize.c  … also those for which a cache has no room
  *   node_derived.c   … and those whose unchanged chunks are on other nodes only
  *   node_map.c       syncs of the map
  *   node_damage.c    contents that were found damaged
@@ -25,6 +24,7 @@
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
  *   node_make_space.c  operations that wait while cached data is evicted for them
+ *   node_uncommitted.c  locally written data, which a cache keeps beside its size
  *   node_full.c      reports that this voter refuses commits for lack of space
  *   node_tick.c      what is looked after every second
  *   node_shutdown.c  signals, the last commits */
@@ -191,8 +191,9 @@ struct node_space {
 /* The disk and the store at one moment, in bytes. */
 struct node_usage {
     uint64_t held;       /* by contents, reservations included */
+    uint64_t reserved;   /* the latter alone, which are not on the disk yet */
     uint64_t configured; /* The limit that the settings put on `held`; 0: none. */
-    uint64_t available;  /* free on the disk, and not reserved */
+    uint64_t available;  /* free on the disk */
     uint64_t releasing;  /* evicted or removed, and still on the disk */
     uint64_t floor;      /* Writes leave this much free. */
     uint64_t headroom;   /* Eviction frees this much more, so that writers seldom wait for it. */
@@ -202,6 +203,13 @@ struct node_make_space {
     struct node_space_waiter *waiters; /* the newest first */
     struct node_timer *timer;          /* of the next round */
     bool is_busy;                      /* A round is due or under way. */
+};
+
+struct node_uncommitted {
+    struct node_uncommitted_part *parts;
+    uint64_t stored;    /* the bytes of all parts */
+    uint64_t expected;  /* bytes that are being stored */
+    uint64_t allowance; /* The limit is higher by so many bytes. */
 };
 
 /* node_history.c, as of its last check */
@@ -257,10 +265,8 @@ struct node {
     struct node_post again;
     struct node_timer *wake, *quiet;
     uint64_t wake_at_ms;
-    struct gossip_outbox outbox;    /* what leaves once its batch is durable */
-    struct settle *settling;        /* drafts that are becoming contents */
-    struct node_oversize *oversize; /* those for which a cache had no room … */
-    uint64_t oversize_bytes;        /* … by which it is larger for them */
+    struct gossip_outbox outbox; /* what leaves once its batch is durable */
+    struct settle *settling;     /* drafts that are becoming contents */
 
     /* requests */
     uint64_t next_token;
@@ -315,6 +321,7 @@ struct node {
     struct node_timer *every_second; /* node_tick.c */
     struct node_space space;
     struct node_make_space make_space;
+    struct node_uncommitted uncommitted;
     bool reopens; /* the loop was stopped for the store to be opened anew */
 
     /* notice */
@@ -340,7 +347,6 @@ struct node {
 };
 
 /* node.c */
-bool node_votes(const struct node *node); /* a candidate, by configuration */
 
 /* node_step.c */
 int node_step_init(struct node *node);
@@ -471,8 +477,8 @@ void node_keys_exchange(struct node *node);                  /* the file has cha
 int node_space_init(struct node *node);
 void node_space_look(struct node *node);                  /* once a millisecond: a disk fills no faster */
 void node_space_tell(struct node *node, uint64_t now_ms); /* others, if what can be taken in has changed */
-void node_space_tell_now(struct node *node);              /* … whether it has or not; not within a step */
-struct node_usage node_space_usage(struct node *node);    /* also updates the states low and critical */
+void node_space_tell_target(struct node *node);        /* the peer, at once or right after the current step */
+struct node_usage node_space_usage(struct node *node); /* also updates the states low and critical */
 /* Starts eviction soon if the disk has filled. It is cheap enough for every step. */
 void node_space_watch(struct node *node);
 /* Whether files of deleted or committed drafts are about to leave the disk. */
@@ -487,11 +493,10 @@ int node_make_space_init(struct node *node);
 void node_make_space_end(struct node *node); /* ends all waiters with CANCELLED */
 void node_make_space_close(struct node *node);
 
-/* node_oversize.c */
-/* Whether a cache may exceed its limit for what `who` brings in: once for each time that he begins. */
-bool node_oversize_may_take(const struct node *node, const void *who);
-void node_oversize_look(struct node *node);  /* each second */
-void node_oversize_close(struct node *node); /* its requests have ended */
+/* node_uncommitted.c */
+/* Ends the count for views without changes, and for what `committed` (may be NULL) has just committed. Each second. */
+void node_uncommitted_check(struct node *node, const struct replica_id *committed);
+void node_uncommitted_close(struct node *node);
 
 /* node_history.c */
 void node_history_look(struct node *node); /* each second */

@@ -1,9 +1,8 @@
 /* All waiters are served together, in rounds. A round measures the disk, ends the waiters that fit now, and takes one of
  * these steps for the others:
  *
- *   evicted data has not left the disk yet ──▸ a sync returns it ─────────────────────────┐
- *   more has to go ──▸ the peer evicts it, and the headroom too ──freed something─────────┼──▸ the next round
- *                                              └──data is in use, or about to be deleted──┘    (after a pause)
+ *   - The peer evicts what is lacking, and the headroom too. If the data is in use, the next round follows after a pause.
+ *   - In the critical state, a sync returns evicted data to the disk. Otherwise the store does that when it is written.
  *
  * The measurement decides, not the peer's answer: an evicted file keeps its blocks while a program has it open, and other
  * programs use the disk too. */
@@ -11,7 +10,6 @@
 
 #include "shell/node_internal.h"
 
-#include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -35,9 +33,9 @@ static uint64_t excess(uint64_t wanted, uint64_t available)
 static uint64_t lacking_bytes(const struct node_space_waiter *waiter, const struct node_usage *usage,
                               uint64_t headroom)
 {
-    const uint64_t of_disk = excess(usage->floor + waiter->bytes, usage->available + usage->releasing),
-                   of_capacity = waiter->needs_capacity && usage->configured > 0
-                                     ? excess(usage->held + waiter->bytes, usage->configured)
+    const uint64_t of_disk = excess(usage->floor + waiter->disk_bytes, usage->available + usage->releasing),
+                   of_capacity = waiter->capacity_bytes > 0 && usage->configured > 0
+                                     ? excess(usage->held + waiter->capacity_bytes, usage->configured)
                                      : 0;
     return max_u64(max_u64(of_disk > 0 ? of_disk + headroom : 0, of_capacity),
                    waiter->must_evict ? REPLICA_CHUNK_SIZE : 0);
@@ -88,6 +86,7 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
         if (!waiter->is_asked)
             continue;
         waiter->must_evict = waiter->must_evict && code != 0;
+        waiter->has_freed = waiter->has_freed || code == 0;
         if (code == 0)
             waiter->wait = (struct node_space_wait){0};
         else
@@ -104,8 +103,10 @@ static int outcome(struct node *node, struct node_space_waiter *waiter, const st
     if (node->failed != 0)
         return REPLICA_E_NOSPACE;
     if (lacking_bytes(waiter, usage, 0) == 0)
-        return usage->releasing > 0 && usage->available < usage->floor + waiter->bytes ? REPLICA_E_AGAIN : 0;
-    return waiter->is_refused || is_hopeless(node, waiter, usage) ? REPLICA_E_NOSPACE : REPLICA_E_AGAIN;
+        return node->space.critical && usage->available < usage->floor ? REPLICA_E_AGAIN : 0;
+    if (!waiter->is_refused && !is_hopeless(node, waiter, usage))
+        return REPLICA_E_AGAIN;
+    return waiter->has_freed ? 0 : REPLICA_E_NOSPACE; /* The operation may need less than it has estimated. */
 }
 
 /* A callback may cancel other waiters and add new ones, so the waiters are moved to a list of their own first. That also
@@ -163,7 +164,7 @@ bool node_make_space(struct node *node, struct node_space_waiter *waiter)
     /* After a second failure something goes even if the bytes seem to fit: the estimate may be low, or a quota applies. */
     waiter->must_evict = waiter->attempts > 1;
     waiter->wait = (struct node_space_wait){0};
-    waiter->is_asked = waiter->is_refused = false;
+    waiter->is_asked = waiter->has_freed = waiter->is_refused = false;
     link_waiter(&node->make_space.waiters, waiter);
     if (!node->make_space.is_busy)
         schedule_round(node, 0);

@@ -10,9 +10,9 @@
 /* Starts zeroed. An operation keeps one waiter for all its attempts, which bounds their number. */
 struct node_space_waiter {
     /* The caller's; borrowed until done. */
-    uint64_t bytes; /* of the disk that the operation needs; 0: the disk only has to be above its floor */
-    bool needs_capacity; /* The bytes also count toward --capacity or --cache-size. */
-    uint32_t timeout_ms; /* without progress; 0: NODE_SPACE_TIMEOUT_MS */
+    uint64_t disk_bytes;     /* that the operation needs above the floor; may be 0 */
+    uint64_t capacity_bytes; /* that it needs of --capacity or --cache-size; may be 0 */
+    uint32_t timeout_ms;     /* without progress; 0: NODE_SPACE_TIMEOUT_MS */
     /* Called once, and never from within node_make_space. 0: try again. Errors: NOSPACE (nothing more can be evicted),
      * CANCELLED (the node is stopping, or is_abandoned returned true). */
     void (*done)(struct node_space_waiter *waiter, int code);
@@ -23,7 +23,7 @@ struct node_space_waiter {
     struct node_space_waiter *next, **at;
     struct node_space_wait wait;
     unsigned attempts;
-    bool must_evict, is_asked, is_refused;
+    bool must_evict, is_asked, has_freed, is_refused;
 };
 
 #define NODE_SPACE_TIMEOUT_MS 30000

@@ -79,7 +79,6 @@ void node_metrics_add_outcome(struct node_outcomes *outcomes, int code, uint64_t
         outcomes->failures[1]++;
         break;
     case REPLICA_E_NOSPACE:
-    case GOSSIP_COMMIT_NO_SPACE_YET:
         outcomes->failures[2]++;
         break;
     default:

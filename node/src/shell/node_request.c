@@ -272,10 +272,14 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
     if ((*at)->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)
         code = node->failed; /* The edit's own batch may be the one that could not be written. */
     if (answer->final) {
+        const struct replica_id view = (*at)->view;
+        const bool has_committed = (*at)->kind == GOSSIP_PEER_COMMIT && code == 0;
         count(node, *at, code);
-        if ((*at)->kind == GOSSIP_PEER_COMMIT && code == 0)
-            node_lost_note(node, &(*at)->view, result, n);
         forget(node, at);
+        if (has_committed) {
+            node_lost_note(node, &view, result, n);
+            node_uncommitted_check(node, &view);
+        }
     }
     call(context, code, result, n, answer->final);
 }

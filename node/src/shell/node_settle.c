@@ -4,9 +4,12 @@
  *                              ▴       │ parts of the draft's base are missing or damaged
  *                              └───────┴─▸ they are fetched from others
  *
+ * If there is no space for the content, cached data is evicted, and the worker tries again.
+ *
  * If the base is not on this node, the content is only derived (replica/contents_derived.h), unless the node is a voter
  * of the volume and must store it anyway. */
 #include "shell/node_internal.h"
+#include "shell/node_make_space.h"
 
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
@@ -27,10 +30,12 @@ struct settle {
     struct settle *next, *previous; /* of the node: those under way */
     _Atomic uint64_t read;          /* bytes so far */
     struct replica_blob blob;
-    uint64_t size;
+    uint64_t size, data_bytes;
     int64_t mtime_ns;
     uint8_t bytes[REPLICA_INLINE_MAX];
     int code;
+    uint64_t expected; /* node_uncommitted_expect */
+    struct node_space_waiter space_waiter;
     bool may_derive;
     bool needs_one_chunk; /* of the base, derivation.missing; otherwise all that the draft uses */
     struct replica_derived_request derivation;
@@ -57,6 +62,7 @@ static int settle_draft(struct settle *settle, struct replica_draft *draft)
     replica_draft_freeze(draft);
     replica_draft_rest(draft);
     replica_draft_look(draft, &settle->size, &settle->mtime_ns);
+    settle->data_bytes = replica_draft_data_bytes(draft);
     if (settle->size <= REPLICA_INLINE_MAX) {
         settle->blob = (struct replica_blob){
             .kind = REPLICA_BLOB_INLINE, .data = settle->bytes, .size = (size_t)settle->size};
@@ -131,9 +137,40 @@ static bool fetch_base(struct settle *settle)
     return true;
 }
 
+static void report(struct settle *settle);
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    struct settle *settle = waiter->context;
+    if (code == 0)
+        node_workers_submit(settle->node->workers, &settle->job);
+    else
+        report(settle);
+}
+
+/* The draft is on the disk already and becomes the content's file, so only a voter's capacity has to hold all of it. */
+static bool wait_for_space(struct settle *settle)
+{
+    struct node_space_waiter *waiter = &settle->space_waiter;
+    waiter->disk_bytes = settle->size < REPLICA_CHUNK_SIZE ? settle->size : REPLICA_CHUNK_SIZE;
+    waiter->capacity_bytes = node_votes(settle->node) ? settle->data_bytes : 0;
+    waiter->done = on_space;
+    waiter->context = settle;
+    return node_make_space(settle->node, waiter);
+}
+
 static void settled(struct node_job *job)
 {
     struct settle *settle = (struct settle *)job;
+    assert(settle->file == NULL); /* nothing is being fetched for it */
+    if (settle->code == REPLICA_E_ABSENT && fetch_base(settle))
+        return;
+    if (settle->code != REPLICA_E_NOSPACE || !wait_for_space(settle))
+        report(settle);
+}
+
+static void report(struct settle *settle)
+{
     struct node *node = settle->node;
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_SETTLED,
                                       .view = settle->order.view,
@@ -141,18 +178,11 @@ static void settled(struct node_job *job)
                                       .blob = settle->blob,
                                       .size = settle->size,
                                       .code = settle->code};
-    assert(settle->file == NULL); /* nothing is being fetched for it */
-    if (settle->code == REPLICA_E_ABSENT && fetch_base(settle))
-        return;
-    if (settle->code == REPLICA_E_NOSPACE &&
-        node_oversize_take(node, settle, settle->size, settle->order.exceeds)) {
-        node_workers_submit(node->workers, &settle->job);
-        return;
-    }
-    event.may_exceed = !settle->order.exceeds && node_oversize_may_take(node, settle);
-    node_oversize_settled(
-        node, settle,
-        settle->code == 0 && settle->blob.kind == REPLICA_BLOB_CONTENT ? &settle->blob.content : NULL);
+    if (settle->code == 0 && settle->blob.kind == REPLICA_BLOB_CONTENT)
+        node_uncommitted_add(
+            node, &event.view, true,
+            replica_contents_stored(node->store->contents, &settle->blob.content, REPLICA_RANGE_ALL));
+    node_uncommitted_expect(node, &settle->expected, 0);
     if (settle->order.draft >= REPLICA_DRAFT_DATED)
         event.mtime_ns = &settle->mtime_ns;
     if (settle->code == 0)
@@ -188,6 +218,8 @@ void node_settle(struct node *node, const struct gossip_settle *order)
     if (node->settling != NULL)
         node->settling->previous = settle;
     node->settling = settle;
+    if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
+        node_uncommitted_expect(node, &settle->expected, settle->size);
     node_workers_submit(node->workers, &settle->job);
 }
 

@@ -241,7 +241,7 @@ static uint64_t excess(uint64_t a, uint64_t b)
 /* The bytes that contents may take on the disk if `floor` bytes stay free. */
 static uint64_t disk_limit(const struct node_usage *usage, uint64_t floor)
 {
-    return excess(usage->held + usage->available + usage->releasing, floor);
+    return excess(usage->held - usage->reserved + usage->available + usage->releasing, floor);
 }
 
 static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
@@ -255,8 +255,9 @@ static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
     assert(node_loop_is_here(node->loop));
     replica_contents_totals(node->store->contents, &totals);
     usage.held = totals.bytes;
+    usage.reserved = totals.reserved;
     if (usage.configured > 0)
-        usage.configured += node->oversize_bytes;
+        usage.configured += node->uncommitted.allowance;
     if (space->critical && usage.floor < NODE_SPACE_ENOUGH * space->reserve)
         usage.floor = NODE_SPACE_ENOUGH * space->reserve; /* Only so much ends that state. */
     usage.headroom = disk_limit(&usage, usage.floor) / HEADROOM_PART;
@@ -335,6 +336,12 @@ void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t 
         snprintf(ret_text, n,
                  "the node may store %llu MiB, and eviction cannot free enough of that; %sraise its %s",
                  (unsigned long long)(capacity.limit / MIB), unpin, votes ? "--capacity" : "--cache-size");
+    else if (!votes && node->uncommitted.stored >= MIB)
+        snprintf(ret_text, n,
+                 "the node's disk is full, and %llu MiB on it are not committed yet; a cache must hold a "
+                 "whole commit, so "
+                 "%sfree disk space, or commit the data in smaller parts",
+                 (unsigned long long)(node->uncommitted.stored / MIB), unpin);
     else
         snprintf(ret_text, n,
                  "the node's disk has %llu MiB free, of which --free-space keeps %llu MiB, and eviction "
@@ -411,16 +418,13 @@ static bool changed_much(uint64_t before, uint64_t after)
 /* The peer passes capacity_told on to other nodes if it has changed. */
 static void tell_peer(struct node *node, uint64_t target)
 {
-    const uint64_t usual = node_space_limit(node->config, node_votes(node));
-    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_CAPACITY,
-                                      .bytes = node->capacity_told,
-                                      .size = target,
-                                      .exceeding = usual > 0 ? excess(target, usual) : 0};
+    struct gossip_peer_event event = {
+        .kind = GOSSIP_PEER_EVENT_CAPACITY, .bytes = node->capacity_told, .size = target};
     node->space.target = target;
     node_step(node, &event);
 }
 
-void node_space_tell_now(struct node *node)
+static void tell_others(struct node *node)
 {
     const struct node_capacity capacity = node_space_measure(node);
     node->capacity_told_ms = node_now_ms();
@@ -442,16 +446,29 @@ static void update_target(void *context)
         tell_peer(node, capacity.target);
 }
 
-void node_space_watch(struct node *node)
+static void post_update(struct node *node)
 {
     struct node_space *space = &node->space;
-    const uint64_t now_ms = node_now_ms();
-    if (space->is_watch_posted || now_ms < space->watched_ms + WATCH_MS)
+    if (space->is_watch_posted)
         return;
-    space->watched_ms = now_ms;
+    space->watched_ms = node_now_ms();
     space->is_watch_posted = true;
     space->watch = (struct node_post){.call = update_target, .context = node};
     node_loop_post(node->loop, &space->watch);
+}
+
+void node_space_watch(struct node *node)
+{
+    if (node_now_ms() >= node->space.watched_ms + WATCH_MS)
+        post_update(node);
+}
+
+void node_space_tell_target(struct node *node)
+{
+    if (node->stepping)
+        post_update(node);
+    else
+        tell_peer(node, node_space_measure(node).target);
 }
 
 void node_space_tell(struct node *node, uint64_t now_ms)
@@ -461,5 +478,5 @@ void node_space_tell(struct node *node, uint64_t now_ms)
         return;
     if (now_ms >= node->capacity_told_ms + CAPACITY_MS || node->space.low ||
         changed_much(node->capacity_told, node_space_measure(node).free))
-        node_space_tell_now(node);
+        tell_others(node);
 }

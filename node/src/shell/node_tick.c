@@ -23,7 +23,7 @@ static void on_tick(void *context)
     node_space_reopen(node);
     node_damage_look(node);
     node_space_tell(node, now_ms);
-    node_oversize_look(node);
+    node_uncommitted_check(node, NULL);
     node_loop_timer_set(node->every_second, now_ms + TICK_MS);
 }
 

@@ -122,6 +122,7 @@ static int open_contents(struct node_store *store, const struct node_store_optio
     struct replica_contents_options files = {.log = store->log,
                                              .capacity = options->capacity,
                                              .kept_free = options->kept_free,
+                                             .is_cache = options->is_cache,
                                              .on_damage = options->on_damage,
                                              .context = options->context};
     int rv;

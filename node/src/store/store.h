@@ -28,6 +28,7 @@ struct node_store_options {
     const char *path;
     uint64_t capacity;  /* bytes of contents at most; 0: what the disk has */
     uint64_t kept_free; /* bytes to leave free */
+    bool is_cache;      /* as in replica_contents_options */
     /* of the contents: replica/contents_files.h */
     void (*on_damage)(void *context, const struct replica_content_id *content, const char *where);
     void *context;

@@ -20,6 +20,7 @@ struct replica_contents_options {
     struct replica_kv *log; /* borrowed, outlives the contents; records under prefix `C` belong to them */
     uint64_t capacity;      /* bytes of contents at most; 0: no limit but the floor */
     uint64_t kept_free;     /* bytes to leave free on the disk */
+    bool is_cache;          /* The capacity does not refuse what is ingested; only the disk does. */
     /* A content was found damaged at `where` and set aside: it is ABSENT from now on. Called on the thread that found
      * it; may be NULL. */
     void (*on_damage)(void *context, const struct replica_content_id *id, const char *where);

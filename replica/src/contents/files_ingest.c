@@ -32,12 +32,13 @@ static int hash_file(const struct replica_file_reading *reading, struct replica_
 /* What bringing a file in is about. */
 struct intake {
     struct files *files;
-    int from, to;      /* to: of a copy, or -1 */
-    bool shared;       /* from is in use elsewhere, and could not be opened anew */
-    bool cloned;       /* to is a reflink already */
-    bool frozen;       /* ... and as the source was at one instant, whoever writes to that */
-    bool twice;        /* only a second reading proves that nobody wrote meanwhile */
-    unsigned readings; /* done */
+    int from, to;       /* to: of a copy, or -1 */
+    bool shared;        /* from is in use elsewhere, and could not be opened anew */
+    bool cloned;        /* to is a reflink already */
+    bool frozen;        /* ... and as the source was at one instant, whoever writes to that */
+    bool twice;         /* only a second reading proves that nobody wrote meanwhile */
+    unsigned readings;  /* done */
+    uint64_t remaining; /* store_space_set_copying */
     struct stat before;
     struct replica_file_writer writer; /* of `to` */
     int (*progress)(void *context, uint64_t bytes);
@@ -68,6 +69,7 @@ static int write_copy(void *context, uint64_t offset, const uint8_t *bytes, size
         rv = replica_file_write(&intake->writer, intake->to, bytes, n, offset);
     if (rv == 0)
         replica_file_write_back(intake->to, offset, n);
+    store_space_note_copied(&intake->files->store, &intake->remaining, n);
     return rv;
 }
 
@@ -167,8 +169,10 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
     if (rv != 0)
         return rv;
     rv = begin_copy(intake);
+    store_space_set_copying(&files->store, &intake->remaining, intake->cloned ? 0 : allocated(intake));
     if (rv == 0)
         rv = hash_source(intake, &ids, &checksum);
+    store_space_set_copying(&files->store, &intake->remaining, 0);
     if (close(intake->to) != 0 && rv == 0) {
         rv = files_errno();
         free(ids);

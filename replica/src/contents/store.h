@@ -149,6 +149,7 @@ struct store {
     struct replica_contents_options options;
     bool can_punch;
     uint64_t missing; /* replica_contents_status */
+    uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */
     _Atomic uint64_t capacity, releasing, temporaries;
     pthread_mutex_t sync_lock, reclaim_lock;
     pthread_mutex_t pack_lock;     /* Held while a pack is appended to or punched. */
@@ -422,7 +423,11 @@ int store_share_plan(struct store *store, const struct replica_content_id *base,
 int store_space_reserve(struct replica_contents *contents, const struct replica_content_id *id,
                         uint64_t bytes, uint64_t *ret_lacking);
 void store_space_set_reserved(struct store *store, struct store_item *item, uint64_t bytes);
-int store_space_check_capacity(struct store *store, uint64_t bytes);
+int store_space_check_capacity(struct store *store, uint64_t bytes); /* for an ingest */
+/* Keeps reservations from taking the disk space that a copy into the store still needs. *remaining starts at 0, and is set
+ * to 0 at the end. No lock is held. */
+void store_space_set_copying(struct store *store, uint64_t *remaining, uint64_t bytes);
+void store_space_note_copied(struct store *store, uint64_t *remaining, uint64_t bytes);
 /* Checks the floor of free space before bytes are written, and reclaims space if that is needed. No lock is held. */
 int store_space_check_disk(struct store *store, uint64_t bytes);
 /* Both checks. No lock is held. */

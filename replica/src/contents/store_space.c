@@ -19,7 +19,8 @@ static uint64_t lacking_capacity(const struct store *store, uint64_t bytes)
 
 int store_space_check_capacity(struct store *store, uint64_t bytes)
 {
-    return bytes > 0 && lacking_capacity(store, bytes) > 0 ? REPLICA_E_NOSPACE : 0;
+    return bytes > 0 && !store->options.is_cache && lacking_capacity(store, bytes) > 0 ? REPLICA_E_NOSPACE
+                                                                                       : 0;
 }
 
 void replica_contents_set_capacity(struct replica_contents *contents, uint64_t bytes)
@@ -49,6 +50,22 @@ int store_space_check(struct store *store, uint64_t bytes)
     return rv != 0 ? rv : store_space_check_disk(store, bytes);
 }
 
+void store_space_set_copying(struct store *store, uint64_t *remaining, uint64_t bytes)
+{
+    pthread_mutex_lock(&store->lock);
+    store->copying += bytes - *remaining;
+    *remaining = bytes;
+    pthread_mutex_unlock(&store->lock);
+}
+
+void store_space_note_copied(struct store *store, uint64_t *remaining, uint64_t bytes)
+{
+    pthread_mutex_lock(&store->lock);
+    store->copying -= *remaining - excess(*remaining, bytes);
+    *remaining = excess(*remaining, bytes);
+    pthread_mutex_unlock(&store->lock);
+}
+
 void store_space_set_reserved(struct store *store, struct store_item *item, uint64_t bytes)
 {
     store->reserved += bytes - item->reserved;
@@ -57,9 +74,8 @@ void store_space_set_reserved(struct store *store, struct store_item *item, uint
 
 int store_space_take(struct store *store, struct store_item *item, uint64_t bytes)
 {
-    const int rv = store_space_check_capacity(store, excess(bytes, item->reserved));
-    if (rv != 0)
-        return rv;
+    if (bytes > item->reserved && lacking_capacity(store, bytes - item->reserved) > 0)
+        return REPLICA_E_NOSPACE;
     store_space_set_reserved(store, item, excess(item->reserved, bytes));
     store->unsaved += bytes;
     return 0;
@@ -83,8 +99,8 @@ static int reserve(struct store *store, struct store_item *item, uint64_t bytes,
         rv = store->disk->ops->free_bytes(store->disk, &space);
         if (rv != 0)
             return rv;
-        on_disk =
-            excess(store->options.kept_free + store->reserved + more, space + atomic_load(&store->releasing));
+        on_disk = excess(store->options.kept_free + store->reserved + store->copying + more,
+                         space + atomic_load(&store->releasing));
         in_capacity = lacking_capacity(store, more);
         *ret_lacking = on_disk > in_capacity ? on_disk : in_capacity;
         if (*ret_lacking > 0)

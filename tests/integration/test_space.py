@@ -1,0 +1,238 @@
+"""Cached data is evicted for writes, for other reads, and for other programs that fill the disk. Small disks need root."""
+import contextlib
+import errno
+import os
+import random
+import shutil
+import tempfile
+import unittest
+
+import remora
+from disks import MIB, REFUSED, Disk
+from test_mount import FUSE, mounted
+
+needs_fuse = unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
+needs_disks = unittest.skipIf(REFUSED, REFUSED)
+
+
+def write(path, data):
+    with open(path, "wb") as file:
+        file.write(data)
+        os.fsync(file.fileno())
+
+
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+class SpaceTest(unittest.TestCase):
+    """A voter with volume v, and a cache."""
+
+    def start(self, sizes, *arguments, disk_mib=None):
+        """sizes: of the volume's files, by name. On a disk of its own, the cache has the default --free-space of 5 %."""
+        if disk_mib is not None:
+            parent = tempfile.mkdtemp(prefix="remora-disk-")
+            self.addCleanup(shutil.rmtree, parent)
+            self.disk = Disk(parent, "disk", disk_mib)
+            self.addCleanup(self.disk.close)
+        cluster = self.enterContext(remora.Cluster(1))
+        self.directory, self.voter = cluster.directory, cluster[1]
+        self.files = {name: random.Random(name).randbytes(size) for name, size in sizes.items()}
+        self.voter.cli("volume", "create", "v")
+        self.voter.cli("put", "v", self.tree("source", self.files), "/t")
+        self.cache = cluster.add("cache", *arguments)
+        if disk_mib is not None:
+            self.cache.data = os.path.join(self.disk.path, "data")
+            self.cache.arguments += ["--free-space", str(disk_mib * MIB // 20)]
+        self.cache.start().wait_cluster()
+
+    def tree(self, name, files):
+        top = os.path.join(self.directory, name)
+        os.mkdir(top)
+        for file_name, data in files.items():
+            with open(os.path.join(top, file_name), "wb") as file:
+                file.write(data)
+        return top
+
+    def assert_same(self, data, expected, what=None):
+        self.assertTrue(data == expected, f"wrong bytes: {what}")  # assertEqual would print them
+
+    def assert_committed(self, path, expected):
+        self.assert_same(self.voter.cli("cat", "v", path).stdout, expected, path)
+
+    def read_all(self):
+        for name, data in self.files.items():
+            self.assert_same(self.cache.cli("cat", "v", f"/t/{name}").stdout, data, name)
+
+    def status(self):
+        with self.cache.api() as api:
+            return api.call("cluster.status")
+
+    def wait_until_within(self, size):
+        """The file system adds a little to each file."""
+        remora.wait_for(lambda: f"the cache takes {self.cache.taken('contents')} bytes", lambda: self.cache.taken("contents") <= size + MIB)
+
+
+@needs_disks
+class Writes(SpaceTest):
+    """A data set of 70 MiB was read on a disk of 100 MiB. Then a checkpoint of 30 MiB is written."""
+
+    def setUp(self):
+        self.start({f"f{i}": 7 * MIB for i in range(10)}, disk_mib=100)
+        self.checkpoint = random.Random(0).randbytes(30 * MIB)
+        self.read_all()
+        self.assertLess(self.disk.free(), len(self.checkpoint))
+
+    @needs_fuse
+    def test_through_a_mount(self):
+        with mounted(self.cache, "v", "--commit", "manual") as top:
+            write(f"{top}/checkpoint", self.checkpoint)
+            self.cache.cli("commit", top)
+            self.assert_committed("/checkpoint", self.checkpoint)
+            self.read_all()
+            remora.wait_for("df counts cached data as free", lambda: shutil.disk_usage(top).free > 80 * MIB)
+            with open(f"{top}/allocated", "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, 60 * MIB)
+            os.remove(f"{top}/allocated")
+            write(f"{top}/next", self.checkpoint * 2)  # It needs the space of the removed file.
+
+    def test_through_the_api(self):
+        with self.cache.api() as api:
+            view = api.view("v")
+            for at in range(0, len(self.checkpoint), MIB):
+                api.call("fs.write", view=view, path="checkpoint", offset=at, data=self.checkpoint[at : at + MIB], create=True)
+            api.commit(view)
+        self.assert_committed("/checkpoint", self.checkpoint)
+
+    def test_by_put(self):
+        self.cache.cli("put", "v", self.tree("new", {"checkpoint": self.checkpoint}), "/new")
+        self.assert_committed("/new/checkpoint", self.checkpoint)
+
+    def test_a_put_that_exceeds_the_disk_names_the_disk(self):
+        """Nothing is evicted for a file that cannot fit."""
+        source = self.tree("new", {str(i): random.Random(i).randbytes(25 * MIB) for i in range(4)})
+        write(f"{self.directory}/large", self.checkpoint * 4)
+        error = self.cache.cli("put", "v", f"{self.directory}/large", "/large", check=5).stderr.decode()
+        self.assertIn("disk", error)
+        self.assertNotIn("--cache-size", error)
+        self.assertGreater(self.status()["contents"]["bytes"], 60 * MIB)
+        error = self.cache.cli("put", "v", source, "/new", check=5).stderr.decode()
+        self.assertRegex(error, "disk.*75 MiB.*not committed.*smaller parts")
+        self.assertNotIn("--cache-size", error)
+        for i in range(4):  # The failed put has left data behind, which must be freed too.
+            self.cache.cli("put", "v", f"{source}/{i}", f"/new/{i}")
+
+    def test_another_program_fills_the_disk(self):
+        """First it gets space although the node is idle. Then it takes the last block, and the node can still write."""
+        with open(os.path.join(self.disk.path, "other"), "wb", 0) as other:
+            while other.tell() < 40 * MIB:
+                remora.wait_for("the cache shrinks", lambda: self.disk.free() > 5 * MIB)
+                other.write(b"y" * (self.disk.free() - MIB))
+        self.cache.cli("mkdir", "v", "/d")
+        remora.wait_for("the node has its reserve", lambda: os.path.getsize(f"{self.cache.data}/RESERVE") > 6 * MIB)
+        self.cache.pause()
+        self.disk.fill()
+        self.cache.resume()
+        self.cache.cli("put", "v", "-", "/checkpoint", input=self.checkpoint[: 10 * MIB])
+        self.assert_committed("/checkpoint", self.checkpoint[: 10 * MIB])
+        self.assertNotIn("store_failed", self.cache.tail())
+
+    def test_another_program_takes_the_released_reserve_too(self):
+        """The store fails before it could evict anything, and recovers although the other program keeps its data."""
+        self.disk.fill_until_fails(self.cache)
+        remora.wait_for(self.cache.tail, lambda: self.cache.cli("put", "v", "-", "/checkpoint", input=self.checkpoint[:MIB]))
+        self.assert_committed("/checkpoint", self.checkpoint[:MIB])
+
+
+@needs_disks
+class FullDisk(SpaceTest):
+    def test_a_read_names_the_disk_and_does_not_fetch_in_a_loop(self):
+        self.start({"f": 20 * MIB}, "--cache-size", "64M", disk_mib=100)
+        self.cache.cli("ls", "v")
+        with open(os.path.join(self.disk.path, "other"), "wb") as other:
+            os.posix_fallocate(other.fileno(), 0, self.disk.free() - 4 * MIB)
+        for command in ["cat", "v", "/t/f"], ["get", "v", "/t/f", f"{self.directory}/out"], ["warm", "v", "/t/f", "--wait"]:
+            error = self.cache.cli(*command, check=5).stderr.decode()
+            self.assertIn("disk", error)
+            self.assertNotIn("--cache-size", error)
+        self.assertNotIn("--cache-size", self.cache.cli("doctor", check=1).stdout.decode())
+        self.assertLess(self.status()["received_bytes"], 20 * MIB)
+        os.remove(other.name)
+        self.read_all()
+
+    @needs_fuse
+    def test_a_write_fails_once_nothing_is_cached(self):
+        self.start({f"f{i}": 7 * MIB for i in range(4)}, disk_mib=64)
+        self.read_all()
+        with mounted(self.cache, "v", "--commit", "manual") as top:
+            with self.assertRaises(OSError) as error:
+                write(f"{top}/large", b"x" * (64 * MIB))
+            self.assertEqual(error.exception.errno, errno.ENOSPC)
+            self.assertGreater(os.path.getsize(f"{top}/large"), 50 * MIB)
+            os.remove(f"{top}/large")
+            self.read_all()
+
+
+class SmallCache(SpaceTest):
+    @needs_fuse
+    def test_open_files_that_together_exceed_the_cache(self):
+        size = 32 * MIB
+        self.start({f"f{i}": 20 * MIB for i in range(4)}, "--cache-size", str(size))
+        for options in ["--read-only"], []:
+            with mounted(self.cache, "v", *options) as top, contextlib.ExitStack() as stack:
+                opened = {name: stack.enter_context(open(f"{top}/t/{name}", "rb", 0)) for name in self.files}
+                for at in 10 * MIB, 0:
+                    for name, file in opened.items():
+                        self.assert_same(os.pread(file.fileno(), 10 * MIB, at), self.files[name][at : at + 10 * MIB], name)
+                self.wait_until_within(size)
+                stack.close()
+                self.cache.cli("umount", top)
+
+    @needs_fuse
+    def test_readers_and_a_writer_ask_for_more_than_the_cache_at_once(self):
+        size = 2 * MIB
+        self.start({f"f{i}": 6 * MIB + i for i in range(6)} | {"changed": 12 * MIB}, "--cache-size", str(size))
+        changed = bytearray(self.files.pop("changed"))
+        with mounted(self.cache, "v", "--commit", "manual") as top:
+            readers = [lambda _, name=name: self.assert_same(read(f"{top}/t/{name}"), self.files[name], name) for name in self.files]
+            with remora.Threads(*readers, lambda _: self.read_all()), open(f"{top}/t/changed", "r+b", 0) as file:
+                for at in 7 * MIB - 10, 100, 11 * MIB + 5:
+                    os.pwrite(file.fileno(), b"x" * 1000, at)
+                    changed[at : at + 1000] = b"x" * 1000
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                self.assert_same(read(f"{top}/t/changed"), changed)
+                self.cache.cli("commit", top)
+        self.assert_committed("/t/changed", changed)
+        self.wait_until_within(size)
+
+    def test_put_of_more_than_the_cache_holds(self):
+        size = 8 * MIB
+        self.start({"f": 4 * MIB}, "--cache-size", str(size))
+        files = {f"large-{i}": random.Random(i).randbytes(6 * MIB) for i in range(4)}
+        files |= {f"small-{i}": random.Random(i).randbytes(40_000) for i in range(300)}
+        source = self.tree("new", files)
+        write(f"{self.directory}/one", b"".join(files.values()))
+        self.cache.cli("put", "v", source, "/new")
+        self.cache.cli("put", "v", f"{self.directory}/one", "/one")
+        for name in "large-0", "large-3", "small-0", "small-299":
+            self.assert_committed(f"/new/{name}", files[name])
+        self.assert_committed("/one", b"".join(files.values()))
+        self.wait_until_within(size)
+
+    def test_uncommitted_data_does_not_take_the_cache_from_readers(self):
+        size = 8 * MIB
+        self.start({"cached": 4 * MIB, "other": 3 * MIB}, "--cache-size", str(size))
+        self.cache.cli("cat", "v", "/t/cached")
+        write(f"{self.directory}/large", random.randbytes(20 * MIB))
+        with self.cache.api() as api, open(f"{self.directory}/large", "rb") as large:
+            view = api.view("v")
+            api.call("fs.put", fds=[large.fileno()], view=view, entries=[{"path": "large", "kind": "file", "fd": 0}])
+            self.read_all()
+            self.assertLess(self.status()["received_bytes"], 8 * MIB)
+            api.commit(view)
+        self.wait_until_within(size)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

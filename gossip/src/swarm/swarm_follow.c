@@ -34,9 +34,9 @@ bool swarm_follow_look(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     if (!fetch->large->follows)
         return false;
     if (may_follow(fetch) && is_worth_following(swarm, &fetch->large->leader)) {
-        if (fetch->wants > 0 &&
-            leader->progress_ms > fetch->progress_ms) /* A commit may be waiting for progress. */
-            gossip_update_note_piece(update, &fetch->content, 0);
+        /* A commit that sees no bytes arrive times out, so one byte stands for the leader's progress. */
+        if (fetch->wants > 0 && leader->progress_ms > fetch->progress_ms)
+            gossip_update_note_piece(update, &fetch->content, 1);
         fetch->progress_ms = leader->progress_ms;
         return false;
     }

@@ -1,6 +1,5 @@
-/* Of a file that was changed a little, only the changed chunks are stored again; the others are read from the
- * file of the earlier content, which stays for their sake. Once nothing else happens to what is stored, such
- * contents are copied together into files of their own, and the earlier ones can go. */
+/* Gathers contents in the background while the store is quiet: those that share so little that they should have a file of
+ * their own, and those that alone keep a large file alive that cannot be punched. */
 #include "shell/node_internal.h"
 
 #include "replica/contents_files.h"

@@ -1,7 +1,7 @@
 /* Looking at entries, and reading files: what that means is in files/files.h. */
 #include "api/fs.h"
 
-#include "files/files.h"
+#include "files/file_copy.h"
 #include "replica/contents_files.h"
 
 #include <assert.h>
@@ -140,6 +140,8 @@ struct reading {
     bool whole;  /* fs.open, fs.verify */
     bool verify; /* fs.verify */
     bool damaged;
+    struct replica_id volume;
+    const char *copy_directory; /* NULL until a private copy was tried */
     uint64_t offset, size;
     size_t length;
     struct replica_blob blob; /* what the file was; without inline bytes */
@@ -320,6 +322,38 @@ static void open_descriptor(struct api_call *call)
     }
 }
 
+static void run_copy(struct api_call *call)
+{
+    struct reading *reading = call->state;
+    reading->code = node_file_copy(reading->file, reading->size, reading->copy_directory, &reading->fd);
+    if (reading->code == 0)
+        reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
+}
+
+static void on_copied(struct api_call *call)
+{
+    const struct reading *reading = call->state;
+    if (reading->code == 0)
+        reply_reading(call);
+    else
+        open_descriptor(call);
+}
+
+/* A file that was complete without a fetch was warmed or is in repeated use, and so is shared. */
+static void open_descriptor_or_copy(struct api_call *call)
+{
+    struct reading *reading = call->state;
+    struct node *node = api_node(call->api);
+    if (reading->attempts == 0 || reading->copy_directory != NULL ||
+        reading->blob.kind != REPLICA_BLOB_CONTENT ||
+        !node_file_copy_is_worthwhile(node, &reading->volume, &reading->blob.content)) {
+        open_descriptor(call);
+        return;
+    }
+    reading->copy_directory = node_get_config(node)->data;
+    api_job(call, run_copy, on_copied);
+}
+
 static void use_file(struct api_call *call)
 {
     const struct reading *reading = call->state;
@@ -329,7 +363,7 @@ static void use_file(struct api_call *call)
     else if (reading->verify)
         api_job(call, run_verify, on_read);
     else if (goes_as_descriptor(reading))
-        open_descriptor(call);
+        open_descriptor_or_copy(call);
     else
         api_job(call, run_reading, on_read);
 }
@@ -345,6 +379,7 @@ static int open_file(struct api_call *call, struct replica_view *view, const str
     if (entry->kind == REPLICA_KIND_DIRECTORY)
         return REPLICA_E_ISDIR;
     reading->blob = entry->blob;
+    reading->volume = options->volume;
     code = node_files_open(node_get_files(api_node(call->api)), &origin, entry, &reading->file);
     if (code != 0)
         return code;

@@ -1,0 +1,18 @@
+/* Private copies for fs.open on a member of a cache group.
+ *
+ * A file whose descriptor was handed out can only be evicted as a whole. A member would thus lose its own stripes of each large
+ * file that it has read, and the voters would send them again in every epoch. So it hands out a temporary copy instead. */
+#ifndef NODE_FILES_FILE_COPY_H
+#define NODE_FILES_FILE_COPY_H
+
+#include "files/files.h"
+
+/* Whether a copy of a content that was just fetched is worth its time and space. Loop only. */
+bool node_file_copy_is_worthwhile(struct node *node, const struct replica_id *volume,
+                                  const struct replica_content_id *content);
+
+/* Copies the first `size` bytes to an unnamed file in `directory`, and returns its read-only descriptor to the caller. It blocks
+ * on the disk. Errors: those of node_file_read_verified; NOSPACE, IO, NOMEM. */
+int node_file_copy(struct node_file *file, uint64_t size, const char *directory, int *ret_fd);
+
+#endif

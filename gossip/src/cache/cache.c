@@ -180,8 +180,8 @@ static void make_fresh(struct cache *cache, struct cache_entry *entry)
 /* The segment stays stored. The peer finds it again when it looks for untracked data. */
 static void untrack_coldest(struct cache *cache)
 {
-    static const enum cache_list ORDER[] = {CACHE_KEPT,   CACHE_ONCE,  CACHE_REJECTED, CACHE_REUSED,
-                                            CACHE_UNREAD, CACHE_FRESH, CACHE_BUSY};
+    static const enum cache_list ORDER[] = {CACHE_KEPT,   CACHE_ONCE,   CACHE_REJECTED, CACHE_FOREIGN,
+                                            CACHE_REUSED, CACHE_UNREAD, CACHE_FRESH,    CACHE_BUSY};
     size_t i = 0;
     while (cache->table.lists[ORDER[i]].n == 0)
         i++;
@@ -235,7 +235,7 @@ void cache_arrive(struct cache *cache, const struct cache_segment *segment, bool
 void cache_adopt(struct cache *cache, const struct cache_segment *segment, bool is_foreign)
 {
     const enum cache_list list = cache_filter_has(cache, segment) ? CACHE_REUSED
-                                 : is_foreign                     ? CACHE_REJECTED
+                                 : is_foreign                     ? CACHE_FOREIGN
                                                                   : CACHE_ONCE;
     struct cache_entry *entry;
     if (cache_table_find(&cache->table, segment) != NULL)
@@ -288,13 +288,13 @@ void cache_use(struct cache *cache, const struct cache_segment *segment, bool is
     if (entry->is_unread) {
         entry->is_unread = false;
         cache_ghost_recall(cache, entry);
-        set_home(cache, entry, is_foreign ? CACHE_REJECTED : admit(cache, entry));
+        set_home(cache, entry, is_foreign ? CACHE_FOREIGN : admit(cache, entry));
         begin_use(cache, entry);
     } else if (!is_same_use(cache, entry, is_continued)) {
         is_hit = !is_foreign || entry->is_warm;
         if (is_hit)
             note_hit(cache, entry);
-        set_home(cache, entry, is_hit ? CACHE_REUSED : CACHE_REJECTED);
+        set_home(cache, entry, is_hit ? CACHE_REUSED : CACHE_FOREIGN);
         begin_use(cache, entry);
     }
     entry->touched_s = now_s(cache);
@@ -311,7 +311,7 @@ static void age_unread(struct cache *cache)
     struct cache_entry *entry;
     while ((entry = cache_table_oldest(&cache->table, CACHE_UNREAD)) != NULL &&
            (cache->clock - entry->used > cache->size || untouched_s(cache, entry) >= UNREAD_S))
-        settle(cache, entry, entry->is_foreign ? CACHE_REJECTED : CACHE_ONCE);
+        settle(cache, entry, entry->is_foreign ? CACHE_FOREIGN : CACHE_ONCE);
 }
 
 /* The victim that new data may displace at its first use. */
@@ -320,6 +320,8 @@ static struct cache_entry *find_expendable(const struct cache *cache)
     struct cache_entry *rejected = cache_table_newest(&cache->table, CACHE_REJECTED),
                        *once = cache_table_oldest(&cache->table, CACHE_ONCE),
                        *reused = cache_table_oldest(&cache->table, CACHE_REUSED);
+    if (cache->table.lists[CACHE_FOREIGN].n > 0)
+        return cache_table_oldest(&cache->table, CACHE_FOREIGN);
     if (reused != NULL && reused->used < cache->idle_before &&
         !is_protected(cache, CACHE_REUSED, cache->idle_before) && (once == NULL || reused->used < once->used))
         return reused;

@@ -8,7 +8,7 @@
  *                 └──never read──▸ ONCE            any list ──another use──▸ REUSED
  *
  * Victims come from REJECTED, then ONCE, then REUSED, so a scan cannot displace reused data. A victim that cannot be
- * evicted waits in BUSY or KEPT.
+ * evicted waits in BUSY or KEPT. In a cache group, the segments of other members enter FOREIGN, which goes first.
  *
  * Up to here this is 2Q (Johnson and Shasha, 1994). In shuffled epochs over more data than fits, 2Q, S3-FIFO, SIEVE
  * and LRU all evict the data that is needed soonest, and keeping any fixed subset is better. So admission rejects new
@@ -25,6 +25,7 @@
 enum cache_list {
     CACHE_UNREAD,   /* It has arrived, and its reader is expected. */
     CACHE_FRESH,    /* Its first use may still be going on. */
+    CACHE_FOREIGN,  /* Another member of the cache group keeps it. */
     CACHE_REJECTED, /* It is worth less than the other data. The newest entry is evicted first. */
     CACHE_ONCE,
     CACHE_REUSED,
@@ -47,7 +48,7 @@ struct cache_entry {
     uint8_t list;
     unsigned home : 3; /* the list that it enters from FRESH, BUSY or KEPT */
     unsigned is_warm : 1;
-    unsigned is_foreign : 1; /* Another node of the cache group keeps it, so it is always rejected. */
+    unsigned is_foreign : 1; /* Another node of the cache group keeps it. */
     unsigned is_unread : 1;  /* `used` is the time of its arrival. */
 };
 

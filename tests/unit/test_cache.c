@@ -350,6 +350,26 @@ static void foreign_data_is_evicted_first(void **state)
     free_model(model);
 }
 
+/* The share is read twice early on, so that admission rejects the rest of it. Random reads also prefetch data in vain. */
+static void rejected_and_unread_data_do_not_displace_the_own_share(void **state)
+{
+    struct model *model = new_model(false, 0);
+    const struct data_set data = new_data(model, 3 * SIZE, MIB);
+    (void)state;
+    for (uint32_t i = 0; i < data.files_n; i++)
+        model->is_foreign[i] = i % 4 != 0;
+    for (uint32_t i = 0; i < data.files_n; i += 4) {
+        read_segment(model, i);
+        read_segment(model, i / 16 * 4);
+        read_segment(model, i + 1);
+        fetch(model, i + 2, true);
+        fetch(model, i + 3, true);
+    }
+    for (uint32_t i = 0; i < data.files_n; i += 4)
+        assert_true(model->is_stored[i]);
+    free_model(model);
+}
+
 /* After a restart, the saved filter tells the hot set from the other stored data. */
 static void a_hot_set_survives_a_restart(void **state)
 {
@@ -417,6 +437,7 @@ int main(void)
         cmocka_unit_test(unread_data_ages),
         cmocka_unit_test(a_pause_separates_uses),
         cmocka_unit_test(foreign_data_is_evicted_first),
+        cmocka_unit_test(rejected_and_unread_data_do_not_displace_the_own_share),
         cmocka_unit_test(a_hot_set_survives_a_restart),
         cmocka_unit_test(the_entries_are_bounded),
         cmocka_unit_test(segments_grow_with_the_cache),

@@ -222,6 +222,7 @@ void cache_arrive(struct cache *cache, const struct cache_segment *segment, bool
     else
         return;
     entry->is_foreign = is_foreign;
+    cache->has_foreign = cache->has_foreign || is_foreign;
     if (entry->used == 0 && entry->home != CACHE_REUSED) /* It was adopted before its arrival was reported. */
         entry->is_unread = true;
     if (entry->is_unread) {
@@ -306,11 +307,20 @@ void cache_use(struct cache *cache, const struct cache_segment *segment, bool is
 
 /* Eviction */
 
+/* In a cache group, data that was prefetched in vain must not displace the node's own share. */
+static bool is_surplus(const struct cache *cache, const struct cache_entry *unread)
+{
+    const uint64_t share = cache->size / UNREAD_SHARE;
+    return cache->has_foreign && bytes_in(cache, CACHE_FOREIGN) == 0 &&
+           bytes_in(cache, CACHE_UNREAD) > share && cache->clock - unread->used > share;
+}
+
 static void age_unread(struct cache *cache)
 {
     struct cache_entry *entry;
     while ((entry = cache_table_oldest(&cache->table, CACHE_UNREAD)) != NULL &&
-           (cache->clock - entry->used > cache->size || untouched_s(cache, entry) >= UNREAD_S))
+           (cache->clock - entry->used > cache->size || untouched_s(cache, entry) >= UNREAD_S ||
+            is_surplus(cache, entry)))
         settle(cache, entry, entry->is_foreign ? CACHE_FOREIGN : CACHE_ONCE);
 }
 

@@ -97,6 +97,7 @@ struct cache {
     uint64_t now_ms;
     uint64_t idle_before, mark,
         mark_ms;         /* Entries used before idle_before are idle; `mark` is its next value. */
+    bool has_foreign;    /* A foreign segment has arrived, so the node is in a cache group. */
     uint64_t promotions; /* entries that have entered REUSED */
     uint64_t overflows;  /* segments that were left untracked for lack of memory */
 };

@@ -138,14 +138,19 @@ static bool is_worth_summing(const struct whole *whole, uint64_t checksum)
     return shared > replica_merkle_chunks(whole->base->length) / 2;
 }
 
+/* The base's file is only borrowed, so that it can still be evicted in parts afterwards. */
 static void try_to_clone(struct whole *whole)
 {
-    const struct draft_base *base = whole->draft->base;
+    struct replica_contents *contents = &whole->draft->files->store.base;
+    struct replica_contents_hold *hold;
     int from;
-    if (base->reader == NULL || replica_contents_reader_fd(base->reader, &from) != 0)
+    if (whole->base == NULL || replica_contents_hold(contents, whole->base, REPLICA_RANGE_ALL, &hold) != 0)
         return;
-    whole->cloned = ioctl(whole->to, FICLONE, from) == 0;
-    close(from);
+    if (replica_contents_open_file(contents, whole->base, false, &from) == 0) {
+        whole->cloned = ioctl(whole->to, FICLONE, from) == 0;
+        close(from);
+    }
+    replica_contents_unhold(&hold);
 }
 
 static int fill(struct whole *whole)

@@ -178,12 +178,22 @@ static int copy_and_sync(struct pass *pass)
     return atomic_load(&pass->item->epoch) != pass->epoch ? REPLICA_E_ABSENT : rv;
 }
 
-/* A migrated content can have shared chunks beside an own file that was handed out. */
+static bool is_protected(struct store *store, uint64_t file)
+{
+    int handle;
+    const int rv = store_file_open(store, file, REPLICA_DISK_WRITE, &handle);
+    if (rv == 0)
+        store->disk->ops->close(store->disk, handle);
+    return rv == REPLICA_E_DENIED;
+}
+
+/* A migrated content can have shared chunks beside an own file that was handed out. So can a content that was gathered
+ * and handed out just before a loss of power, and then only the file's permissions show it. */
 static int leave_exposed_file(struct store *store, struct store_item *item)
 {
     struct store_file file;
     const int rv = item->head.own == 0 ? 0 : store_file_get(store, item->head.own, &file);
-    if (rv != 0 || item->head.own == 0 || !file.is_exposed)
+    if (rv != 0 || item->head.own == 0 || (!file.is_exposed && !is_protected(store, file.number)))
         return rv;
     return store_record_finish(store, item, store_map_disown(store, item));
 }
@@ -207,8 +217,8 @@ static int gather(struct pass *pass)
         return rv;
     if (rv == 0)
         rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, move_page, NULL);
-    if (rv != 0)
-        (void)store_gather_trim_own(store, item);
+    if (rv != 0) /* A content of holes would count as whole in a file that is not durable. */
+        (void)(item->head.stored == 0 ? store_map_disown(store, item) : store_gather_trim_own(store, item));
     store_record_mark(store, item, false);
     rv = store_record_finish(store, item, rv);
     if (rv == 0)

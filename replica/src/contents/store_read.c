@@ -107,9 +107,11 @@ static int read_part(struct store *store, struct store_item *item, bool verifies
     }
     checks = verifies || !(part->place.flags & STORE_VERIFIED);
     pthread_mutex_unlock(&store->lock);
-    rv = checks ? read_checked(store, part)
-                : read_place(store, &part->place, part->chunk * REPLICA_CHUNK_SIZE + part->skip, part->data,
-                             part->n);
+    if (!checks)
+        rv = read_place(store, &part->place, part->chunk * REPLICA_CHUNK_SIZE + part->skip, part->data,
+                        part->n);
+    if (checks || rv == REPLICA_E_CORRUPT) /* One failed read is not damage yet. */
+        rv = read_checked(store, part);
     pthread_mutex_lock(&store->lock);
     if (atomic_load(&item->epoch) != epoch) /* The bytes may have been punched meanwhile. */
         return rv == 0 && checks ? 0 : TRY_AGAIN;

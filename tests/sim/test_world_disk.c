@@ -73,27 +73,28 @@ static void a_flipped_bit_is_found_and_healed(void **state)
     }
 }
 
-/* Both the one that was written and the one that it was written over. */
-static void a_misdirected_write_damages_two(void **state)
+/* A block lands on another one. Only the content that was overwritten is damaged, and it is fetched again. */
+static void a_misdirected_write_is_found_and_healed(void **state)
 {
     static uint8_t bytes[SIZE];
-    struct replica_content_id first, second;
-    struct replica_contents *contents;
-    struct test_three three;
     (void)state;
-    begin(&three, 1);
-    first = put_everywhere(&three, 1);
-    assert_true(world_disk_damage(three.world, 2, WORLD_DAMAGE_MISDIRECT, 0));
-    second = put_everywhere(&three, 2);
-    contents = three.world->nodes[2].disk.contents;
-    assert_int_equal(replica_contents_read(contents, &first, 0, bytes, SIZE, &(size_t){0}),
-                     REPLICA_E_CORRUPT);
-    assert_int_equal(replica_contents_read(contents, &second, 0, bytes, SIZE, &(size_t){0}),
-                     REPLICA_E_CORRUPT);
-    world_run_for(three.world, 5000);
-    assert_int_equal(replica_contents_read(contents, &second, 0, bytes, SIZE, &(size_t){0}), 0);
-    expect_file(&three, 2, 2);
-    test_three_end(&three);
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct replica_content_id ids[2];
+        struct test_three three;
+        size_t damaged = 0, n;
+        begin(&three, seed);
+        ids[0] = put_everywhere(&three, 1);
+        ids[1] = put_everywhere(&three, 2);
+        assert_true(world_disk_damage(three.world, 2, WORLD_DAMAGE_MISDIRECT, seed));
+        struct replica_contents *contents = three.world->nodes[2].disk.contents;
+        for (size_t i = 0; i < 2; i++)
+            damaged += replica_contents_read(contents, &ids[i], 0, bytes, SIZE, &n) == REPLICA_E_CORRUPT;
+        assert_int_equal(damaged, 1);
+        world_run_for(three.world, 5000);
+        assert_int_equal(replica_contents_read(contents, &ids[1], 0, bytes, SIZE, &n), 0);
+        expect_file(&three, 2, 2);
+        test_three_end(&three);
+    }
 }
 
 /* Each record in turn: wherever it is met, at the start or later, the node goes on with a map that it
@@ -321,7 +322,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flipped_bit_is_found_and_healed),
-        cmocka_unit_test(a_misdirected_write_damages_two),
+        cmocka_unit_test(a_misdirected_write_is_found_and_healed),
         cmocka_unit_test(a_damaged_map_is_rebuilt),
         cmocka_unit_test(a_damaged_log_is_the_end_of_a_store),
         cmocka_unit_test(a_store_is_rolled_back),

@@ -27,7 +27,7 @@ bool schedule_is_known(const char *test)
     return find_file(test) != NULL && strchr(test, '/') != NULL;
 }
 
-static void run(const char *test, int output)
+static void run_in_child(const char *test, int output)
 {
     dup2(output, STDOUT_FILENO);
     dup2(output, STDERR_FILENO);
@@ -67,7 +67,7 @@ bool schedule_fails(const char *test, char ret_words[SCHEDULE_WORDS_MAX])
     if (output < 0 || pid < 0)
         abort();
     if (pid == 0)
-        run(test, output);
+        run_in_child(test, output);
     if (waitpid(pid, &status, 0) < 0)
         abort();
     find_words(output, ret_words);

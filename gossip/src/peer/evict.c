@@ -78,6 +78,10 @@ static int examine(struct batch *batch, const struct replica_content_id *content
         return 0;
     batch->cost += COST_KEPT;
     batch->content = *content;
+    /* A fetch evicts in the middle of a step, which may just have counted on the content for a commit. */
+    batch->kept = PEER_KEPT_IN_USE;
+    if (peer_kept_is_pending(batch->update, content))
+        return 0;
     rv = peer_kept_why(batch->peer, content, &batch->kept);
     if (rv == 0 && batch->kept == PEER_KEPT_IN_USE)
         rv = peer_kept_refers(batch->peer, NULL, content, &refers);

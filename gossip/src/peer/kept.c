@@ -91,6 +91,22 @@ int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *con
     return rv > 0 ? 0 : rv;
 }
 
+/* The keys of all references begin with a letter and the content id (docs/storage-format.md). */
+static int is_reference(void *context, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)
+{
+    (void)n;
+    return value != NULL && key_n > REPLICA_CONTENT_ID_SIZE &&
+           memcmp(key + 1, context, REPLICA_CONTENT_ID_SIZE) == 0;
+}
+
+bool peer_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content)
+{
+    uint8_t encoded[REPLICA_CONTENT_ID_SIZE];
+    replica_content_id_encode(content, encoded);
+    return replica_kv_batch_each(&update->log, is_reference, encoded) != 0 ||
+           replica_kv_batch_each(&update->map, is_reference, encoded) != 0;
+}
+
 static bool is_behind(const struct attached_volume *attached)
 {
     return replica_volume_state(attached->volume)->applied_seq < attached->loaded_seq;

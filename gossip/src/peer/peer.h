@@ -153,6 +153,8 @@ int peer_kept_refers(const struct gossip_peer *peer, const struct replica_id *vo
 enum peer_kept { PEER_CACHED, PEER_KEPT_IN_USE, PEER_KEPT_BY_SEAT, PEER_KEPT_BY_PIN, PEER_KEPT_ALONE };
 int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *content,
                   enum peer_kept *ret_kept);
+/* Whether the running step has added a reference to the content, which the functions above cannot see yet. */
+bool peer_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content);
 /* Whether all that names contents here can be asked; or all that does so for volumes that this store votes
  * for. */
 bool peer_kept_is_known(const struct gossip_peer *peer);

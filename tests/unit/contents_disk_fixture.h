@@ -4,6 +4,7 @@
 #define TESTS_UNIT_CONTENTS_DISK_FIXTURE_H
 
 #include "contents/files.h"
+#include "contents_paths.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -48,16 +49,16 @@ static inline void open_all(struct fixture *f)
 {
     struct replica_kv_leveldb_options log = {
         .path = f->log_path, .write_buffer_size = 1 << 20, .cache_size = 1 << 20, .open_files_max = 50};
-    struct replica_contents_files_options files = {.path = f->path, .on_damage = on_damage, .context = f};
+    struct replica_contents_options files = {.on_damage = on_damage, .context = f};
     assert_int_equal(replica_kv_leveldb_open(&log, &f->log, NULL), 0);
     files.log = f->log;
-    assert_int_equal(replica_contents_files_open(&files, &f->contents), 0);
+    assert_int_equal(replica_contents_files_open(f->path, &files, &f->contents), 0);
 }
 
 /* As if the process had been killed: nothing is synced, what lies in memory is gone. */
 static inline void next_life(struct fixture *f)
 {
-    files_check_invariants(f->contents);
+    replica_contents_check_invariants(f->contents);
     replica_contents_destroy(&f->contents);
     replica_kv_destroy(&f->log);
     open_all(f);
@@ -80,7 +81,7 @@ static inline int setup(void **state)
 static inline int teardown(void **state)
 {
     struct fixture *f = *state;
-    files_check_invariants(f->contents);
+    replica_contents_check_invariants(f->contents);
     replica_contents_destroy(&f->contents);
     replica_kv_destroy(&f->log);
     scratch_remove(f->directory);

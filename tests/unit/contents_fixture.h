@@ -4,17 +4,18 @@
 #define TESTS_UNIT_CONTENTS_FIXTURE_H
 
 #include "contents/files.h"
+#include "contents_paths.h"
 #include "memory_contents.h"
 #include "replica/contents.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_hash.h"
+#include "replica/kv_leveldb.h"
 #include "replica/kv_memory.h"
 #include "replica/merkle.h"
 #include "replica_support.h"
 #include "scratch_support.h"
 
 #include <fcntl.h>
-#include <fts.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -37,17 +38,15 @@ struct fixture {
 
 static inline void open_files(struct fixture *fixture)
 {
-    struct replica_contents_files_options options = {.path = fixture->path,
-                                                     .log = fixture->log,
-                                                     .capacity = fixture->capacity,
-                                                     .kept_free = fixture->kept_free};
-    assert_int_equal(replica_contents_files_open(&options, &fixture->contents), 0);
+    const struct replica_contents_options options = {
+        .log = fixture->log, .capacity = fixture->capacity, .kept_free = fixture->kept_free};
+    assert_int_equal(replica_contents_files_open(fixture->path, &options, &fixture->contents), 0);
 }
 
 static inline void reopen(struct fixture *fixture)
 {
     if (fixture->contents != NULL)
-        files_check_invariants(fixture->contents);
+        replica_contents_check_invariants(fixture->contents);
     replica_contents_destroy(&fixture->contents);
     open_files(fixture);
 }
@@ -92,11 +91,29 @@ static inline int setup_files(void **state)
     return setup(state, true);
 }
 
+/* LevelDB may be read and written by any thread; the memory kv may not. */
+static inline int setup_files_on_leveldb(void **state)
+{
+    struct replica_kv_leveldb_options options = {
+        .write_buffer_size = 1 << 20, .cache_size = 1 << 20, .open_files_max = 64};
+    struct fixture *fixture;
+    char path[128];
+    setup(state, true);
+    fixture = *state;
+    replica_contents_destroy(&fixture->contents);
+    replica_kv_destroy(&fixture->log);
+    snprintf(path, sizeof path, "%s/log", fixture->path);
+    options.path = path;
+    assert_int_equal(replica_kv_leveldb_open(&options, &fixture->log, NULL), 0);
+    open_files(fixture);
+    return 0;
+}
+
 static inline int teardown(void **state)
 {
     struct fixture *fixture = *state;
-    if (fixture->on_files && fixture->contents != NULL)
-        files_check_invariants(fixture->contents);
+    if (fixture->contents != NULL)
+        replica_contents_check_invariants(fixture->contents);
     replica_contents_destroy(&fixture->contents);
     replica_contents_destroy(&fixture->source);
     assert_null(fixture->contents);
@@ -172,22 +189,26 @@ static inline void expect_bytes(struct replica_contents *contents, const struct 
     free(got);
 }
 
-/* How many files there are in one of the directories, and below it. */
-static inline size_t count_files(struct fixture *fixture, const char *directory)
+static inline size_t count_files(const struct fixture *fixture, const char *directory)
 {
-    char path[128], *const paths[] = {path, NULL};
-    size_t n = 0;
-    FTSENT *entry;
-    FTS *tree;
-    snprintf(path, sizeof path, "%s/%s", fixture->path, directory);
-    tree = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    assert_non_null(tree);
-    while ((entry = fts_read(tree)) != NULL) {
-        assert_int_not_equal(entry->fts_info, FTS_NS);
-        n += entry->fts_info == FTS_F;
-    }
-    fts_close(tree);
-    return n;
+    return usage_of(fixture->path, directory).files;
+}
+
+/* What counts against the capacity. */
+static inline uint64_t bytes_of(struct replica_contents *contents)
+{
+    struct replica_contents_totals totals;
+    replica_contents_totals(contents, &totals);
+    return totals.bytes;
+}
+
+/* Flips a bit in the data file of a content that is not packed. */
+static inline void damage_at(const struct fixture *fixture, const struct replica_content_id *id, uint64_t at,
+                             bool is_silent)
+{
+    char path[DATA_PATH_SIZE];
+    data_path(fixture->contents, fixture->path, id, (uint32_t)(at / MIB), path);
+    flip_bit(path, (off_t)at, is_silent);
 }
 
 static inline int make_source(const char *directory, const void *data, size_t n)

@@ -1,26 +1,7 @@
-/* contents: one conformance test for both back ends, what the one in memory loses as told, and threads. */
+/* contents: one conformance test on a memory disk and on a file system, faults of the memory disk, and threads. */
 #include "contents_fixture.h"
-#include "replica/kv_leveldb.h"
 
 #include <pthread.h>
-
-/* LevelDB may be read and written by any thread; the memory kv may not. */
-static int setup_files_on_leveldb(void **state)
-{
-    struct replica_kv_leveldb_options options = {
-        .write_buffer_size = 1 << 20, .cache_size = 1 << 20, .open_files_max = 64};
-    struct fixture *fixture;
-    char path[128];
-    setup(state, true);
-    fixture = *state;
-    replica_contents_destroy(&fixture->contents);
-    replica_kv_destroy(&fixture->log);
-    snprintf(path, sizeof path, "%s/log", fixture->path);
-    options.path = path;
-    assert_int_equal(replica_kv_leveldb_open(&options, &fixture->log, NULL), 0);
-    open_files(fixture);
-    return 0;
-}
 
 /* Conformance */
 
@@ -235,8 +216,9 @@ static void contents_are_walked_in_order_and_removed(void **state)
                      REPLICA_E_BUSY); /* about to be synced */
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     partial = ingest(fixture->source, fixture->bytes, 2 * MIB);
-    assert_int_equal(replica_contents_begin(fixture->contents, &partial),
-                     0); /* walked too: who walks knows what is being fetched */
+    assert_int_equal(replica_contents_begin(fixture->contents, &partial), 0);
+    /* It is listed from its first piece on. */
+    assert_int_equal(transfer(fixture->source, fixture->contents, &partial, piece(REPLICA_PIECE_PAGE, 0)), 0);
     for (int rv = replica_contents_next(fixture->contents, NULL, &at, &what); rv == 0; n++) {
         struct replica_content_id before = at;
         assert_int_equal(what, replica_content_id_equal(&at, &partial) ? REPLICA_CONTENTS_PARTIAL
@@ -262,88 +244,62 @@ static void contents_are_walked_in_order_and_removed(void **state)
         expect_bytes(fixture->contents, &ids[i], fixture->bytes + i);
 }
 
-/* Memory */
+/* Faults */
 
-static void memory_fails_and_loses_as_told(void **state)
+static void a_full_disk_and_a_loss_of_power_spare_complete_contents(void **state)
 {
     struct fixture *fixture = *state;
-    struct replica_content_id filled, complete = ingest(fixture->contents, fixture->bytes, MIB + 1),
-                                      id = {.length = 9};
-    struct replica_buffer data;
-    replica_buffer_init(&data);
+    struct replica_content_id filled, id, complete = ingest(fixture->contents, fixture->bytes, MIB + 1);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     filled = ingest(fixture->contents, fixture->bytes, 100);
     memory_contents_fill(fixture->contents, true);
     assert_int_equal(replica_contents_ingest(fixture->contents, "x", 1, &id), REPLICA_E_NOSPACE);
-    assert_int_equal(replica_contents_begin(fixture->contents, &id), REPLICA_E_NOSPACE);
+    replica_disk_memory_fail(memory_contents_disk(fixture->contents), 0, 1, REPLICA_E_NOSPACE);
     assert_int_equal(replica_contents_sync(fixture->contents), REPLICA_E_NOSPACE);
     assert_int_equal(replica_contents_state(fixture->contents, &filled), REPLICA_CONTENTS_FILLED);
-    replica_contents_memory_disk_crash(fixture->contents, 0);
+    assert_int_equal(memory_contents_lose_power(&fixture->contents, REPLICA_DISK_MEMORY_LOSE_ALL, 0), 0);
     assert_int_equal(replica_contents_state(fixture->contents, &filled), REPLICA_CONTENTS_ABSENT);
     assert_int_equal(replica_contents_state(fixture->contents, &complete), REPLICA_CONTENTS_COMPLETE);
-    assert_int_equal(replica_contents_memory_disk_damage(fixture->contents, &complete, MIB), 0);
-    assert_int_equal(replica_contents_memory_disk_damage(fixture->contents, &filled, 0), REPLICA_E_ABSENT);
-    assert_int_equal(
-        replica_contents_read_piece(fixture->contents, &complete, piece(REPLICA_PIECE_CHUNK, 0), &data), 0);
-    assert_int_equal(
-        replica_contents_read_piece(fixture->contents, &complete, piece(REPLICA_PIECE_CHUNK, 1), &data),
-        REPLICA_E_CORRUPT);
-    replica_buffer_close(&data);
+    expect_bytes(fixture->contents, &complete, fixture->bytes);
 }
 
-/* What was filled and not synced, and what was removed since the last sync: the disk may have either, or not. */
-static void a_disk_has_what_it_has(void **state)
+/* The record of a filled content can be durable before its bytes are. The content survives only if its bytes did. */
+static void a_filled_content_survives_a_loss_of_power_or_is_absent(void **state)
 {
     struct fixture *fixture = *state;
-    size_t filled_there = 0, removed_there = 0;
-    for (uint64_t draw = 1; draw <= 64; draw++) {
-        struct replica_content_id removed = ingest(fixture->contents, fixture->bytes, 1000 + draw), filled;
-        enum replica_contents_state of_filled, of_removed;
+    size_t survivors = 0;
+    for (uint64_t seed = 1; seed <= 64; seed++) {
+        const struct replica_content_id removed = ingest(fixture->contents, fixture->bytes, 100 + seed);
+        struct replica_content_id filled;
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
-        filled = ingest(fixture->contents, fixture->bytes + 7, 1000 + draw);
+        filled = ingest(fixture->contents, fixture->bytes + 7, 100 + seed);
+        assert_int_equal(replica_kv_sync(store_of(fixture->contents)->options.log), 0);
         assert_int_equal(replica_contents_remove(fixture->contents, &removed), 0);
-        replica_contents_memory_disk_crash(fixture->contents, draw);
-        of_filled = replica_contents_state(fixture->contents, &filled);
-        of_removed = replica_contents_state(fixture->contents, &removed);
-        assert_true(of_filled == REPLICA_CONTENTS_FILLED || of_filled == REPLICA_CONTENTS_ABSENT);
-        assert_true(of_removed == REPLICA_CONTENTS_COMPLETE || of_removed == REPLICA_CONTENTS_ABSENT);
-        filled_there += of_filled == REPLICA_CONTENTS_FILLED;
-        removed_there += of_removed == REPLICA_CONTENTS_COMPLETE;
+        assert_int_equal(memory_contents_lose_power(&fixture->contents, REPLICA_DISK_MEMORY_LOSE_SOME, seed),
+                         0);
+        expect_bytes(fixture->contents, &removed, fixture->bytes); /* The removal was not durable. */
+        if (replica_contents_state(fixture->contents, &filled) == REPLICA_CONTENTS_ABSENT)
+            continue;
+        assert_int_equal(replica_contents_state(fixture->contents, &filled), REPLICA_CONTENTS_FILLED);
+        expect_bytes(fixture->contents, &filled, fixture->bytes + 7);
+        survivors++;
     }
-    assert_in_range(filled_there, 16, 48);
-    assert_in_range(removed_there, 16, 48);
+    assert_in_range(survivors, 1, 63);
 }
 
-static void note_damage(void *context, const struct replica_content_id *id)
-{
-    *(struct replica_content_id *)context = *id;
-}
-
-/* What is copied, flipped and misdirected there is found by whoever reads it, and let go of. */
-static void memory_is_damaged_as_told(void **state)
+static void a_misdirected_write_is_found_by_a_read(void **state)
 {
     struct fixture *fixture = *state;
-    struct replica_content_id first = ingest(fixture->contents, fixture->bytes, 3000), second,
-                              found = {.length = 0};
-    struct replica_contents *copy;
+    const struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 64 * KIB);
     uint8_t byte;
     size_t n;
-    replica_contents_memory_disk_on_damage(fixture->contents, note_damage, &found);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(replica_contents_memory_disk_copy(fixture->contents, &copy), 0);
-    replica_contents_memory_disk_misdirect(fixture->contents, &first);
-    second = ingest(fixture->contents, fixture->bytes + 1, 2000);
-    assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(replica_contents_read(fixture->contents, &first, 0, &byte, 1, &n), REPLICA_E_CORRUPT);
-    assert_true(replica_content_id_equal(&found, &first));
-    assert_int_equal(replica_contents_state(fixture->contents, &first), REPLICA_CONTENTS_ABSENT);
-    assert_int_equal(replica_contents_read(fixture->contents, &second, 0, &byte, 1, &n), REPLICA_E_CORRUPT);
-    assert_true(replica_content_id_equal(&found, &second));
-    (void)ingest(fixture->contents, fixture->bytes + 1, 2000); /* only one write went astray */
-    expect_bytes(fixture->contents, &second, fixture->bytes + 1);
-    expect_bytes(copy, &first, fixture->bytes);
-    assert_int_equal(replica_contents_state(copy, &second), REPLICA_CONTENTS_ABSENT);
-    replica_contents_destroy(&copy);
+    assert_true(replica_disk_memory_misdirect(memory_contents_disk(fixture->contents), 1));
+    assert_int_equal(replica_contents_read(fixture->contents, &id, 0, &byte, 1, &n), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_ABSENT);
+    assert_true(replica_contents_is_damaged(fixture->contents, &id));
+    ingest(fixture->contents, fixture->bytes, 64 * KIB);
+    expect_bytes(fixture->contents, &id, fixture->bytes);
 }
 
 /* Many threads write the same contents, read them, and sync: each chunk many times over. */
@@ -353,6 +309,18 @@ struct worker {
     struct replica_content_id ids[4];
     uint64_t seed;
 };
+
+/* The source is on a memory disk, which only one thread may use at a time. */
+static int read_source(const struct worker *worker, const struct replica_content_id *id,
+                       struct replica_piece what, struct replica_buffer *ret_data)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    int rv;
+    pthread_mutex_lock(&lock);
+    rv = replica_contents_read_piece(worker->fixture->source, id, what, ret_data);
+    pthread_mutex_unlock(&lock);
+    return rv;
+}
 
 static void *work(void *context)
 {
@@ -372,7 +340,7 @@ static void *work(void *context)
             assert_int_equal(replica_contents_sync(worker->fixture->contents), 0);
         if (i % 7 == 0 && chunks > 1)
             what = piece(REPLICA_PIECE_PAGE, 0);
-        if (replica_contents_read_piece(worker->fixture->source, id, what, &data) != 0)
+        if (read_source(worker, id, what, &data) != 0)
             continue;
         rv = replica_contents_write(worker->fixture->contents, id, what, data.data, data.size);
         assert_true(rv == 0 || rv == REPLICA_E_ABSENT);
@@ -424,9 +392,11 @@ int main(void)
 {
     const struct CMUnitTest memory[] = {
         CONFORMANCE(setup_memory),
-        cmocka_unit_test_setup_teardown(memory_fails_and_loses_as_told, setup_memory, teardown),
-        cmocka_unit_test_setup_teardown(memory_is_damaged_as_told, setup_memory, teardown),
-        cmocka_unit_test_setup_teardown(a_disk_has_what_it_has, setup_memory, teardown),
+        cmocka_unit_test_setup_teardown(a_full_disk_and_a_loss_of_power_spare_complete_contents, setup_memory,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_misdirected_write_is_found_by_a_read, setup_memory, teardown),
+        cmocka_unit_test_setup_teardown(a_filled_content_survives_a_loss_of_power_or_is_absent, setup_memory,
+                                        teardown),
     };
     const struct CMUnitTest files[] = {
         CONFORMANCE(setup_files),

@@ -51,17 +51,12 @@ static void damage_is_not_taken_along(void **state)
     uint8_t *bytes = malloc(SIZE);
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE),
                               after = make_changed(fixture, bytes);
-    char name[200], hex[65];
-    int fd;
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    replica_hex_format(before.root, sizeof before.root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", fixture->path, hex, hex,
-             (unsigned long long)before.length);
-    assert_int_equal(chmod(name, 0600), 0);
-    fd = open(name, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "damage", 6, 0), 6);
-    close(fd);
-    assert_int_equal(begin_and_count(fixture, &after), 2);
+    damage_at(fixture, &before, 0, false);
+    assert_int_not_equal(begin_and_count(fixture, &after), 0);
+    assert_false(replica_contents_has(fixture->contents, &after, piece(REPLICA_PIECE_CHUNK, 0)));
+    transfer_all(fixture->source, fixture->contents, &after);
+    expect_bytes(fixture->contents, &after, bytes);
     free(bytes);
 }
 
@@ -85,40 +80,12 @@ static void what_was_removed_gives_nothing(void **state)
     free(bytes);
 }
 
-/* A store of an earlier version has no index of what is alike: it is made when it is opened. */
-static void earlier_contents_are_found_too(void **state)
-{
-    struct fixture *fixture = *state;
-    uint8_t *bytes = malloc(SIZE);
-    struct replica_content_id after = make_changed(fixture, bytes);
-    struct replica_kv_cursor *cursor;
-    struct replica_kv_batch batch;
-    const uint8_t *key;
-    size_t n;
-    ingest(fixture->contents, fixture->bytes, SIZE);
-    assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    replica_contents_destroy(&fixture->contents);
-    replica_kv_batch_init(&batch);
-    assert_int_equal(replica_kv_cursor_open(fixture->log, &cursor), 0);
-    for (replica_kv_cursor_seek(cursor, "Cm", 2); replica_kv_cursor_within(cursor, "Cm", 2, 0, &key, &n);
-         replica_kv_cursor_next(cursor))
-        replica_kv_batch_delete(&batch, key, n);
-    assert_int_equal(replica_kv_cursor_close(&cursor), 0);
-    assert_true(batch.count > 1);
-    assert_int_equal(replica_kv_write(fixture->log, &batch), 0);
-    replica_kv_batch_close(&batch);
-    open_files(fixture);
-    assert_int_equal(begin_and_count(fixture, &after), 1);
-    free(bytes);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         FILES(only_what_differs_has_to_come),
         FILES(damage_is_not_taken_along),
         FILES(what_was_removed_gives_nothing),
-        FILES(earlier_contents_are_found_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

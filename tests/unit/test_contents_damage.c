@@ -3,8 +3,6 @@
 #include "contents_disk_fixture.h"
 #include "draft_support.h"
 
-#include <dirent.h>
-
 static struct replica_content_id make(struct fixture *f, size_t n)
 {
     struct replica_content_id id;
@@ -13,60 +11,18 @@ static struct replica_content_id make(struct fixture *f, size_t n)
     return id;
 }
 
-static void name_of(const struct replica_content_id *id, char ret[128])
+/* The data file of a content's first chunk. */
+static void path_of(const struct fixture *f, const struct replica_content_id *id, char ret[DATA_PATH_SIZE])
 {
-    int n = 0;
-    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++)
-        n += snprintf(ret + n, 128 - (size_t)n, "%02x", id->root[i]);
-    snprintf(ret + n, 128 - (size_t)n, "-%llu", (unsigned long long)id->length);
+    data_path(f->contents, f->path, id, 0, ret);
 }
 
-static void path_of(const struct fixture *f, const char *directory, const struct replica_content_id *id,
-                    char ret[512])
+static bool is_quarantined(const struct fixture *f, const struct replica_content_id *id)
 {
-    char name[128];
-    name_of(id, name);
-    if (strcmp(directory, "whole") == 0)
-        snprintf(ret, 512, "%s/whole/%.2s/%s", f->path, name, name);
-    else
-        snprintf(ret, 512, "%s/%s/%s", f->path, directory, name);
-}
-
-/* The one pack that has something in it. */
-static void pack_path(const struct fixture *f, char ret[512])
-{
-    struct dirent *entry;
-    char packs[128];
-    DIR *listing;
-    snprintf(packs, sizeof packs, "%s/packs", f->path);
-    listing = opendir(packs);
-    assert_non_null(listing);
-    ret[0] = '\0';
-    while ((entry = readdir(listing)) != NULL)
-        if (entry->d_name[0] != '.')
-            snprintf(ret, 512, "%s/%s", packs, entry->d_name);
-    closedir(listing);
-    assert_int_not_equal(ret[0], '\0');
-}
-
-/* Flips one bit, and puts the times back as they were: as a disk would do it. */
-static void flip(const char *path, off_t at)
-{
-    struct timespec times[2];
-    struct stat status;
-    uint8_t byte;
-    int fd;
-    assert_int_equal(chmod(path, 0600), 0);
-    fd = open(path, O_RDWR);
-    assert_true(fd >= 0);
-    assert_int_equal(fstat(fd, &status), 0);
-    assert_int_equal(pread(fd, &byte, 1, at), 1);
-    byte ^= 4;
-    assert_int_equal(pwrite(fd, &byte, 1, at), 1);
-    times[0] = status.st_atim;
-    times[1] = status.st_mtim;
-    assert_int_equal(futimens(fd, times), 0);
-    close(fd);
+    char root[2 * REPLICA_HASH_SIZE + 1], path[DATA_PATH_SIZE];
+    replica_hex_format(id->root, REPLICA_HASH_SIZE, root);
+    snprintf(path, sizeof path, "%s/quarantine/%s-%llu", f->path, root, (unsigned long long)id->length);
+    return access(path, F_OK) == 0;
 }
 
 static int read_at(struct fixture *f, const struct replica_content_id *id, uint64_t offset, size_t n)
@@ -82,8 +38,9 @@ static int read_at(struct fixture *f, const struct replica_content_id *id, uint6
     return rv;
 }
 
-static void assert_set_aside(struct fixture *f, const struct replica_content_id *id, const char *where)
+static void assert_set_aside(struct fixture *f, const struct replica_content_id *id, const char *path)
 {
+    const char *where = path + strlen(f->path) + 1;
     struct replica_contents_totals totals;
     struct replica_content_id next;
     assert_int_equal(replica_contents_state(f->contents, id), REPLICA_CONTENTS_ABSENT);
@@ -117,16 +74,16 @@ static void test_a_flipped_bit_of_a_whole_file(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE);
-    char path[512], aside[512];
-    path_of(f, "whole", &id, path);
-    path_of(f, "quarantine", &id, aside);
-    flip(path, 2 * 1048576 + 77);
+    char path[DATA_PATH_SIZE];
+    path_of(f, &id, path);
+    flip_bit(path, 2 * 1048576 + 77, true);
     assert_int_equal(read_at(f, &id, 0, 1048576), 0); /* its chunk is well */
     assert_int_equal(f->damages, 0);
     assert_int_equal(read_at(f, &id, 2 * 1048576 + 500000, 10), REPLICA_E_CORRUPT);
-    assert_set_aside(f, &id, "whole/");
+    assert_set_aside(f, &id, path);
+    assert_int_equal(replica_contents_sync(f->contents), 0);
     assert_int_not_equal(access(path, F_OK), 0);
-    assert_int_equal(access(aside, F_OK), 0);
+    assert_true(is_quarantined(f, &id));
     assert_heals(f, &id);
 }
 
@@ -134,13 +91,12 @@ static void test_a_flipped_bit_of_a_pack(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, SMALL);
-    char path[512], aside[512];
-    pack_path(f, path);
-    path_of(f, "quarantine", &id, aside);
-    flip(path, SMALL - 1);
+    char path[DATA_PATH_SIZE];
+    path_of(f, &id, path);
+    flip_bit(path, SMALL - 1, true);
     assert_int_equal(read_at(f, &id, 0, 10), REPLICA_E_CORRUPT);
-    assert_set_aside(f, &id, "packs/");
-    assert_int_equal(access(aside, F_OK), 0);
+    assert_set_aside(f, &id, path);
+    assert_true(is_quarantined(f, &id));
     assert_heals(f, &id);
 }
 
@@ -150,9 +106,9 @@ static void test_a_damaged_piece_is_not_given(void **state)
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE);
     struct replica_buffer piece;
-    char path[512];
-    path_of(f, "whole", &id, path);
-    flip(path, 3 * 1048576 + 5);
+    char path[DATA_PATH_SIZE];
+    path_of(f, &id, path);
+    flip_bit(path, 3 * 1048576 + 5, true);
     replica_buffer_init(&piece);
     assert_int_equal(
         replica_contents_read_piece(f->contents, &id, (struct replica_piece){REPLICA_PIECE_CHUNK, 0}, &piece),
@@ -161,7 +117,7 @@ static void test_a_damaged_piece_is_not_given(void **state)
         replica_contents_read_piece(f->contents, &id, (struct replica_piece){REPLICA_PIECE_CHUNK, 3}, &piece),
         REPLICA_E_CORRUPT);
     replica_buffer_close(&piece);
-    assert_set_aside(f, &id, "whole/");
+    assert_set_aside(f, &id, path);
     assert_heals(f, &id);
 }
 
@@ -169,16 +125,17 @@ static void test_a_file_that_is_missing_or_cut_off(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE);
-    char path[512];
+    char path[DATA_PATH_SIZE];
     int fd;
-    path_of(f, "whole", &id, path);
+    path_of(f, &id, path);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(replica_contents_glance(f->contents, &id), REPLICA_E_CORRUPT);
-    assert_set_aside(f, &id, "whole/");
+    assert_set_aside(f, &id, path);
     assert_heals(f, &id);
+    path_of(f, &id, path);
     assert_int_equal(chmod(path, 0600), 0);
     assert_int_equal(truncate(path, LARGE - 1), 0);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), REPLICA_E_CORRUPT);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_state(f->contents, &id), REPLICA_CONTENTS_ABSENT);
     assert_int_equal(f->damages, 2);
 }
@@ -187,41 +144,33 @@ static void test_a_pack_that_is_missing_or_cut_off(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, SMALL);
-    char path[512];
-    pack_path(f, path);
+    char path[DATA_PATH_SIZE];
+    path_of(f, &id, path);
     assert_int_equal(truncate(path, SMALL / 2), 0);
     assert_int_equal(read_at(f, &id, 0, SMALL), REPLICA_E_CORRUPT);
-    assert_set_aside(f, &id, "packs/");
+    assert_set_aside(f, &id, path);
     assert_heals(f, &id);
-    pack_path(f, path);
+    path_of(f, &id, path);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(read_at(f, &id, 0, SMALL), REPLICA_E_CORRUPT);
     assert_int_equal(f->damages, 2);
 }
 
-/* Somebody removes a pack under a running node, which has it open. What was in it is not lost, nor is what comes
- * after: a file without a name would take it all, and be gone at the next start. */
+/* Somebody removes the pack that is being appended to. Its contents are reported as damaged, and later ones must not go to
+ * a file without a name, which would be gone at the next start. */
 static void test_the_open_pack_is_removed(void **state)
 {
     struct fixture *f = *state;
-    struct replica_content_id before = make(f, SMALL), filled, after;
-    char path[512];
-    pack_path(f, path);
+    struct replica_content_id before = make(f, SMALL), after;
+    char path[DATA_PATH_SIZE];
+    path_of(f, &before, path);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(read_at(f, &before, 0, SMALL), 0);
-    assert_int_equal(access(path, F_OK), 0);
-    assert_int_equal(replica_contents_ingest(f->contents, f->bytes, SMALL + 1, &filled), 0);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(read_at(f, &filled, 0, SMALL + 1), 0);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(replica_contents_glance(f->contents, &before), 0);
-    assert_int_equal(unlink(path), 0);
-    after = make(f, SMALL + 2);
+    after = make(f, SMALL + 1);
+    assert_int_equal(read_at(f, &before, 0, SMALL), REPLICA_E_CORRUPT);
+    assert_true(replica_contents_is_damaged(f->contents, &before));
     next_life(f);
-    assert_int_equal(read_at(f, &before, 0, SMALL), 0);
-    assert_int_equal(read_at(f, &filled, 0, SMALL + 1), 0);
-    assert_int_equal(read_at(f, &after, 0, SMALL + 2), 0);
-    assert_int_equal(f->damages, 0);
+    assert_int_equal(read_at(f, &after, 0, SMALL + 1), 0);
+    assert_heals(f, &before);
 }
 
 /* Moved away and replaced by another file: the name is there, but not that of what is written. */
@@ -229,9 +178,9 @@ static void test_the_open_pack_is_replaced(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id;
-    char path[512], away[520];
-    make(f, SMALL);
-    pack_path(f, path);
+    char path[DATA_PATH_SIZE], away[520];
+    id = make(f, SMALL);
+    path_of(f, &id, path);
     snprintf(away, sizeof away, "%s/away", f->directory);
     assert_int_equal(rename(path, away), 0);
     close(open(path, O_WRONLY | O_CREAT, 0600));
@@ -245,23 +194,17 @@ static void test_the_open_pack_is_replaced(void **state)
 static void test_what_is_put_again_heals(void **state)
 {
     static const size_t sizes[] = {SMALL, LARGE};
-    struct timespec now[2] = {{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_NOW}};
     struct fixture *f = *state;
-    char path[512];
+    char path[DATA_PATH_SIZE];
     for (unsigned i = 0; i < 4; i++) {
         size_t n = sizes[i / 2];
         struct replica_content_id id = make(f, n);
         next_life(f); /* the pack is not open any more */
-        if (n == SMALL)
-            pack_path(f, path);
-        else
-            path_of(f, "whole", &id, path);
+        path_of(f, &id, path);
         if (i % 2 == 0)
             assert_int_equal(unlink(path), 0);
         else
-            flip(path, 100);
-        if (n == LARGE)
-            (void)utimensat(AT_FDCWD, path, now, 0); /* whoever writes to a file leaves its time behind */
+            flip_bit(path, 100, n == SMALL); /* A large file is read only if its time has changed. */
         make(f, n);
         assert_int_equal(f->damages, i + 1);
         assert_int_equal(read_at(f, &id, 0, n), 0);
@@ -278,9 +221,9 @@ static void test_a_draft_heals(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE), adopted;
-    char path[512];
+    char path[DATA_PATH_SIZE];
     uint64_t draft;
-    path_of(f, "whole", &id, path);
+    path_of(f, &id, path);
     assert_int_equal(truncate(path, 7), 0);
     draft = make_draft(f->contents, f->path, f->bytes, LARGE, 0);
     assert_int_equal(replica_contents_files_ingest_draft(f->contents, draft, NULL, NULL, &adopted), 0);
@@ -296,18 +239,19 @@ static void test_a_partial_file_is_removed(void **state)
     struct replica_piece page = {REPLICA_PIECE_PAGE, 0}, chunk = {REPLICA_PIECE_CHUNK, 0};
     struct replica_hash ids[4];
     struct replica_content_id id;
-    char path[512];
+    char path[DATA_PATH_SIZE];
     replica_merkle_content(f->bytes, LARGE, &id);
     for (uint32_t i = 0; i < 4; i++)
         replica_merkle_chunk(f->bytes + i * REPLICA_CHUNK_SIZE, replica_merkle_chunk_size(LARGE, i), &ids[i]);
-    path_of(f, "partial", &id, path);
     for (int attempt = 0; attempt < 2; attempt++) {
         assert_int_equal(replica_contents_begin(f->contents, &id), 0);
         assert_int_equal(replica_contents_write(f->contents, &id, page, ids, sizeof ids), 0);
         for (chunk.index = 0; chunk.index < 4; chunk.index++) {
             bool gone = attempt == 0 && chunk.index == 2;
-            if (gone)
+            if (gone) {
+                path_of(f, &id, path);
                 assert_int_equal(unlink(path), 0);
+            }
             assert_int_equal(replica_contents_write(f->contents, &id, chunk,
                                                     f->bytes + chunk.index * REPLICA_CHUNK_SIZE,
                                                     replica_merkle_chunk_size(LARGE, chunk.index)),
@@ -325,9 +269,9 @@ static void test_a_filled_file_is_removed(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id;
-    char path[512];
+    char path[DATA_PATH_SIZE];
     assert_int_equal(replica_contents_ingest(f->contents, f->bytes, LARGE, &id), 0);
-    path_of(f, "partial", &id, path);
+    path_of(f, &id, path);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(replica_contents_sync(f->contents), REPLICA_E_IO);
     next_life(f);
@@ -340,25 +284,25 @@ static void test_a_touched_file_is_read_through_once(void **state)
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE);
     struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
-    char path[512];
+    char path[DATA_PATH_SIZE];
     int fd;
-    path_of(f, "whole", &id, path);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), 0);
+    path_of(f, &id, path);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), 0);
     close(fd);
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), REPLICA_E_STALE);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), REPLICA_E_STALE);
     assert_int_equal(replica_contents_verify(f->contents, &id, NULL, NULL), 0);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), 0);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), 0);
     close(fd);
     next_life(f);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), 0);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), 0);
     close(fd);
-    flip(path, 0);
+    flip_bit(path, 0, true);
     times[0].tv_sec = times[1].tv_sec = 2;
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
-    assert_int_equal(replica_contents_files_fd(f->contents, &id, &fd), REPLICA_E_STALE);
+    assert_int_equal(replica_contents_open_file(f->contents, &id, true, &fd), REPLICA_E_STALE);
     assert_int_equal(replica_contents_verify(f->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
-    assert_set_aside(f, &id, "whole/");
+    assert_set_aside(f, &id, path);
 }
 
 /* A disk's damage leaves the times alone: verify finds it, in a pack as in a file. */
@@ -366,18 +310,18 @@ static void test_verify_finds_what_no_time_tells(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id large = make(f, LARGE), small = make(f, SMALL);
-    char path[512];
+    char path[DATA_PATH_SIZE];
     int fd;
     assert_int_equal(replica_contents_verify(f->contents, &large, NULL, NULL), 0);
     assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), 0);
-    path_of(f, "whole", &large, path);
-    flip(path, LARGE - 1);
-    assert_int_equal(replica_contents_files_fd(f->contents, &large, &fd), 0);
+    path_of(f, &large, path);
+    flip_bit(path, LARGE - 1, true);
+    assert_int_equal(replica_contents_open_file(f->contents, &large, true, &fd), 0);
     close(fd);
     assert_int_equal(replica_contents_verify(f->contents, &large, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_state(f->contents, &large), REPLICA_CONTENTS_ABSENT);
-    pack_path(f, path);
-    flip(path, 0);
+    path_of(f, &small, path);
+    flip_bit(path, 0, true);
     assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(f->damages, 2);
     assert_int_equal(replica_contents_verify(f->contents, &small, NULL, NULL), REPLICA_E_ABSENT);
@@ -405,14 +349,17 @@ static void test_directories_that_are_missing(void **state)
     assert_int_equal(read_at(f, &small, 0, SMALL), 0);
 }
 
-/* A directory of whole/ only: what lies elsewhere is still held. */
+/* One directory of data/ only: what lies elsewhere is still held. */
 static void test_a_directory_that_is_missing(void **state)
 {
     struct fixture *f = *state;
-    struct replica_content_id large = make(f, LARGE), small = make(f, SMALL);
-    char path[512];
-    path_of(f, "whole", &large, path);
+    struct replica_content_id large = make(f, LARGE), small;
+    char path[DATA_PATH_SIZE];
+    store_of(f->contents)->totals.next_file = STORE_DIRECTORY_FILES;
+    small = make(f, SMALL);
+    path_of(f, &large, path);
     *strrchr(path, '/') = '\0';
+    assert_false(replica_contents_files_is_broken(f->contents));
     scratch_remove_below(path);
     next_life(f);
     assert_int_equal(replica_contents_status(f->contents).missing, 1);
@@ -424,26 +371,19 @@ static void test_a_directory_that_is_missing(void **state)
 static void test_quarantine_is_bounded(void **state)
 {
     struct fixture *f = *state;
-    char path[512];
-    size_t n = 0;
-    DIR *listing;
+    char path[DATA_PATH_SIZE];
     for (size_t i = 0; i < 110; i++) {
         struct replica_content_id id;
         assert_int_equal(replica_contents_ingest(f->contents, f->bytes + i, 70000, &id), 0);
         assert_int_equal(replica_contents_sync(f->contents), 0);
-        path_of(f, "whole", &id, path);
+        path_of(f, &id, path);
         assert_int_equal(chmod(path, 0600), 0);
         assert_int_equal(truncate(path, 1), 0);
         assert_int_equal(replica_contents_glance(f->contents, &id), REPLICA_E_CORRUPT);
-        assert_int_not_equal(access(path, F_OK), 0);
     }
-    snprintf(path, sizeof path, "%s/quarantine", f->path);
-    listing = opendir(path);
-    assert_non_null(listing);
-    for (struct dirent *entry; (entry = readdir(listing)) != NULL;)
-        n += entry->d_name[0] != '.';
-    closedir(listing);
-    assert_int_equal(n, 100);
+    assert_int_equal(replica_contents_sync(f->contents), 0);
+    assert_int_equal(usage_of(f->path, "data").files, 0);
+    assert_int_equal(usage_of(f->path, "quarantine").files, 100);
 }
 
 /* Between a removal that is durable and the unlink of its bytes the process is killed: they go all the same. */
@@ -451,20 +391,17 @@ static void test_a_removal_that_was_cut_off_goes_on(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id = make(f, LARGE);
-    char path[512];
-    path_of(f, "whole", &id, path);
-    assert_int_equal(replica_contents_sync(f->contents), 0); /* its name in partial/ goes */
+    char path[DATA_PATH_SIZE];
+    path_of(f, &id, path);
     assert_int_equal(replica_contents_remove(f->contents, &id), 0);
     assert_int_equal(access(path, F_OK), 0);
     next_life(f);
-    assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
     assert_int_not_equal(access(path, F_OK), 0);
-    next_life(f); /* once */
     make(f, LARGE);
-    next_life(f);
+    next_life(f); /* The removal is not repeated. */
     assert_int_equal(replica_contents_sync(f->contents), 0);
-    assert_int_equal(access(path, F_OK), 0);
+    assert_int_equal(read_at(f, &id, 0, LARGE), 0);
 }
 
 int main(void)

@@ -276,25 +276,6 @@ static void what_a_draft_rests_on_stays(void **state)
     assert_int_equal(replica_contents_remove(fixture->contents, &over.base), 0);
 }
 
-static void damage_base(const struct over *over, off_t offset)
-{
-    char name[200], hex[65];
-    struct timespec times[2];
-    struct stat status;
-    int fd;
-    replica_hex_format(over->base.root, sizeof over->base.root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", over->fixture->path, hex, hex,
-             (unsigned long long)over->base.length);
-    assert_int_equal(stat(name, &status), 0);
-    assert_int_equal(chmod(name, 0600), 0);
-    fd = open(name, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "damage", 6, offset), 6);
-    times[0] = status.st_atim;
-    times[1] = status.st_mtim;
-    assert_int_equal(futimens(fd, times), 0); /* as a disk would */
-    close(fd);
-}
-
 /* Bytes of the base that have rotted are noticed, and become part of nothing. */
 static void damage_of_a_base_is_not_taken_along(void **state)
 {
@@ -303,7 +284,7 @@ static void damage_of_a_base_is_not_taken_along(void **state)
     struct over over;
     begin_over(&over, fixture);
     write_over(&over, "change", 6, 5);
-    damage_base(&over, 2 * MIB);
+    damage_at(over.fixture, &over.base, 2 * MIB, true);
     assert_int_equal(replica_draft_make_whole(over.draft), REPLICA_E_ABSENT); /* it is read for that */
     assert_int_equal(replica_contents_files_ingest_draft(fixture->contents, replica_draft_number(over.draft),
                                                          NULL, NULL, &id),
@@ -321,7 +302,7 @@ static void damage_is_found_through_a_lower_draft(void **state)
     struct over over;
     begin_over(&over, *state);
     begin_next(&over);
-    damage_base(&over, 2 * MIB);
+    damage_at(over.fixture, &over.base, 2 * MIB, true);
     assert_int_equal(replica_draft_write(over.draft, "x", 1, 2 * MIB + 100), REPLICA_E_ABSENT);
     assert_true(replica_contents_is_damaged(over.fixture->contents, &over.base));
     end_over(&over);
@@ -334,7 +315,7 @@ static void damage_is_found_when_a_short_draft_is_copied(void **state)
     struct over over;
     begin_over(&over, *state);
     replica_draft_freeze(over.draft);
-    damage_base(&over, 0);
+    damage_at(over.fixture, &over.base, 0, true);
     base.draft = over.draft;
     assert_int_equal(replica_draft_new(over.fixture->contents, &base, &copy), REPLICA_E_ABSENT);
     end_over(&over);

@@ -1,5 +1,4 @@
-/* The file back end of contents where others meet it: threads, and lives that end without a sync. (What it
- * shares with the memory back end is proved by the conformance test.) */
+/* The file back end of contents where others meet it: threads, and lives that end without a sync.  */
 #include "contents_disk_fixture.h"
 
 #include "contents/files.h"
@@ -73,44 +72,34 @@ static void test_no_pack_is_begun_twice(void **state)
 static void test_the_next_pack_cannot_begin(void **state)
 {
     struct fixture *f = *state;
-    struct files *files = (struct files *)f->contents;
+    struct store *store = store_of(f->contents);
     struct replica_content_id first, second;
-    char name[FILES_NAME_MAX];
+    char name[STORE_PATH_MAX], path[DATA_PATH_SIZE], inner[DATA_PATH_SIZE + 8];
     assert_int_equal(replica_contents_ingest(f->contents, f->bytes, SMALL, &first), 0);
-    files->pack_size = FILES_PACK_MAX;
-    files_name_of_pack(files->pack + 1, name);
-    assert_int_equal(mkdirat(files->packs, name, 0700), 0); /* in its way */
+    store->pack_size = UINT32_MAX; /* full */
+    store_file_path(store->totals.next_file, name);
+    snprintf(path, sizeof path, "%s/%s", f->path, name);
+    snprintf(inner, sizeof inner, "%s/inner", path);
+    assert_int_equal(mkdir(path, 0700), 0); /* in its way, and not removable */
+    assert_int_equal(mkdir(inner, 0700), 0);
     assert_true(replica_contents_ingest(f->contents, f->bytes + 1, SMALL, &second) < 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
-    assert_int_equal(unlinkat(files->packs, name, AT_REMOVEDIR), 0);
+    scratch_remove_below(path);
     assert_int_equal(replica_contents_ingest(f->contents, f->bytes + 1, SMALL, &second), 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
     assert_int_equal(replica_contents_state(f->contents, &second), REPLICA_CONTENTS_COMPLETE);
     assert_bytes(f, &first, SMALL);
 }
 
-static void find_partial(struct fixture *f, const struct replica_content_id *id, char path[256])
-{
-    int n = snprintf(path, 256, "%s/partial/", f->path);
-    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++)
-        n += snprintf(path + n, 256 - (size_t)n, "%02x", id->root[i]);
-    snprintf(path + n, 256 - (size_t)n, "-%llu", (unsigned long long)id->length);
-}
-
-/* Bytes that a loss of power spoiled are not taken up as filled: only what the hashes confirm, once it is
- * begun again. */
+/* Bytes that a loss of power spoiled are not taken up as filled: only what the hashes confirm stays. */
 static void test_what_was_spoiled_is_forgotten(void **state)
 {
     struct fixture *f = *state;
     struct replica_content_id id;
-    char path[256];
-    int fd;
+    char path[DATA_PATH_SIZE];
     assert_int_equal(replica_contents_ingest(f->contents, f->bytes, LARGE, &id), 0);
-    find_partial(f, &id, path);
-    fd = open(path, O_WRONLY);
-    assert_true(fd >= 0);
-    assert_int_equal(pwrite(fd, "\0\0\0", 3, 2000000), 3);
-    close(fd);
+    data_path(f->contents, f->path, &id, 1, path);
+    flip_bit(path, 2000000, false);
     next_life(f);
     assert_int_equal(replica_contents_state(f->contents, &id), REPLICA_CONTENTS_PARTIAL);
     assert_int_equal(replica_contents_ingest(f->contents, f->bytes, LARGE, &id), 0);
@@ -273,19 +262,20 @@ static void test_removals_during_a_sync_are_counted(void **state)
 {
     struct fixture *f = *state;
     struct removal removal = {.contents = f->contents};
-    char pack[100];
+    char pack[DATA_PATH_SIZE];
     pthread_t remover;
     ingest_some(f, removal.ids, 0, REMOVED);
     assert_int_equal(replica_contents_sync(f->contents), 0);
+    data_path(f->contents, f->path, &removal.ids[0], 0, pack);
     ingest_some(f, removal.ids, REMOVED, REMOVED + SYNCED);
     assert_int_equal(pthread_create(&remover, NULL, remove_some, &removal), 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
     pthread_join(remover, NULL);
     for (size_t i = REMOVED; i < REMOVED + SYNCED; i++)
         assert_int_equal(replica_contents_remove(f->contents, &removal.ids[i]), 0);
-    snprintf(pack, sizeof pack, "%s/packs/1001.pack", f->path);
     assert_int_equal(access(pack, F_OK), 0);
     next_life(f);
+    assert_int_equal(replica_contents_sync(f->contents), 0);
     assert_int_equal(access(pack, F_OK), -1);
 }
 

@@ -78,20 +78,12 @@ static void damage_is_let_go_of(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 2 * MIB);
     struct replica_contents_reader *reader;
-    char name[200], hex[65];
     uint8_t data[10];
     size_t n;
-    int fd;
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     reader = open_reader(fixture, &id);
     expect_range(reader, fixture->bytes, 0, 10);
-    replica_hex_format(id.root, sizeof id.root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", fixture->path, hex, hex,
-             (unsigned long long)id.length);
-    assert_int_equal(chmod(name, 0600), 0);
-    fd = open(name, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "damage", 6, 0), 6);
-    close(fd);
+    damage_at(fixture, &id, 0, false);
     assert_int_equal(replica_contents_verify(fixture->contents, &id, NULL, NULL), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_reader_read(reader, data, 10, 0, &n), REPLICA_E_ABSENT);
     ingest(fixture->contents, fixture->bytes, 2 * MIB);
@@ -105,15 +97,13 @@ static void a_file_that_became_shorter_is_damaged(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 2 * MIB);
     struct replica_contents_reader *reader;
-    char name[200], hex[65];
+    char name[DATA_PATH_SIZE];
     uint8_t data[10];
     size_t n;
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     reader = open_reader(fixture, &id);
     expect_range(reader, fixture->bytes, 0, 10);
-    replica_hex_format(id.root, sizeof id.root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", fixture->path, hex, hex,
-             (unsigned long long)id.length);
+    data_path(fixture->contents, fixture->path, &id, 0, name);
     assert_int_equal(chmod(name, 0600), 0);
     assert_int_equal(truncate(name, MIB), 0);
     expect_range(reader, fixture->bytes, 0, 10);

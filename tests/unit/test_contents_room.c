@@ -2,9 +2,16 @@
 #include "contents_fixture.h"
 #include "draft_support.h"
 
-#include <glob.h>
 #include <pthread.h>
 #include <stdatomic.h>
+
+static int reserve_all(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    uint64_t lacking = 0;
+    const int rv = replica_contents_reserve(contents, id, REPLICA_CONTENTS_ALL, &lacking);
+    assert_int_equal(rv == REPLICA_E_NOSPACE, lacking > 0);
+    return rv;
+}
 
 /* Of a content of several chunks it is its ids that say how much room it needs: no byte is asked for in vain. */
 static int begin_with_ids(struct replica_contents *from, struct replica_contents *to,
@@ -18,6 +25,8 @@ static int begin_with_ids(struct replica_contents *from, struct replica_contents
         rv = transfer(from, to, id, piece(REPLICA_PIECE_ROOT, 0));
     for (uint32_t i = 0; i < pages && rv == 0 && id->length > MIB; i++)
         rv = transfer(from, to, id, piece(REPLICA_PIECE_PAGE, i));
+    if (rv == 0)
+        rv = reserve_all(to, id);
     if (rv != 0)
         assert_int_equal(replica_contents_remove(to, id), 0);
     return rv;
@@ -47,7 +56,7 @@ static void limits_are_kept(struct fixture *fixture, uint64_t fits, uint64_t too
     assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);
     replica_contents_totals(fixture->contents, &after);
     assert_memory_equal(&before, &after, sizeof before);
-    assert_int_equal(count_files(fixture, "partial"), 0);
+    assert_int_equal(count_files(fixture, "tmp"), 0);
     assert_int_equal(replica_contents_state(fixture->contents, &big), REPLICA_CONTENTS_ABSENT);
     if (fits > 0) {
         ingest(fixture->contents, fixture->bytes, (size_t)fits);
@@ -64,27 +73,12 @@ static void capacity_is_a_bound(void **state)
     limits_are_kept(fixture, 2 * MIB, 3 * MIB + 1);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     limits_are_kept(fixture, 0, MIB + 1);
-    assert_int_equal(replica_contents_begin(fixture->contents, &open), 0); /* what is under way counts */
+    assert_int_equal(begin_with_ids(fixture->source, fixture->contents, &open),
+                     0); /* what is under way counts */
     assert_int_equal(replica_contents_ingest(fixture->contents, "x", 1, &id),
                      REPLICA_E_NOSPACE); /* small ones, too */
     assert_int_equal(replica_contents_remove(fixture->contents, &open), 0);
     assert_int_equal(replica_contents_ingest(fixture->contents, "x", 1, &id), 0);
-}
-
-static uint64_t packs_take(const struct fixture *fixture)
-{
-    uint64_t bytes = 0;
-    char pattern[512];
-    glob_t packs;
-    snprintf(pattern, sizeof pattern, "%s/packs/*.pack", fixture->path);
-    assert_int_equal(glob(pattern, 0, NULL, &packs), 0);
-    for (size_t i = 0; i < packs.gl_pathc; i++) {
-        struct stat status;
-        assert_int_equal(stat(packs.gl_pathv[i], &status), 0);
-        bytes += (uint64_t)status.st_blocks * 512;
-    }
-    globfree(&packs);
-    return bytes;
 }
 
 /* Contents smaller than a block of the disk give their room back, though others in the same pack stay. */
@@ -95,21 +89,14 @@ static void small_ones_leave_room(void **state)
     for (size_t i = 0; i < 400; i++)
         ids[i] = ingest(fixture->contents, fixture->bytes + i * 1000, 1000);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_true(packs_take(fixture) >= 400 * 1000);
+    assert_true(usage_of(fixture->path, "data").bytes >= 400 * 1000);
     for (size_t i = 0; i < 400; i++)
         if (i != 200)
             assert_int_equal(replica_contents_remove(fixture->contents, &ids[i]), 0);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_true(packs_take(fixture) <= 2 * 4096);
+    assert_true(usage_of(fixture->path, "data").bytes <= 2 * 4096);
     assert_int_equal(replica_contents_state(fixture->contents, &ids[200]), REPLICA_CONTENTS_COMPLETE);
     expect_bytes(fixture->contents, &ids[200], fixture->bytes + 200 * 1000);
-}
-
-static uint64_t bytes_of(struct replica_contents *contents)
-{
-    struct replica_contents_totals totals;
-    replica_contents_totals(contents, &totals);
-    return totals.bytes;
 }
 
 /* A file of `size` of which 2 MiB are written, the second one at `second`. */
@@ -176,69 +163,48 @@ static void holes_take_no_capacity(void **state)
     assert_int_equal(replica_contents_files_ingest_fd(fixture->contents, fd, NULL, NULL, &id), 0);
     close(fd);
     other->capacity = 2048 * MIB - 1;
-    reopen(other); /* that might be too little, and turns out to be enough */
-    assert_int_equal(replica_contents_begin(other->contents, &id), 0);
-    assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_ROOT, 0)), 0);
-    assert_int_equal(bytes_of(other->contents), 0);
-    assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_PAGE, 0)), 0);
-    assert_int_equal(bytes_of(other->contents), 1025 * MIB);
-    assert_int_equal(replica_contents_remove(other->contents, &id), 0);
-    assert_int_equal(bytes_of(other->contents), 0);
-    other->capacity++;
     reopen(other);
     assert_int_equal(replica_contents_begin(other->contents, &id), 0);
     assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_ROOT, 0)), 0);
+    assert_int_equal(reserve_all(other->contents, &id), REPLICA_E_NOSPACE);
+    assert_int_equal(bytes_of(other->contents), 0);
+    replica_contents_set_capacity(other->contents, 2048 * MIB);
+    assert_int_equal(reserve_all(other->contents, &id), 0);
     assert_int_equal(bytes_of(other->contents), 2048 * MIB);
-    assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_PAGE, 2)), 0);
-    assert_int_equal(bytes_of(other->contents), 1025 * MIB);
-    assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_PAGE, 1)), 0);
-    assert_int_equal(bytes_of(other->contents), 1025 * MIB);
-    assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_PAGE, 0)), 0);
+    for (uint32_t page = 3; page-- > 0;)
+        assert_int_equal(transfer(fixture->contents, other->contents, &id, piece(REPLICA_PIECE_PAGE, page)),
+                         0);
+    assert_int_equal(reserve_all(other->contents, &id), 0);
     assert_int_equal(bytes_of(other->contents), 2 * MIB);
+    replica_contents_end(other->contents, &id);
+    assert_int_equal(bytes_of(other->contents), 0);
     replica_contents_destroy(&other->contents);
     replica_kv_destroy(&other->log);
     scratch_remove(other->path);
     free(other);
 }
 
-/* The disk fails after a page was judged: the content claims nothing for it, and as much as ever once it comes
- * again. */
-static void a_page_that_failed_claims_nothing(void **state)
+/* The disk fails while a chunk is written: the chunk takes no capacity until it comes again. */
+static void a_chunk_that_failed_takes_nothing(void **state)
 {
-    struct fixture *fixture = *state, *from;
-    struct replica_content_id id;
-    char name[FILES_NAME_MAX], path[200], aside[200];
-    void *other;
-    int fd;
-    setup_files(&other);
-    from = other;
-    fd = make_sparse(from, 3072 * MIB, 2500 * MIB);
-    assert_int_equal(replica_contents_files_ingest_fd(from->contents, fd, NULL, NULL, &id), 0);
-    close(fd);
-    assert_int_equal(begin_with_ids(from->contents, fixture->contents, &id), 0);
-    assert_int_equal(transfer(from->contents, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 7)), 0);
-    fixture->capacity = 2048 * MIB - 1; /* too little, unless pages turn out to have holes */
-    reopen(fixture);
+    struct fixture *fixture = *state;
+    const struct replica_content_id id = ingest(fixture->source, fixture->bytes, 3 * MIB);
+    char path[DATA_PATH_SIZE], aside[200];
     assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
-    assert_int_equal(transfer(from->contents, fixture->contents, &id, piece(REPLICA_PIECE_ROOT, 0)), 0);
-    assert_int_equal(bytes_of(fixture->contents), 0);
-
-    files_name(&id, name);
-    snprintf(path, sizeof path, "%s/partial/%s", fixture->path, name);
+    assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0)), 0);
+    assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 0)), 0);
+    data_path(fixture->contents, fixture->path, &id, 0, path);
     snprintf(aside, sizeof aside, "%s/aside", fixture->path);
     assert_int_equal(rename(path, aside), 0);
     assert_int_equal(mkdir(path, 0700), 0); /* which cannot be written */
-    assert_int_equal(transfer(from->contents, fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0)),
+    assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 1)),
                      REPLICA_E_IO);
-    assert_int_equal(bytes_of(fixture->contents), 0);
+    assert_int_equal(bytes_of(fixture->contents), MIB);
     assert_int_equal(rmdir(path), 0);
     assert_int_equal(rename(aside, path), 0);
-
-    assert_int_equal(transfer(from->contents, fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0)), 0);
-    assert_int_equal(bytes_of(fixture->contents), 1025 * MIB);
-    assert_int_equal(transfer(from->contents, fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 2)), 0);
-    assert_int_equal(bytes_of(fixture->contents), 2 * MIB);
-    teardown(&other);
+    transfer_all(fixture->source, fixture->contents, &id);
+    assert_int_equal(bytes_of(fixture->contents), 3 * MIB);
+    expect_bytes(fixture->contents, &id, fixture->bytes);
 }
 
 #define PAGES     6
@@ -299,13 +265,12 @@ static void a_large_file_needs_room_for_what_is_new(void **state)
     free(from);
 }
 
-/* Its first pages borrow from the former version, and a later one does not fit beside that. Removing the former
- * version gives no space by itself, so the second refusal lets go of both. */
-static void a_change_that_does_not_fit_begins_anew(void **state)
+/* The new version shares its first pages with the former one, and the rest does not fit beside that. Removing the former
+ * version frees the chunks that are not shared, which is enough. */
+static void a_change_fits_once_the_former_version_is_removed(void **state)
 {
     static const size_t BEFORE[PAGES] = {1000, 2000, 3000, 4000, 5000, 6000},
                         CHANGED[PAGES] = {1000, 2000, 3000, 4000, 7, 8};
-    const struct replica_piece last = piece(REPLICA_PIECE_PAGE, PAGES - 1);
     struct fixture *fixture = *state, *from;
     struct replica_content_id before, changed;
     void *other;
@@ -319,15 +284,15 @@ static void a_change_that_does_not_fit_begins_anew(void **state)
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     assert_int_equal(replica_contents_begin(fixture->contents, &changed), 0);
     assert_int_equal(transfer(from->contents, fixture->contents, &changed, piece(REPLICA_PIECE_ROOT, 0)), 0);
-    for (uint32_t i = 0; i < PAGES - 1; i++)
+    for (uint32_t i = 0; i < PAGES; i++)
         assert_int_equal(transfer(from->contents, fixture->contents, &changed, piece(REPLICA_PIECE_PAGE, i)),
                          0);
-    assert_int_equal(transfer(from->contents, fixture->contents, &changed, last), REPLICA_E_NOSPACE);
+    assert_int_equal(reserve_all(fixture->contents, &changed), REPLICA_E_NOSPACE);
     assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
-    assert_int_equal(bytes_of(fixture->contents), (2 * PAGES + 2) * MIB);
-    assert_int_equal(transfer(from->contents, fixture->contents, &changed, last), REPLICA_E_ABSENT);
-    assert_int_equal(replica_contents_state(fixture->contents, &changed), REPLICA_CONTENTS_ABSENT);
-    assert_int_equal(bytes_of(fixture->contents), 0);
+    assert_int_equal(reserve_all(fixture->contents, &changed), 0);
+    transfer_all(from->contents, fixture->contents, &changed);
+    assert_int_equal(replica_contents_state(fixture->contents, &changed), REPLICA_CONTENTS_FILLED);
+    assert_int_equal(bytes_of(fixture->contents), 2 * PAGES * MIB);
     teardown(&other);
 }
 
@@ -347,7 +312,8 @@ static void a_record_without_room_is_written_later(void **state)
 {
     struct fixture *fixture = *state;
     for (size_t i = 0; i < SIZES_N; i++) {
-        struct replica_content_id id = ingest(fixture->source, fixture->bytes, SIZES[i]);
+        const uint8_t *bytes = fixture->bytes + i; /* The contents share no chunks. */
+        struct replica_content_id id = ingest(fixture->source, bytes, SIZES[i]);
         uint32_t last = replica_merkle_chunks(id.length) - 1;
         assert_int_equal(begin_with_ids(fixture->source, fixture->contents, &id), 0);
         for (uint32_t chunk = 0; chunk < last; chunk++)
@@ -356,13 +322,15 @@ static void a_record_without_room_is_written_later(void **state)
         replica_kv_memory_fail_after(fixture->log, 0, REPLICA_E_NOSPACE);
         assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, last)),
                          REPLICA_E_NOSPACE);
+        assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_PARTIAL);
         replica_kv_memory_crash(fixture->log, replica_kv_memory_pending(fixture->log)); /* ends the failure */
+        reopen(fixture); /* as a node does after its log has failed */
+        assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
         transfer_all(fixture->source, fixture->contents, &id);
         assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_FILLED);
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
-        expect_bytes(fixture->contents, &id, fixture->bytes);
-        if (id.length > REPLICA_CONTENTS_PACKED_MAX)
-            expect_checksum(fixture, &id, fixture->bytes);
+        expect_bytes(fixture->contents, &id, bytes);
+        expect_checksum(fixture, &id, bytes);
     }
 }
 
@@ -385,21 +353,19 @@ static void what_is_held_needs_no_room(void **state)
     close(fd);
 }
 
-/* The ids of contents that do not come take no more memory than is meant for them. */
-static void large_ones_wait_for_each_other(void **state)
+/* Contents that are begun and never come take neither space, nor records, nor memory for their chunks. */
+static void ids_take_memory_only_when_they_arrive(void **state)
 {
     struct fixture *fixture = *state;
     struct replica_content_id id = {.length = REPLICA_CONTENT_SIZE_MAX};
-    for (id.root[0] = 0; id.root[0] < 4; id.root[0]++)
+    for (id.root[0] = 0; id.root[0] < 16; id.root[0]++)
         assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
-    assert_int_equal(replica_contents_begin(fixture->contents, &id), REPLICA_E_BUSY);
-    id.length = (uint64_t)1 << 30;
-    assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
-    assert_int_equal(replica_contents_remove(fixture->contents, &id), 0);
-    id = (struct replica_content_id){.length = REPLICA_CONTENT_SIZE_MAX};
-    assert_int_equal(replica_contents_remove(fixture->contents, &id), 0);
-    id.root[0] = 4;
-    assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
+    assert_true(store_of(fixture->contents)->loaded_chunks < REPLICA_PAGE_CHUNKS);
+    assert_int_equal(bytes_of(fixture->contents), 0);
+    assert_int_equal(support_count(fixture->log, "C", 1), 0);
+    for (id.root[0] = 0; id.root[0] < 16; id.root[0]++)
+        replica_contents_end(fixture->contents, &id);
+    assert_int_equal(store_of(fixture->contents)->loaded_chunks, 0);
 }
 
 #define WATCHED 1000 /* bytes */
@@ -449,9 +415,12 @@ static void what_goes_on_needs_room_again(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id id = ingest(fixture->source, fixture->bytes, 3 * MIB);
     assert_int_equal(begin_with_ids(fixture->source, fixture->contents, &id), 0);
-    fixture->kept_free = UINT64_MAX;
+    fixture->kept_free = UINT64_MAX / 4;
     reopen(fixture);
-    assert_int_equal(replica_contents_begin(fixture->contents, &id), REPLICA_E_NOSPACE);
+    assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
+    assert_int_equal(reserve_all(fixture->contents, &id), REPLICA_E_NOSPACE);
+    assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_CHUNK, 0)),
+                     REPLICA_E_NOSPACE);
     fixture->kept_free = 0;
     reopen(fixture);
     assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
@@ -466,14 +435,14 @@ int main(void)
         FILES(small_ones_leave_room),
         FILES(nothing_counts_twice),
         FILES(holes_take_no_capacity),
-        FILES(a_page_that_failed_claims_nothing),
+        FILES(a_chunk_that_failed_takes_nothing),
         FILES(a_large_file_needs_room_for_what_is_new),
-        FILES(a_change_that_does_not_fit_begins_anew),
+        FILES(a_change_fits_once_the_former_version_is_removed),
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),
         FILES(what_is_held_needs_no_room),
-        FILES(large_ones_wait_for_each_other),
+        FILES(ids_take_memory_only_when_they_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

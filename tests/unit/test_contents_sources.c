@@ -12,13 +12,13 @@ static void descriptors_are_for_complete_whole_files(void **state)
     uint8_t got[100];
     struct stat status;
     int fd;
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &large, &fd), REPLICA_E_ABSENT);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &small, &fd), REPLICA_E_ABSENT);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &small, true, &fd),
+                     REPLICA_E_AGAIN); /* packed */
     assert_int_equal(
-        replica_contents_files_fd(fixture->contents, &(struct replica_content_id){.length = 0}, &fd),
+        replica_contents_open_file(fixture->contents, &(struct replica_content_id){.length = 0}, true, &fd),
         REPLICA_E_ABSENT);
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &large, &fd), 0);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &large, true, &fd), 0);
     assert_true(pwrite(fd, "x", 1, 0) < 0);
     assert_true(fstat(fd, &status) == 0 && status.st_size == 2 * (off_t)MIB &&
                 (status.st_mode & 0777) == 0444);
@@ -93,7 +93,7 @@ static void sources_are_copied_unless_they_change(void **state)
         close(progress.fd);
     }
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(count_files(fixture, "partial"), 0); /* nothing is left of what failed */
+    assert_int_equal(count_files(fixture, "tmp"), 0); /* nothing is left of what failed */
 }
 
 static void odd_sources(void **state)
@@ -126,7 +126,7 @@ static void more_than_a_page_with_holes(void **state)
     struct fixture *fixture = *state;
     const uint64_t length = REPLICA_PAGE_SIZE + 3 * MIB + 11;
     static const uint64_t places[] = {0, 5 * MIB + 3, REPLICA_PAGE_SIZE - 50, REPLICA_PAGE_SIZE + 3 * MIB};
-    struct replica_contents_files_options options = {.log = NULL};
+    struct replica_contents_options options = {.log = NULL};
     struct replica_contents_totals totals;
     struct replica_contents *first = fixture->contents, *second;
     struct replica_content_id id, again;
@@ -142,9 +142,8 @@ static void more_than_a_page_with_holes(void **state)
     assert_int_equal(replica_contents_sync(first), 0);
     scratch_make(other);
     assert_int_equal(replica_kv_memory_new(&other_log), 0);
-    options.path = other;
     options.log = other_log;
-    assert_int_equal(replica_contents_files_open(&options, &second), 0);
+    assert_int_equal(replica_contents_files_open(other, &options, &second), 0);
     assert_int_equal(replica_contents_begin(second, &id), 0);
     assert_int_equal(transfer(first, second, &id, piece(REPLICA_PIECE_PAGE, 1)),
                      REPLICA_E_ABSENT); /* no root yet */
@@ -159,16 +158,16 @@ static void more_than_a_page_with_holes(void **state)
         assert_int_equal(replica_contents_read(second, &id, places[i], got, 40, &n), 0);
         assert_memory_equal(got, expected, n);
     }
-    assert_int_equal(replica_contents_files_fd(second, &id, &copy), 0);
+    assert_int_equal(replica_contents_open_file(second, &id, true, &copy), 0);
     assert_int_equal(replica_contents_files_ingest_fd(first, copy, NULL, NULL, &again),
                      0); /* hashed from end to end */
     assert_true(replica_content_id_equal(&id, &again));
     replica_contents_destroy(&second);
-    assert_int_equal(replica_contents_files_open(&options, &second), 0);
+    assert_int_equal(replica_contents_files_open(other, &options, &second), 0);
     transfer_all(second, first, &id); /* pieces are served after a restart, too */
     assert_int_equal(replica_contents_remove(second, &id), 0);
     assert_int_equal(support_count(other_log, "Cp", 2) + support_count(other_log, "Cr", 2) +
-                         support_count(other_log, "Ci", 2),
+                         support_count(other_log, "Cc", 2) + support_count(other_log, "Ca", 2),
                      0);
     replica_contents_destroy(&second);
     replica_kv_destroy(&other_log);
@@ -202,7 +201,7 @@ static void drafts_become_contents_without_a_copy(void **state)
         assert_true(replica_content_id_equal(&id, &again));
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
         if (sizes[i] > REPLICA_CONTENTS_PACKED_MAX) {
-            assert_int_equal(replica_contents_files_fd(fixture->contents, &id, &fd), 0);
+            assert_int_equal(replica_contents_open_file(fixture->contents, &id, true, &fd), 0);
             assert_true(fstat(fd, &whole) == 0 && whole.st_ino == draft.st_ino);
             close(fd);
         }
@@ -224,7 +223,7 @@ static void small_contents_share_packs(void **state)
     for (size_t i = 0; i < 300; i++)
         ids[i] = ingest(fixture->contents, fixture->bytes + i, 100 + i);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(count_files(fixture, "packs"), 1);
+    assert_int_equal(count_files(fixture, "data"), 1);
     reopen(fixture); /* later ones go into another pack */
     for (size_t i = 0; i < 300; i++)
         if (i != 150)
@@ -232,12 +231,12 @@ static void small_contents_share_packs(void **state)
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     expect_bytes(fixture->contents, &ids[150],
                  fixture->bytes + 150); /* its neighbours' room was given back, not its own */
-    assert_int_equal(count_files(fixture, "packs"), 1);
+    assert_int_equal(count_files(fixture, "data"), 1);
     reopen(fixture);
     expect_bytes(fixture->contents, &ids[150], fixture->bytes + 150);
     assert_int_equal(replica_contents_remove(fixture->contents, &ids[150]), 0);
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
-    assert_int_equal(count_files(fixture, "packs"), 0);
+    assert_int_equal(count_files(fixture, "data"), 0);
 }
 
 int main(void)

@@ -118,8 +118,9 @@ static void concurrent_chunks_make_the_content(void **state)
     replica_file_set_cpus(64);
     assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
     assert_int_equal(transfer(fixture->source, fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0)), 0);
-    files_of(fixture->contents)->table[(size_t)id.root[0] << 4 | id.root[1] >> 4]->writer.queued =
-        2; /* saturated */
+    /* A reservation of the whole content allows writes through mappings. */
+    assert_int_equal(replica_contents_reserve(fixture->contents, &id, REPLICA_CONTENTS_ALL, &(uint64_t){0}),
+                     0);
     for (uint32_t i = 0; i < THREADS; i++) {
         senders[i] = (struct sender){
             .contents = fixture->contents, .id = id, .bytes = bytes, .first = i * CHUNKS / THREADS};

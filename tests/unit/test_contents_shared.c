@@ -12,7 +12,7 @@
 #define SIZE  (4 * MIB)
 #define SLACK (64 * KIB) /* blocks of the file system beside the bytes */
 
-/* There the whole file is cloned, and nothing is borrowed by a commit. */
+/* There the whole file is cloned, and nothing is shared by a commit. */
 static bool clones(const struct fixture *fixture)
 {
     int from = make_source(fixture->path, "x", 1), to;
@@ -30,24 +30,7 @@ static bool clones(const struct fixture *fixture)
 /* What the files of all contents take on the disk. */
 static uint64_t disk_bytes(const struct fixture *fixture)
 {
-    char path[128], *const paths[] = {path, NULL};
-    uint64_t bytes = 0;
-    const FTSENT *entry;
-    FTS *tree;
-    snprintf(path, sizeof path, "%s/whole", fixture->path);
-    tree = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    assert_non_null(tree);
-    while ((entry = fts_read(tree)) != NULL)
-        bytes += entry->fts_info == FTS_F ? (uint64_t)entry->fts_statp->st_blocks * 512 : 0;
-    fts_close(tree);
-    return bytes;
-}
-
-static uint64_t counted_bytes(const struct fixture *fixture)
-{
-    struct replica_contents_totals totals;
-    replica_contents_totals(fixture->contents, &totals);
-    return totals.bytes;
+    return usage_of(fixture->path, "data").bytes;
 }
 
 static void sync_all(const struct fixture *fixture)
@@ -107,19 +90,19 @@ static void a_small_change_takes_a_chunk(void **state)
     sync_all(fixture);
     after = change(fixture, &before, bytes, 2 * MIB + 5, "hello", 5);
     sync_all(fixture);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB);
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB);
     assert_true(disk_bytes(fixture) <= SIZE + MIB + SLACK);
     expect_read(fixture, &after, bytes);
     expect_bytes(fixture->contents, &after, bytes);
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), REPLICA_E_AGAIN);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &after, true, &fd), REPLICA_E_AGAIN);
     assert_int_equal(replica_contents_verify(fixture->contents, &after, NULL, NULL), 0);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB); /* only who wants a descriptor pays for one */
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB); /* only who wants a descriptor pays for one */
     assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), 0);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &after, true, &fd), 0);
     close(fd);
     expect_checksum(fixture, &after, bytes);
     expect_read(fixture, &after, bytes);
-    assert_int_equal(counted_bytes(fixture), 2 * SIZE);
+    assert_int_equal(bytes_of(fixture->contents), 2 * SIZE);
     free(bytes);
 }
 
@@ -142,63 +125,34 @@ static void a_file_of_its_own_needs_room(void **state)
     after = change(fixture, &before, bytes, 7, "hello", 5);
     sync_all(fixture);
     assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), REPLICA_E_NOSPACE);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB);
-    assert_int_equal(count_files(fixture, "partial"), 0);
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB);
+    assert_int_equal(count_files(fixture, "data"), 2);
     expect_bytes(fixture->contents, &after, bytes);
     fixture->capacity++;
     reopen(fixture);
     assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
-    assert_int_equal(counted_bytes(fixture), 2 * SIZE);
-    assert_int_equal(replica_contents_files_fd(fixture->contents, &after, &fd), 0);
+    assert_int_equal(bytes_of(fixture->contents), 2 * SIZE);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &after, true, &fd), 0);
     close(fd);
     free(bytes);
 }
 
-static void move_record(struct fixture *fixture, const char *tag, const struct replica_content_id *id,
-                        struct replica_buffer *record, bool back)
-{
-    uint8_t key[2 + REPLICA_CONTENT_ID_SIZE];
-    struct replica_kv_batch batch;
-    memcpy(key, tag, 2);
-    replica_content_id_encode(id, key + 2);
-    if (!back) {
-        assert_int_equal(replica_kv_get(fixture->log, key, sizeof key, record), 0);
-        return;
-    }
-    replica_kv_batch_init(&batch);
-    replica_kv_batch_put(&batch, key, sizeof key, record->data, record->size);
-    assert_int_equal(replica_kv_write(fixture->log, &batch), 0);
-    replica_kv_batch_close(&batch);
-}
-
-/* Records of chunks in the files of others are left over from before the content had all of them in its own. */
-static void what_has_its_own_file_is_not_scattered(void **state)
+/* The chunks that only a removed version had are freed, although its file stays for the others. */
+static void a_removed_version_frees_its_unshared_chunks(void **state)
 {
     struct fixture *fixture = *state;
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE), after, found;
-    struct replica_buffer lent, kept;
-    uint8_t *bytes = malloc(SIZE);
-    if (clones(fixture)) {
-        free(bytes);
+    if (clones(fixture))
         skip();
-    }
-    memcpy(bytes, fixture->bytes, SIZE);
-    replica_buffer_init(&lent);
-    replica_buffer_init(&kept);
     sync_all(fixture);
-    after = change(fixture, &before, bytes, 7, "hello", 5);
+    after = change(fixture, &before, fixture->bytes, 7, "hello", 5);
     sync_all(fixture);
     assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
-    move_record(fixture, "Co", &after, &lent, false);
-    move_record(fixture, "Ch", &before, &kept, false);
-    assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), 0);
-    assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
-    move_record(fixture, "Co", &after, &lent, true);
-    move_record(fixture, "Ch", &before, &kept, true);
+    sync_all(fixture);
+    assert_int_equal(bytes_of(fixture->contents), SIZE);
+    assert_true(disk_bytes(fixture) <= SIZE + SLACK);
     assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
-    replica_buffer_close(&lent);
-    replica_buffer_close(&kept);
-    free(bytes);
+    expect_bytes(fixture->contents, &after, fixture->bytes);
 }
 
 #define LONG_SIZE (40 * MIB)
@@ -220,15 +174,15 @@ static void changes_without_end_cost_chunks(void **state)
     ingest(other->contents, bytes, LONG_SIZE);
     sync_all(fixture);
     sync_all(other);
-    for (uint64_t i = 0; i < 10; i++) { /* more than a content has lenders */
-        const uint64_t before = counted_bytes(fixture), before_there = counted_bytes(other);
+    for (uint64_t i = 0; i < 10; i++) { /* more than the files that a page may share */
+        const uint64_t before = bytes_of(fixture->contents), before_there = bytes_of(other->contents);
         next = change(fixture, &id, bytes, i * 7 % 40 * MIB + 5, &i, sizeof i);
         sync_all(fixture);
-        assert_true(clones(fixture) || counted_bytes(fixture) - before <= 12 * MIB);
+        assert_true(clones(fixture) || bytes_of(fixture->contents) - before <= 12 * MIB);
         assert_int_equal(replica_contents_begin(other->contents, &next), 0);
         transfer_all(fixture->contents, other->contents, &next);
         sync_all(other);
-        assert_true(counted_bytes(other) - before_there <= 12 * MIB);
+        assert_true(bytes_of(other->contents) - before_there <= 12 * MIB);
         id = next;
     }
     expect_bytes(fixture->contents, &id, bytes);
@@ -240,18 +194,21 @@ static void changes_without_end_cost_chunks(void **state)
     free(bytes);
 }
 
-/* The file that a version lies in outlives that version, until there is another one. */
-static void who_lends_can_be_removed(void **state)
+/* A file that was handed out cannot be punched. It outlives its version, until the next one is gathered. */
+static void an_exposed_file_outlives_its_version(void **state)
 {
     struct fixture *fixture = *state;
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE), after, found;
     uint8_t *bytes = malloc(SIZE);
+    int fd;
     if (clones(fixture)) {
         free(bytes);
         skip();
     }
     memcpy(bytes, fixture->bytes, SIZE);
     sync_all(fixture);
+    assert_int_equal(replica_contents_open_file(fixture->contents, &before, true, &fd), 0);
+    close(fd);
     after = change(fixture, &before, bytes, 7, "hello", 5);
     sync_all(fixture);
     assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), REPLICA_E_NOTFOUND);
@@ -260,13 +217,13 @@ static void who_lends_can_be_removed(void **state)
     sync_all(fixture);
     reopen(fixture);
     sync_all(fixture);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB);
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB);
     expect_bytes(fixture->contents, &after, bytes);
     assert_int_equal(replica_contents_gather_next(fixture->contents, NULL, &found), 0);
     assert_true(replica_content_id_equal(&found, &after));
     assert_int_equal(replica_contents_gather(fixture->contents, &after, NULL, NULL), 0);
     sync_all(fixture);
-    assert_int_equal(counted_bytes(fixture), SIZE);
+    assert_int_equal(bytes_of(fixture->contents), SIZE);
     assert_true(disk_bytes(fixture) <= SIZE + SLACK);
     expect_bytes(fixture->contents, &after, bytes);
     free(bytes);
@@ -291,34 +248,15 @@ static void what_is_fetched_takes_a_chunk(void **state)
     expect_read(fixture, &after, bytes);
     reopen(fixture); /* killed before it was synced */
     assert_int_equal(replica_contents_state(fixture->contents, &after), REPLICA_CONTENTS_FILLED);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB);
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB);
     sync_all(fixture);
-    assert_int_equal(counted_bytes(fixture), SIZE + MIB);
+    assert_int_equal(bytes_of(fixture->contents), SIZE + MIB);
     assert_true(disk_bytes(fixture) <= SIZE + MIB + SLACK);
     expect_bytes(fixture->contents, &after, bytes);
     free(bytes);
 }
 
-static void damage(const struct fixture *fixture, const struct replica_content_id *id, off_t at)
-{
-    char name[200], hex[65];
-    struct timespec times[2];
-    struct stat status;
-    int fd;
-    replica_hex_format(id->root, sizeof id->root, hex);
-    snprintf(name, sizeof name, "%s/whole/%.2s/%s-%llu", fixture->path, hex, hex,
-             (unsigned long long)id->length);
-    assert_int_equal(stat(name, &status), 0);
-    assert_int_equal(chmod(name, 0600), 0);
-    fd = open(name, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "damage", 6, at), 6);
-    times[0] = status.st_atim;
-    times[1] = status.st_mtim; /* as a disk does it, unseen */
-    assert_int_equal(futimens(fd, times), 0);
-    close(fd);
-}
-
-/* What rots in a lender's file is lost for all who have the chunk there, and comes again from elsewhere; what is well in it
+/* What rots in a shared file is lost for all who have the chunk there, and comes again from elsewhere; what is well in it
  * stays of use. */
 static void damage_is_found_and_mended(void **state)
 {
@@ -333,21 +271,22 @@ static void damage_is_found_and_mended(void **state)
     assert_int_equal(replica_contents_begin(fixture->contents, &after), 0);
     transfer_all(fixture->source, fixture->contents, &after);
     sync_all(fixture);
-    damage(fixture, &before, 3 * MIB + 9); /* a chunk that it does not share */
+    damage_at(fixture, &before, 3 * MIB + 9, true); /* a chunk that it does not share */
     assert_int_equal(replica_contents_read(fixture->contents, &before, 3 * MIB, &byte, 1, &n),
                      REPLICA_E_CORRUPT);
     sync_all(fixture);
     reopen(fixture);
     sync_all(fixture);
     expect_bytes(fixture->contents, &after, bytes);
-    damage(fixture, &before, 9); /* one that it does */
+    damage_at(fixture, &after, 9, true); /* one that it does */
     assert_int_equal(replica_contents_read(fixture->contents, &after, 0, &byte, 1, &n), REPLICA_E_CORRUPT);
     assert_int_equal(replica_contents_state(fixture->contents, &after), REPLICA_CONTENTS_ABSENT);
     assert_int_equal(replica_contents_begin(fixture->contents, &after), 0);
     transfer_all(fixture->source, fixture->contents, &after);
     sync_all(fixture);
     expect_bytes(fixture->contents, &after, bytes);
-    assert_int_equal(counted_bytes(fixture), SIZE); /* in a file of its own, and the lender's has gone */
+    assert_int_equal(bytes_of(fixture->contents),
+                     SIZE); /* in a file of its own, and the shared one has gone */
     assert_true(disk_bytes(fixture) <= SIZE + SLACK);
     free(bytes);
 }
@@ -407,12 +346,12 @@ static void remove_version(struct fixture *fixture, struct version *version)
 
 static void expect_nothing_left(struct fixture *fixture)
 {
-    static const char *const tags[] = {"Co", "Cu", "Ch", "Cg", "Ci"};
+    static const char *const tags[] = {"Ca", "Cc", "Cm", "Cn", "Cp", "Cv", "Cw", "Cx", "Cy"};
     bool has;
     sync_all(fixture);
-    assert_int_equal(counted_bytes(fixture), 0);
-    assert_int_equal(count_files(fixture, "whole"), 0);
-    assert_int_equal(count_files(fixture, "partial"), 0);
+    assert_int_equal(bytes_of(fixture->contents), 0);
+    assert_int_equal(count_files(fixture, "data"), 0);
+    assert_int_equal(count_files(fixture, "tmp"), 0);
     for (size_t i = 0; i < sizeof tags / sizeof tags[0]; i++) {
         assert_int_equal(replica_kv_has_prefix(fixture->log, tags[i], 2, &has), 0);
         assert_false(has);
@@ -469,7 +408,7 @@ static void versions_are_as_in_memory(void **state)
             expect_bytes(fixture->contents, &version->id, version->bytes);
         if (round % 10 == 0) {
             sync_all(fixture);
-            assert_true(disk_bytes(fixture) <= counted_bytes(fixture) + VERSIONS * SLACK);
+            assert_true(disk_bytes(fixture) <= bytes_of(fixture->contents) + VERSIONS * SLACK);
         }
     }
     for (int i = 0; i < VERSIONS; i++)
@@ -482,7 +421,7 @@ static void versions_are_as_in_memory(void **state)
 
 /* It is found while the rest is still on its way: then that chunk comes from elsewhere, and does not stop its reader again and
  * again. */
-static void damage_of_a_lender_is_fetched_around(void **state)
+static void damage_in_a_shared_file_is_fetched_around(void **state)
 {
     struct fixture *fixture = *state;
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE), after;
@@ -492,7 +431,7 @@ static void damage_of_a_lender_is_fetched_around(void **state)
     bytes[3 * MIB] ^= 1;
     after = ingest(fixture->source, bytes, SIZE);
     sync_all(fixture);
-    damage(fixture, &before, MIB);
+    damage_at(fixture, &before, MIB, true);
     for (int life = 0; life < 2; life++) {
         assert_int_equal(replica_contents_begin(fixture->contents, &after), 0);
         assert_int_equal(transfer(fixture->source, fixture->contents, &after, piece(REPLICA_PIECE_PAGE, 0)),
@@ -513,11 +452,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FILES(a_small_change_takes_a_chunk),
-        FILES(damage_of_a_lender_is_fetched_around),
+        FILES(damage_in_a_shared_file_is_fetched_around),
         FILES(changes_without_end_cost_chunks),
         FILES(a_file_of_its_own_needs_room),
-        FILES(what_has_its_own_file_is_not_scattered),
-        FILES(who_lends_can_be_removed),
+        FILES(a_removed_version_frees_its_unshared_chunks),
+        FILES(an_exposed_file_outlives_its_version),
         FILES(what_is_fetched_takes_a_chunk),
         FILES(damage_is_found_and_mended),
         FILES(versions_are_as_in_memory),

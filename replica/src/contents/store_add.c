@@ -236,11 +236,15 @@ static int add_large(struct store *store, const struct replica_hash *ids, const 
                      struct replica_content_id *ret_id)
 {
     char path[STORE_PATH_MAX];
+    struct store_incoming incoming = {.ids = ids, .length = n, .path = path};
     int rv;
+    for (uint32_t i = 0; i < replica_merkle_chunks(n); i++)
+        incoming.checksum += replica_chunk_checksum(i, (const uint8_t *)data + i * REPLICA_CHUNK_SIZE,
+                                                    replica_merkle_chunk_size(n, i));
     store_add_temporary(store, path);
     rv = write_file(store, path, data, n);
     if (rv == 0)
-        rv = store_add(store, &(struct store_incoming){.ids = ids, .length = n, .path = path}, ret_id);
+        rv = store_add(store, &incoming, ret_id);
     (void)store->disk->ops->remove(store->disk, path);
     return rv;
 }

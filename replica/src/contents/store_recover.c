@@ -234,6 +234,26 @@ static int find_unrecorded(struct store *store, struct store_item *item, struct 
     return rv;
 }
 
+/* Returns CORRUPT if the own file has anything but zeros in the place of a hole, which a descriptor would show. */
+static int check_holes(struct store *store, struct store_item *item, struct store_page *page, void *context)
+{
+    const struct recovery *recovery = context;
+    struct replica_disk *disk = store->disk;
+    int handle, rv = store_file_open(store, item->head.own, REPLICA_DISK_READ, &handle);
+    if (rv != 0)
+        return rv;
+    for (uint32_t i = 0; rv == 0 && i < page->n; i++) {
+        const uint64_t at = store_chunk(page, i) * REPLICA_CHUNK_SIZE;
+        const uint32_t n = replica_merkle_chunk_size(item->id.length, store_chunk(page, i));
+        if (page->places[i].flags & STORE_HOLE && disk->ops->has_data(disk, handle, at, n) &&
+            (rv = disk->ops->read(disk, handle, recovery->data, n, at)) == 0 &&
+            !replica_is_zero(recovery->data, n))
+            rv = REPLICA_E_CORRUPT;
+    }
+    disk->ops->close(disk, handle);
+    return rv;
+}
+
 /* A loss of power can take the name or the size of a new file. A file that others may have open is never written. */
 static int check_own(struct store *store, struct store_item *item, struct recovery *recovery)
 {
@@ -269,6 +289,10 @@ static int recover_item(struct store *store, struct store_item *item, struct rec
         head->state = REPLICA_CONTENTS_PARTIAL;
     if (rv == 0)
         rv = store_gather_trim_own(store, item);
+    if (rv == 0 && head->own != 0 &&
+        (rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, check_holes, recovery)) ==
+            REPLICA_E_CORRUPT)
+        rv = store_map_disown(store, item);
     if (rv != 0) /* Nothing is recorded, and the start fails. */
         return rv;
     if (head->state == REPLICA_CONTENTS_PARTIAL && head->stored == 0 && head->missing > 0)

@@ -273,7 +273,7 @@ static void a_filled_content_survives_a_loss_of_power_or_is_absent(void **state)
         struct replica_content_id filled;
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
         filled = ingest(fixture->contents, fixture->bytes + 7, 100 + seed);
-        assert_int_equal(replica_kv_sync(store_of(fixture->contents)->options.log), 0);
+        assert_int_equal(replica_kv_sync(memory_contents_of(fixture->contents)->options.log), 0);
         assert_int_equal(replica_contents_remove(fixture->contents, &removed), 0);
         assert_int_equal(memory_contents_lose_power(&fixture->contents, REPLICA_DISK_MEMORY_LOSE_SOME, seed),
                          0);

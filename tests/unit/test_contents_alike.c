@@ -66,17 +66,10 @@ static void what_was_removed_gives_nothing(void **state)
     uint8_t *bytes = malloc(SIZE);
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE),
                               after = make_changed(fixture, bytes);
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     assert_int_equal(replica_contents_remove(fixture->contents, &before), 0);
+    assert_int_equal(support_count(fixture->log, "Cm", 2), 0); /* nor does it leave anything */
     assert_int_equal(begin_and_count(fixture, &after), 4);
-    assert_int_equal(replica_kv_cursor_open(fixture->log, &cursor), 0);
-    replica_kv_cursor_seek(cursor, "Cm", 2);
-    assert_false(replica_kv_cursor_within(cursor, "Cm", 2, 1, &key, &n) &&
-                 n > 2); /* nor does it leave anything */
-    assert_int_equal(replica_kv_cursor_close(&cursor), 0);
     free(bytes);
 }
 

@@ -36,7 +36,8 @@ static int begin_with_ids(struct replica_contents *from, struct replica_contents
 static void limits_are_kept(struct fixture *fixture, uint64_t fits, uint64_t too_much)
 {
     struct replica_contents_totals before, after;
-    struct replica_content_id id, big = ingest(fixture->source, fixture->bytes, (size_t)too_much);
+    struct replica_content_id id,
+        big = ingest(fixture->source, fixture->bytes + 3 /* It shares nothing. */, (size_t)too_much);
     uint64_t number;
     int fd;
     replica_contents_totals(fixture->contents, &before);

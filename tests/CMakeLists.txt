@@ -141,7 +141,7 @@ if(REMORA_FUZZ)
   foreach(source ${FUZZ_TARGETS})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
-    target_include_directories(${name} PRIVATE ../replica/src ../gossip/src ../node/src ../sim/src)
+    target_include_directories(${name} PRIVATE unit ../replica/src ../gossip/src ../node/src ../sim/src)
     target_compile_options(${name} PRIVATE -Wno-missing-prototypes) # the entry point is libFuzzer's to declare
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
     target_link_libraries(${name} PRIVATE remora_node remora_client sim gossip)

@@ -1,7 +1,7 @@
 /* The records of an older store, as a damaged disk may give them back. The migration always ends, the store that it leaves is
  * consistent, and no read returns other bytes than were written. The input is a list of what is damaged. */
-#include "../unit/old_store.h"
 #include "damage.h"
+#include "old_store.h"
 #include "replica/contents_migrate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

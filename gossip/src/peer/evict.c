@@ -16,6 +16,8 @@
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
+#define REST_CONTENTS_PER_MS                                                                                 \
+    10 /* A search visits every content, so a large store rests longer in the background. */
 
 /* Each batch costs a sync of the log, so it frees more than is needed. */
 #define SPARE_SHARE 64
@@ -316,7 +318,8 @@ int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_
         return 0;
     if (time.now_ms >= evict->at_ms && update->reads < GOSSIP_STEP_READS_MAX) {
         rv = evict_batch(peer, totals.bytes - evict->limit, FOR_LIMIT, update);
-        evict->at_ms = time.now_ms + (rv == REPLICA_E_NOSPACE ? REST_MS : STEP_MS);
+        evict->at_ms =
+            time.now_ms + (rv == REPLICA_E_NOSPACE ? REST_MS + totals.count / REST_CONTENTS_PER_MS : STEP_MS);
     }
     gossip_update_wake(update, evict->at_ms);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;

@@ -8,7 +8,6 @@
 
 #include "control/control.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
 #include "replication/rescue.h"
 
 #include <assert.h>
@@ -307,19 +306,13 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     return 0;
 }
 
-/* A reservation takes nothing from the disk, so a piece can still find it full. Then space is made, so that the piece fits
- * when it is requested again. */
 static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    const int rv =
-        event->code == REPLICA_E_NOSPACE ? peer_evict_for(peer, REPLICA_CHUNK_SIZE, false, update) : 0;
     if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
         peer_usage_arrive(peer, &event->content,
                           (struct replica_range){event->piece.index, event->following + 1});
-    return rv == 0 || rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY
-               ? to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update)
-               : rv;
+    return to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update);
 }
 
 static int fail(struct gossip_peer *peer, const struct gossip_peer_event *event, struct gossip_update *update)

@@ -152,6 +152,34 @@ class Prefetching(unittest.TestCase):
             self.read_range(path, SHARD - 100, 100)
         self.assertLess(self.fetched(), 4.1 * MIB)
 
+    def check_column(self, read):
+        """Reads as from a Parquet file: the footer, then the first column of three row groups, the last one early."""
+        column = 9 * MIB
+        read(TABLE_MIB * MIB - 1000, 1000)
+        for group in 2, 0, 1:
+            read(group * TABLE_MIB // 3 * MIB, column)
+        self.assertLess(self.fetched(), 2.2 * 3 * column)
+
+    def test_a_column_brings_little_of_the_rest_of_its_table(self):
+        self.start_cache()
+        self.check_column(lambda offset, n: self.read_range("table", offset, n))
+
+    @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
+    def test_so_does_a_column_that_is_read_through_a_mount(self):
+        self.start_cache()
+        with mounted(self.cache, "v") as top, open(os.path.join(top, "table"), "rb") as file:
+            self.check_column(lambda offset, n: self.assertTrue(os.pread(file.fileno(), n, offset) == self.expected("table", offset, n)))
+
+    def test_a_small_cached_file_comes_as_a_descriptor_and_can_be_linked(self):
+        self.start_cache()
+        self.assertEqual(self.api.call("fs.open", view=self.view, path=NOTES[0])["size"], IMAGE)
+        with open(self.api.fds.pop(), "rb") as file:
+            self.assertTrue(file.read() == self.expected(NOTES[0]))
+            self.assertRaises(OSError, os.pwrite, file.fileno(), b"x", 0)
+        target = os.path.join(self.cluster.directory, "checkout")
+        self.cache.cli("checkout", "v:/train/class0", target, "--hardlink")
+        self.assertEqual({entry.stat().st_nlink for entry in os.scandir(target)}, {2})
+
     def test_warm_requests_many_files_with_one_message(self):
         self.start_cache()
         messages = self.metric("remora_control_messages_sent_total")

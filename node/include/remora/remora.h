@@ -158,6 +158,9 @@ int remora_write(struct remora *remora, const struct remora_view *view, const ch
  * whoever wants to be sure that the disk still has them; 0: not known. */
 int remora_open(struct remora *remora, const struct remora_view *view, const char *path, int *ret_fd,
                 uint64_t *ret_size, uint64_t *ret_checksum);
+/* A cached file of up to 1 MiB may come as an anonymous file, too. With linkable, remora_open gives a file in the node's
+ * data directory for anything larger than 64 KiB, to which the caller can make a hard link. The default is false. */
+void remora_set_linkable(struct remora *remora, bool linkable);
 /* For who reads many files one after the other: the request of the remora_open of this path, or of the
  * remora_read of its first n bytes (at most 64 KiB), leaves with the next call, and that remora_open or
  * remora_read finds its answer there. What the file is then is what it was when this was called. The node

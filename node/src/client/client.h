@@ -46,6 +46,7 @@ struct remora {
     uint32_t timeout_ms; /* 0: wait for ever */
     uint32_t grace_ms;
     bool timeout_chosen; /* by the program: then reads wait so long for holders that cannot be reached */
+    bool linkable;       /* remora_set_linkable */
     int (*progress)(void *context, uint64_t bytes, uint64_t total);
     void *context;
     struct incoming input;

@@ -337,6 +337,19 @@ static int anonymous(struct remora *remora, const uint8_t *data, size_t n, int *
     return 0;
 }
 
+void remora_set_linkable(struct remora *remora, bool linkable)
+{
+    remora->linkable = linkable;
+}
+
+static void begin_open(const struct remora *remora, struct replica_buffer *params,
+                       const struct remora_view *view, const char *path)
+{
+    begin_fetching(remora, params, view, path, remora->linkable);
+    if (remora->linkable)
+        pack_flag(params, "linkable", true);
+}
+
 int remora_open(struct remora *remora, const struct remora_view *view, const char *path, int *ret_fd,
                 uint64_t *ret_size, uint64_t *ret_checksum)
 {
@@ -347,7 +360,7 @@ int remora_open(struct remora *remora, const struct remora_view *view, const cha
     size_t n, fds_n = 1;
     uint64_t size = 0, checksum = 0;
     int fd, code;
-    begin_fetching(remora, &params, view, path, 0);
+    begin_open(remora, &params, view, path);
     code = params.failed ? client_fail(remora, REPLICA_E_NOMEM, "out of memory")
                          : remora_call(remora, "fs.open", params.data, params.size, NULL, 0, &result.bytes,
                                        &result.n, &fd, &fds_n);
@@ -378,7 +391,7 @@ int remora_open(struct remora *remora, const struct remora_view *view, const cha
 void remora_open_ahead(struct remora *remora, const struct remora_view *view, const char *path)
 {
     struct replica_buffer params;
-    begin_fetching(remora, &params, view, path, 0);
+    begin_open(remora, &params, view, path);
     client_ahead_send(remora, "fs.open", &params);
 }
 

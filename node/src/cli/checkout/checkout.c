@@ -78,6 +78,7 @@ static int write_tree(struct checkout *checkout, const struct remora_entry *entr
         return code;
     cli_restore_init(&tree.restore, cli);
     tree.restore.hardlink = cli_flag(cli, "hardlink");
+    remora_set_linkable(cli->remora, tree.restore.hardlink);
     cli_progress_begin(&cli->progress, "checkout", bytes, shown);
     code = cli_tree_write(&tree, dir, entry);
     close(dir);

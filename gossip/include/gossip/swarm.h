@@ -23,6 +23,11 @@ uint32_t gossip_swarm_window_chunks(uint64_t cache_bytes);
 #define GOSSIP_SWARM_OWN_TOKEN  ((uint64_t)1 << 63)
 #define GOSSIP_SWARM_OWN_TOKENS 4096
 
+/* Uploads of small contents share a slot, so that enough of them are in flight to be sent in batches. Returns how many of
+ * a slot's parts an upload of a content of that length takes. */
+#define GOSSIP_SWARM_SLOT_PARTS 16
+uint32_t gossip_swarm_slot_parts(uint64_t length);
+
 struct gossip_swarm_options {
     uint32_t upload_slots; /* single pieces being sent at once, beside runs; 10 */
     uint32_t outstanding;  /* pieces asked of one source at once; 8 (one is 1.96 of the bound, eight 1.06) */

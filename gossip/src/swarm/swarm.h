@@ -142,7 +142,7 @@ struct swarm_peer {
     uint32_t queue_n;
     uint32_t queued_turns;  /* uploads in the queue that were requested in a turn */
     uint32_t runs_n;        /* runs of several chunks that are being sent to it; they are never queued */
-    uint32_t uploading_n;   /* single pieces that are being sent to it */
+    uint32_t slot_parts;    /* that the single pieces take which are being sent to it */
     struct swarm_link turn; /* in swarm->turns while queue is not empty */
     struct swarm_group_peer group;
 };
@@ -254,6 +254,7 @@ struct swarm_large {
     uint32_t scale;
     bool is_read_all_over;   /* a reader reads it out of order, and gets all of it */
     bool has_reader;         /* a reader has been followed; exact wants are not */
+    bool began_at_end;       /* Its last chunk was read first, as the footer of a Parquet or zip file is. */
     uint32_t last_read;      /* the chunk that any reader read, or waited for, last */
     uint32_t read_at;        /* the chunk that a reader asked for last */
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
@@ -295,6 +296,7 @@ struct swarm_fetch {
     uint8_t level;        /* of back-off */
     bool searched;        /* the directory's holders are in … */
     bool searched_former; /* … and the former ones */
+    bool is_awaited;      /* A reader has asked for this small content, so it goes before others. */
     bool begun;
     bool searching, scanning;
     bool has_retried; /* for lack of space, since the last piece that was stored */
@@ -415,7 +417,8 @@ struct gossip_swarm {
     size_t giving_far_n;     /* those to other zones, with the slow ones */
     struct swarm_link turns; /* peers that wait for an upload */
     struct swarm_link uploading;
-    size_t uploading_n, runs_n, queued_n; /* the former two as in swarm_peer */
+    size_t uploading_n, queued_n; /* single pieces */
+    size_t slot_parts, runs_n;    /* as in swarm_peer */
     uint64_t queued_bytes;
     struct swarm_link ledgers_used;
     struct swarm_group group;

@@ -147,8 +147,9 @@ void swarm_check_invariants(const struct gossip_swarm *swarm)
     check_passing(swarm, passing);
     assert(bytes == swarm->credit_used);
     assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);
-    assert(swarm->uploading_n <= swarm->options.upload_slots);
-    assert(swarm->uploading_n + swarm->runs_n <= GOSSIP_UPLOADS_MAX);
+    assert(swarm->uploading_n <= swarm->slot_parts);
+    assert(swarm->slot_parts / GOSSIP_SWARM_SLOT_PARTS <= swarm->options.upload_slots);
+    assert(swarm->slot_parts / GOSSIP_SWARM_SLOT_PARTS + swarm->runs_n <= GOSSIP_UPLOADS_MAX);
     assert(swarm->queued_n <= SWARM_QUEUES_MAX);
     assert(swarm->peers.n <= SWARM_PEERS_MAX);
     assert(swarm->ledgers.n <= SWARM_LEDGERS_MAX);

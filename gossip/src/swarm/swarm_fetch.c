@@ -250,6 +250,8 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         waiter->end = event->count > fetch->large->chunks - event->first ? fetch->large->chunks
                                                                          : event->first + event->count;
     }
+    if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && !event->is_prefetch && fetch->large == NULL)
+        fetch->is_awaited = true;
     if (waiter->range) {
         assert(waiter->cursor < waiter->end);
         if (!event->is_exact)

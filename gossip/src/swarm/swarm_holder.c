@@ -274,14 +274,15 @@ bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch)
 
 void swarm_holder_ready(struct gossip_swarm *swarm, struct swarm_holder *holder)
 {
+    const bool is_urgent = holder->fetch->is_awaited || swarm_fetch_is_urgent(holder->fetch);
     if (holder->fetch->scanning || !holder->fetch->begun)
         return;
     if (!swarm_holder_usable(swarm, holder) && !swarm_holder_needs_connect(holder))
         return;
-    if (swarm_fetch_is_urgent(holder->fetch) || swarm_link_alone(&holder->ready)) {
+    if (is_urgent || swarm_link_alone(&holder->ready)) {
         struct swarm_link *queues = holder->reads_through ? holder->peer->group.ready : holder->peer->ready;
         swarm_link_remove(&holder->ready);
-        swarm_link_append(&queues[swarm_fetch_is_urgent(holder->fetch) ? 0 : 1], &holder->ready);
+        swarm_link_append(&queues[is_urgent ? 0 : 1], &holder->ready);
     }
     swarm_peer_dirty(swarm, holder->peer);
 }

@@ -10,6 +10,8 @@
 #include <assert.h>
 #include <string.h>
 
+/* Spans of readers that one pick looks at: as many as there can be runs in flight. */
+#define SPANS_MAX SWARM_PACE_MAX
 /* Chunks from a reader's place on that come in order, however many have them. With only the one that he waits
  * for, 200 readers stand still for 0.15 of the time; with 9, 13 and 33, for 0.10, 0.08 and 0.11: too many leave
  * receivers with nothing to give each other. */
@@ -162,33 +164,46 @@ static bool pick_page(const struct swarm_holder *holder, uint32_t page, struct s
     return true;
 }
 
-/* The chunks that are read, or will be: [*ret_low, *ret_end). *ret_starved: the reader has waited for the first
- * one too long to leave it to others. False: nobody reads. */
-static bool find_reader(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t *ret_low,
-                        uint32_t *ret_end, bool *ret_starved)
+/* Consecutive chunks that are read, or will be. */
+struct span {
+    uint32_t low, end;
+    bool starved; /* The reader has waited for the first one too long to leave it to others. */
+};
+
+static bool extend_span(struct span *span, uint32_t low, uint32_t end)
 {
-    const struct swarm_large *large = fetch->large;
-    uint32_t ahead_to = swarm_reader_ahead_to(swarm, fetch);
-    uint64_t patience_ms = (uint64_t)SWARM_PATIENCE * swarm->taking[swarm->taking[0].ms == 0].ms;
-    *ret_low = UINT32_MAX;
-    *ret_end = 0;
-    *ret_starved = false;
+    if (low > span->end || end <= span->end)
+        return false;
+    span->end = end;
+    return true;
+}
+
+/* The first span at or after `from`. Nobody reads the gaps between spans. False: there is none. */
+static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t from,
+                      struct span *ret_span)
+{
+    const uint32_t read_at = fetch->large->read_at, ahead_to = swarm_reader_ahead_to(swarm, fetch);
+    const uint64_t patience_ms = (uint64_t)SWARM_PATIENCE * swarm->taking[swarm->taking[0].ms == 0].ms;
+    struct span span = {.low = UINT32_MAX};
+    bool has_grown = true;
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
         const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
-        if (!waiter->range)
-            break; /* ranges stand first */
-        if (waiter->cursor < *ret_low) {
-            *ret_low = waiter->cursor;
-            *ret_starved = swarm->now_ms >= waiter->started_ms + patience_ms;
-        }
-        if (waiter->end > *ret_end)
-            *ret_end = waiter->end;
+        if (waiter->range && waiter->cursor >= from && waiter->cursor < span.low)
+            span =
+                (struct span){waiter->cursor, waiter->end, swarm->now_ms >= waiter->started_ms + patience_ms};
     }
-    if (ahead_to > 0 && *ret_low == UINT32_MAX)
-        *ret_low = large->read_at;
-    if (*ret_end < ahead_to)
-        *ret_end = ahead_to;
-    return *ret_low < *ret_end;
+    if (span.low == UINT32_MAX && read_at >= from)
+        span = (struct span){.low = read_at, .end = ahead_to};
+    while (has_grown && span.low < span.end) {
+        has_grown = extend_span(&span, read_at, ahead_to);
+        for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters;
+             link = link->next) {
+            const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+            has_grown |= waiter->range && extend_span(&span, waiter->cursor, waiter->end);
+        }
+    }
+    *ret_span = span;
+    return span.low < span.end;
 }
 
 /* The first useful chunk in [low, end). */
@@ -282,22 +297,19 @@ static struct swarm_run useful_run(const struct gossip_swarm *swarm, const struc
 /* Who reads alone gets his chunks in order. Many who read the same get each chunk once from a complete holder, and
  * what that one does not give them now from each other: so the front moves on as fast as a link, and not as
  * slowly as a star. */
-static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t from,
-                            uint32_t length, struct swarm_run *ret_run)
+static bool pick_in_span(struct gossip_swarm *swarm, const struct swarm_holder *holder, struct span span,
+                         uint32_t from, uint32_t length, struct swarm_run *ret_run)
 {
     const struct swarm_large *large = holder->fetch->large;
     const uint32_t named = from, due = DUE_CHUNKS * large->scale;
-    uint32_t low, end, limit, among, chunk;
+    const uint32_t low = span.low, end = span.end;
+    uint32_t limit, among, chunk;
     uint64_t awaited;
-    bool starved;
-    if (!find_reader(swarm, holder->fetch, &low, &end, &starved) ||
-        (holder->state == SWARM_WHOLE && swarm_reader_defers(swarm, holder->fetch)))
-        return false;
     for (uint32_t page = low / REPLICA_PAGE_CHUNKS; page * REPLICA_PAGE_CHUNKS < end; page++)
         if (!swarm_bit(large->pages_have, page) && pick_page(holder, page, ret_run))
             return true;
     limit = swarm_fetch_whole(holder->fetch) ? large->chunks : end; /* of the run */
-    awaited = !starved ? 0 : holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64);
+    awaited = !span.starved ? 0 : holder->far ? useful(swarm, holder, low / 64) : offered(holder, low / 64);
     if ((awaited >> low % 64 & 1) != 0) {
         *ret_run = run_around(low, awaited & swarm_bit_range(low / 64, low, limit), length);
         return true;
@@ -312,6 +324,18 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
         return false;
     *ret_run = useful_run(swarm, holder, chunk, chunk == named ? chunk : low, limit, length);
     return true;
+}
+
+static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t from,
+                            uint32_t length, struct swarm_run *ret_run)
+{
+    struct span span = {.end = 0};
+    if (holder->state == SWARM_WHOLE && swarm_reader_defers(swarm, holder->fetch))
+        return false;
+    for (size_t i = 0; i < SPANS_MAX && find_span(swarm, holder->fetch, span.end, &span); i++)
+        if (pick_in_span(swarm, holder, span, from, length, ret_run))
+            return true;
+    return false;
 }
 
 static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from,
@@ -343,10 +367,9 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
 bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    uint32_t low, end;
-    bool starved;
+    struct span span;
     return large != NULL && large->ids_low < large->pages &&
-           (large->ids_low < swarm_pages_end(large) || find_reader(swarm, fetch, &low, &end, &starved));
+           (large->ids_low < swarm_pages_end(large) || find_span(swarm, fetch, 0, &span));
 }
 
 bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t from, uint32_t length,

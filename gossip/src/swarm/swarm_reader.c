@@ -2,7 +2,10 @@
  *
  * A sequential reader gets a window of the following chunks, which grows with what it has read. A program that reads long
  * ranges out of order, as a loader does with the tensors of mapped files, gets the whole of each file that it touches.
- * Short scattered reads, and scans that only skip forward, prefetch nothing beyond the window. */
+ * Short scattered reads, and scans that only skip forward, prefetch nothing beyond the window.
+ *
+ * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where columnar
+ * formats and archives have their index. Its window is only a part of the range that it has just read. */
 #include "swarm/swarm.h"
 
 /* A jump back counts if it follows a read of this many chunks and goes back further than that. */
@@ -11,6 +14,10 @@
 #define JUMPS_MIN 2
 /* A file is prefetched whole once this part of it is here, which bounds the data that is fetched in vain. */
 #define WHOLE_FACTOR 64
+/* The same for a file whose end was read first. One column has long ranges too, and they are read out of order. */
+#define INDEXED_WHOLE_FACTOR 2
+/* A sparse reader's window is this part of its current range. */
+#define SPARSE_PART 2
 /* The longest that such a reader waits for the order of a complete holder. */
 #define DEFER_MS 1000
 
@@ -63,6 +70,11 @@ static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint
     return n < most ? n : most;
 }
 
+static bool is_sparse(const struct swarm_large *large)
+{
+    return large->began_at_end || large->present < large->read_at / 2;
+}
+
 /* Readers in a larger swarm are further behind its front, so their window is larger. */
 uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
@@ -72,8 +84,10 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
     if (!swarm_reader_is_in_order(swarm, fetch))
         return 0;
     n = SWARM_AHEAD_MAX * large->scale * sources / SWARM_DEGREE;
-    n = SWARM_AHEAD_FACTOR *
-        count_before(large, large->read_at, (n > SWARM_AHEAD_MAX ? n : SWARM_AHEAD_MAX) / SWARM_AHEAD_FACTOR);
+    if (n < SWARM_AHEAD_MAX)
+        n = SWARM_AHEAD_MAX;
+    n = is_sparse(large) ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
+                         : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
@@ -102,7 +116,8 @@ static void watch_for_jumps(struct gossip_swarm *swarm, struct swarm_fetch *fetc
     }
     if (jumps->n == JUMPS_MIN && jumps->volume == fetch->volume && swarm->now_ms < jumps->until_ms &&
         !swarm_space_is_transient(swarm, fetch) &&
-        (large->present + LONG_READ_CHUNKS) * WHOLE_FACTOR >= large->chunks)
+        (large->present + LONG_READ_CHUNKS) * (large->began_at_end ? INDEXED_WHOLE_FACTOR : WHOLE_FACTOR) >=
+            large->chunks)
         large->is_read_all_over = true;
 }
 
@@ -112,6 +127,11 @@ void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 {
     struct swarm_large *large = fetch->large;
     const bool in_order = chunk == 0 || swarm_bit(large->have, chunk - 1);
+    const struct replica_piece last = {REPLICA_PIECE_CHUNK, large->chunks - 1};
+    if (large->reads_until_ms ==
+        0) /* This is the first reader of the fetch; earlier fetches may have ended. */
+        large->began_at_end =
+            chunk == last.index || replica_contents_has(swarm->contents, &fetch->content, last);
     if (waits)
         watch_for_jumps(swarm, fetch, chunk, in_order);
     large->last_read = chunk;

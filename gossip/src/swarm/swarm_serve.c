@@ -147,13 +147,26 @@ static void enqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
     swarm->queued_bytes += upload_size(upload);
 }
 
+uint32_t gossip_swarm_slot_parts(uint64_t length)
+{
+    return length >= REPLICA_CHUNK_SIZE
+               ? GOSSIP_SWARM_SLOT_PARTS
+               : (uint32_t)(length * GOSSIP_SWARM_SLOT_PARTS / REPLICA_CHUNK_SIZE) + 1;
+}
+
 static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struct gossip_update *update)
 {
     upload->began_ms = swarm->now_ms;
     upload->delivered = swarm->giving[upload->far].delivered;
     swarm_link_append(&swarm->uploading, &upload->link);
-    ++*(upload->following > 0 ? &swarm->runs_n : &swarm->uploading_n);
-    ++*(upload->following > 0 ? &upload->peer->runs_n : &upload->peer->uploading_n);
+    if (upload->following > 0) {
+        swarm->runs_n++;
+        upload->peer->runs_n++;
+    } else {
+        swarm->uploading_n++;
+        swarm->slot_parts += gossip_swarm_slot_parts(upload->content.length);
+        upload->peer->slot_parts += gossip_swarm_slot_parts(upload->content.length);
+    }
     gossip_update_upload(update, &upload->peer->store, &upload->content, upload->piece, upload->following);
 }
 
@@ -310,12 +323,17 @@ void swarm_serve_forget(struct gossip_swarm *swarm, struct swarm_peer *peer)
 
 static void leave_slot(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
-    size_t *of_all = upload->following > 0 ? &swarm->runs_n : &swarm->uploading_n;
-    uint32_t *of_peer = upload->following > 0 ? &upload->peer->runs_n : &upload->peer->uploading_n;
-    assert(*of_all > 0);
-    assert(*of_peer > 0);
-    --*of_all;
-    --*of_peer;
+    const uint32_t parts = gossip_swarm_slot_parts(upload->content.length);
+    if (upload->following > 0) {
+        assert(upload->peer->runs_n > 0);
+        swarm->runs_n--;
+        upload->peer->runs_n--;
+    } else {
+        assert(upload->peer->slot_parts >= parts);
+        swarm->uploading_n--;
+        swarm->slot_parts -= parts;
+        upload->peer->slot_parts -= parts;
+    }
 }
 
 void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upload)
@@ -340,10 +358,10 @@ static void free_forgotten(struct gossip_swarm *swarm)
  * them for UPLOAD_MS_MAX, and nobody else would get anything. NULL: nobody. */
 static struct swarm_peer *next_receiver(const struct gossip_swarm *swarm)
 {
-    const size_t free_n = swarm->options.upload_slots - swarm->uploading_n;
+    const size_t parts = (size_t)swarm->options.upload_slots * GOSSIP_SWARM_SLOT_PARTS;
     for (struct swarm_link *link = swarm->turns.next; link != &swarm->turns; link = link->next) {
         struct swarm_peer *peer = SWARM_ITEM(link, struct swarm_peer, turn);
-        if (peer->uploading_n < free_n)
+        if (peer->slot_parts + swarm->slot_parts < parts)
             return peer;
     }
     return NULL;

@@ -63,7 +63,7 @@ static void pass_slow_uploads(struct gossip_swarm *swarm)
     }
     for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next)
         pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
-    if (swarm->uploading_n >= swarm->options.upload_slots)
+    if (swarm->slot_parts >= (size_t)swarm->options.upload_slots * GOSSIP_SWARM_SLOT_PARTS)
         return;
     /* Slots are free, so these uploads wait only because their receiver has its share of them. */
     for (struct swarm_link *waiting = swarm->turns.next; waiting != &swarm->turns; waiting = waiting->next) {

@@ -3,6 +3,7 @@
 
 #include "files/file_copy.h"
 #include "replica/contents_files.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -137,8 +138,11 @@ struct reading {
     struct replica_id view;
     struct api_path path;
     struct api_at at;
-    bool whole;  /* fs.open, fs.verify */
-    bool verify; /* fs.verify */
+    bool whole;       /* fs.open, fs.verify */
+    bool verify;      /* fs.verify */
+    bool is_linkable; /* fs.open: the descriptor has to be of a file in the data directory */
+    bool
+        is_copied; /* fs.open: the content is in a pack, or will be, so the descriptor is of a copy in memory */
     bool damaged;
     struct replica_id volume;
     const char *copy_directory; /* NULL until a private copy was tried */
@@ -235,6 +239,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 static void fetch_missing(struct api_call *call)
 {
     struct reading *reading = call->state;
+    const bool is_whole = reading->whole && !reading->is_copied;
     if (++reading->attempts >
         ATTEMPTS_MAX) { /* it goes as often as it comes, or somebody keeps touching it */
         fail_reading(call, REPLICA_E_BUSY);
@@ -242,8 +247,8 @@ static void fetch_missing(struct api_call *call)
     }
     reading->fetching = (struct node_file_fetching){.file = reading->file,
                                                     .offset = reading->offset,
-                                                    .n = reading->whole ? UINT64_MAX : reading->length,
-                                                    .keeps = !reading->whole,
+                                                    .n = is_whole ? UINT64_MAX : reading->length,
+                                                    .keeps = !is_whole,
                                                     .timeout_ms = call->timeout_ms,
                                                     .progress = on_progress,
                                                     .done = on_fetched,
@@ -264,6 +269,14 @@ static void run_reading(struct api_call *call)
                         ? REPLICA_E_NOMEM
                         : node_file_read_verified(reading->file, reading->data, reading->length,
                                                   reading->offset, &reading->data_n);
+}
+
+static void run_copy_to_memory(struct api_call *call)
+{
+    struct reading *reading = call->state;
+    reading->code = node_file_copy_to_memory(reading->file, (size_t)reading->size, &reading->fd);
+    if (reading->code == 0)
+        reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
 }
 
 static int on_verifying(void *context, uint64_t bytes)
@@ -309,7 +322,11 @@ static void open_descriptor(struct api_call *call)
     struct reading *reading = call->state;
     struct node_file_times now;
     int code = node_file_read_fd(reading->file, &reading->fd);
-    if (code == REPLICA_E_AGAIN)
+    reading->is_copied = code == REPLICA_E_AGAIN && !reading->is_linkable &&
+                         reading->blob.kind == REPLICA_BLOB_CONTENT && reading->size <= REPLICA_CHUNK_SIZE;
+    if (reading->is_copied)
+        api_job(call, run_copy_to_memory, on_read);
+    else if (code == REPLICA_E_AGAIN)
         fetch_missing(call);
     else if (code != 0)
         fail_reading(call, code);
@@ -344,7 +361,7 @@ static void open_descriptor_or_copy(struct api_call *call)
 {
     struct reading *reading = call->state;
     struct node *node = api_node(call->api);
-    if (reading->attempts == 0 || reading->copy_directory != NULL ||
+    if (reading->attempts == 0 || reading->is_linkable || reading->copy_directory != NULL ||
         reading->blob.kind != REPLICA_BLOB_CONTENT ||
         !node_file_copy_is_worthwhile(node, &reading->volume, &reading->blob.content)) {
         open_descriptor(call);
@@ -445,7 +462,7 @@ void api_fs_read(struct api_call *call)
 void api_fs_read_open(struct api_call *call)
 {
     struct reading *reading = new_reading(call);
-    if (reading == NULL)
+    if (reading == NULL || api_params_get_bool(call, "linkable", &reading->is_linkable) != 0)
         return;
     reading->whole = true;
     begin_reading(call);

@@ -123,6 +123,8 @@ static void fetch(struct node_file *file, uint64_t offset)
 void file_ahead_fetch(struct node_file *file, uint64_t offset, uint64_t end)
 {
     const uint64_t read_to = atomic_load(&file->read_to);
-    if (offset + IN_ORDER_WITHIN >= read_to && offset <= read_to + IN_ORDER_WITHIN)
+    if (offset + IN_ORDER_WITHIN < read_to || offset > read_to + IN_ORDER_WITHIN)
+        file->has_jumped = true;
+    if (!file->has_jumped && end > REPLICA_CHUNK_SIZE)
         fetch(file, end);
 }

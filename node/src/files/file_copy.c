@@ -7,9 +7,11 @@
 #include "replica/merkle.h"
 #include "shell/node.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -60,20 +62,57 @@ static int fill(struct node_file *file, uint64_t size, int fd)
     return rv;
 }
 
+static int reopen_read_only(int fd)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
+
 int node_file_copy(struct node_file *file, uint64_t size, const char *directory, int *ret_fd)
 {
     const int writer = open(directory, O_TMPFILE | O_EXCL | O_WRONLY | O_CLOEXEC, 0444);
-    char path[32];
     int reader, rv;
     if (writer < 0)
         return REPLICA_E_IO;
-    snprintf(path, sizeof path, "/proc/self/fd/%d", writer);
-    reader = open(path, O_RDONLY | O_CLOEXEC);
+    reader = reopen_read_only(writer);
     rv = reader < 0 ? REPLICA_E_IO : fill(file, size, writer);
     close(writer);
     if (rv == 0)
         *ret_fd = reader;
     else if (reader >= 0)
         close(reader);
+    return rv;
+}
+
+/* Before Linux 6.7, F_SEAL_WRITE also forbids shared mappings for reading, which F_SEAL_FUTURE_WRITE (Linux 5.1) allows. Without
+ * /proc, the seal alone protects the file. */
+static int make_sealed_file(const void *data, size_t n, int *ret_fd)
+{
+    const int writer = memfd_create("remora", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    int reader;
+    if (writer < 0)
+        return REPLICA_E_IO;
+    if (replica_file_write_all(writer, data, n, 0) != 0) {
+        close(writer);
+        return REPLICA_E_NOMEM;
+    }
+    (void)fcntl(writer, F_ADD_SEALS, F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_FUTURE_WRITE | F_SEAL_SEAL);
+    reader = reopen_read_only(writer);
+    if (reader >= 0)
+        close(writer);
+    *ret_fd = reader >= 0 ? reader : writer;
+    return 0;
+}
+
+int node_file_copy_to_memory(struct node_file *file, size_t size, int *ret_fd)
+{
+    uint8_t *data = malloc(size + 1);
+    size_t n = 0;
+    int rv = data == NULL ? REPLICA_E_NOMEM : node_file_read(file, data, size, 0, &n);
+    assert(size <= REPLICA_CHUNK_SIZE);
+    if (rv == 0)
+        rv = make_sealed_file(data, n, ret_fd);
+    free(data);
     return rv;
 }

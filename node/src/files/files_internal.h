@@ -3,6 +3,7 @@
  *   files.c       what is open; entries
  *   file_read.c   reading what is here
  *   file_use.c    counting reads, and reporting them to the eviction policy
+ *   file_copy.c   private copies, as descriptors
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
  *   file_ahead.c  fetching what a reader in order will want next
@@ -100,6 +101,7 @@ struct node_file {
     struct file_begin *begins, **begins_end; /* loop only; the first is under way */
     _Atomic uint64_t read_to;                /* where the last read ended: who goes on there reads in order */
     _Atomic uint64_t missed;                 /* a bit for the offset of each read that waits for data */
+    bool has_jumped;                         /* Loop only. A read that missed was not in order. */
     atomic_bool ahead;                       /* bytes are being fetched ahead of him */
 };
 
@@ -125,7 +127,8 @@ void file_use_read(struct node_file *file, const struct replica_content_id *cont
  * reported in batches. */
 void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
                        struct file_chunks chunks);
-/* Loop only. Somebody waits for [offset, end): if he reads in order, what is behind it is fetched, too. */
+/* Loop only. Somebody waits for [offset, end): if the file has been read in order so far, and beyond its
+ * first chunk, what follows is fetched, too. The swarm alone prefetches for other readers. */
 void file_ahead_fetch(struct node_file *file, uint64_t offset, uint64_t end);
 
 /* file_fetch.c; loop only */

@@ -50,6 +50,7 @@ struct upload {
     uint8_t *frame;                     /* data channel: read, but not queued yet */
     size_t size;                        /* of the piece in the frame */
     struct upload *next_admitted, *next_waiting;
+    uint32_t slot_parts; /* Small contents share a place. */
     uint64_t expires_ms;
     uint64_t stalled_ms; /* When the wait for the queue ends in an error. */
     int code;
@@ -164,13 +165,15 @@ static bool admit(struct upload *upload)
 {
     struct node_uploads *uploads = &upload->node->uploads;
     struct upload **end = &uploads->admitted;
-    size_t free_n = upload->is_resend ? RESENDS_MAX : GOSSIP_UPLOADS_MAX, held_n = 0;
+    const size_t all =
+        (size_t)(upload->is_resend ? RESENDS_MAX : GOSSIP_UPLOADS_MAX) * GOSSIP_SWARM_SLOT_PARTS;
+    size_t taken = 0, held = 0;
     for (; *end != NULL; end = &(*end)->next_admitted)
         if ((*end)->is_resend == upload->is_resend) {
-            free_n--;
-            held_n += replica_id_equal(&(*end)->order.to, &upload->order.to);
+            taken += (*end)->slot_parts;
+            held += replica_id_equal(&(*end)->order.to, &upload->order.to) ? (*end)->slot_parts : 0;
         }
-    if (held_n >= SHARE_FACTOR * free_n)
+    if (held + SHARE_FACTOR * taken >= SHARE_FACTOR * all)
         return false;
     upload->expires_ms = node_now_ms() + uploads->lifetime_ms;
     *end = upload;
@@ -487,7 +490,8 @@ static struct upload *new_upload(struct node *node, const struct gossip_upload *
                                          .open = open_parcel,
                                          .sent = parcel_sent},
                               .node = node,
-                              .order = *order};
+                              .order = *order,
+                              .slot_parts = gossip_swarm_slot_parts(order->content.length)};
     node_pieces_write_head(&order->content, order->piece, upload->parcel.run.head);
     return upload;
 }

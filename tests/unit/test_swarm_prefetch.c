@@ -52,6 +52,19 @@ static void a_column_after_the_footer_brings_half_as_much_again(void **state)
     swarm_net_destroy(&net);
 }
 
+static void the_gaps_between_concurrent_reads_are_not_fetched(void **state)
+{
+    struct swarm_net *net = swarm_net_new(2, 1, NULL);
+    const struct replica_content_id id = swarm_net_put(net, SEED, 3, CHUNKS * MIB);
+    (void)state;
+    for (uint32_t i = 1; i <= 5; i++)
+        swarm_net_want_range(net, READER, &id, SEED, 20 * i, 2, i);
+    swarm_net_run(net, MINUTE);
+    assert_int_equal(net->nodes[READER].answers, 5);
+    assert_int_equal(swarm_net_chunks(net, READER, &id), 5 * 2);
+    swarm_net_destroy(&net);
+}
+
 /* More contents are wanted than one window of requests holds. The reader's is the last of them. */
 static void a_reader_overtakes_small_contents_that_share_slots(void **state)
 {
@@ -76,6 +89,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_range_in_the_middle_brings_half_as_much_again),
         cmocka_unit_test(a_column_after_the_footer_brings_half_as_much_again),
+        cmocka_unit_test(the_gaps_between_concurrent_reads_are_not_fetched),
         cmocka_unit_test(a_reader_overtakes_small_contents_that_share_slots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

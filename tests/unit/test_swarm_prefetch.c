@@ -18,6 +18,14 @@
 
 enum { SEED, READER };
 
+static struct replica_content_id put_table(struct swarm_net *net)
+{
+    uint32_t chunks[CHUNKS];
+    for (uint32_t i = 0; i < CHUNKS; i++)
+        chunks[i] = i;
+    return swarm_net_put_sparse(net, SEED, CHUNKS * MIB, chunks, CHUNKS);
+}
+
 static void read_chunks(struct swarm_net *net, const struct replica_content_id *id, uint32_t first,
                         uint32_t n)
 {
@@ -30,7 +38,7 @@ static void read_chunks(struct swarm_net *net, const struct replica_content_id *
 static void a_range_in_the_middle_brings_half_as_much_again(void **state)
 {
     struct swarm_net *net = swarm_net_new(2, 1, NULL);
-    const struct replica_content_id id = swarm_net_put(net, SEED, 3, CHUNKS * MIB);
+    const struct replica_content_id id = put_table(net);
     (void)state;
     read_chunks(net, &id, 60, COLUMN);
     swarm_net_run(net, MINUTE);
@@ -42,7 +50,7 @@ static void a_range_in_the_middle_brings_half_as_much_again(void **state)
 static void a_column_after_the_footer_brings_half_as_much_again(void **state)
 {
     struct swarm_net *net = swarm_net_new(2, 1, NULL);
-    const struct replica_content_id id = swarm_net_put(net, SEED, 3, CHUNKS * MIB);
+    const struct replica_content_id id = put_table(net);
     (void)state;
     read_chunks(net, &id, CHUNKS - 1, 1);
     for (uint32_t group = 3; group-- > 0;)
@@ -55,7 +63,7 @@ static void a_column_after_the_footer_brings_half_as_much_again(void **state)
 static void the_gaps_between_concurrent_reads_are_not_fetched(void **state)
 {
     struct swarm_net *net = swarm_net_new(2, 1, NULL);
-    const struct replica_content_id id = swarm_net_put(net, SEED, 3, CHUNKS * MIB);
+    const struct replica_content_id id = put_table(net);
     (void)state;
     for (uint32_t i = 1; i <= 5; i++)
         swarm_net_want_range(net, READER, &id, SEED, 20 * i, 2, i);

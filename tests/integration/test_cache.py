@@ -183,7 +183,7 @@ class Cache(unittest.TestCase):
 
     def test_who_finds_no_room_is_told_why(self):
         """At once where waiting cannot help, however patient the caller is; in the node's log, too, as a mount can say no more than ENOSPC."""
-        _, cache = self.begin(1, 20 * MIB, 2, 12 * MIB)
+        _, cache = self.begin(1, 12 * MIB + MIB // 2, 2, 12 * MIB)  # The pin leaves less than a chunk.
         cache.cli("pin", "v", "/t/f0", "--wait")
         with cache.api() as api:
             view = api.view("v", read_only=True)
@@ -202,24 +202,21 @@ class Cache(unittest.TestCase):
         self.check(cache.cli("cat", "v", "/t/f1").stdout, 1)
 
     @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
-    def test_a_commit_that_finds_no_room_says_so(self):
-        """Also after it has waited in vain for readers, who might have given some back."""
-        _, cache = self.begin(1, 24 * MIB, 2, 10 * MIB)
+    def test_a_commit_succeeds_although_pins_and_open_files_fill_the_cache(self):
+        size = 24 * MIB
+        cluster, cache = self.begin(1, size, 2, 10 * MIB)
         place = os.path.join(cache.directory, "mnt")
+        data = random.randbytes(9 * MIB)
         cache.cli("pin", "v", "/t/f0", "--wait")
         cache.cli("mount", "v", place, "--read-only")
-        with cache.api() as api:
+        with cache.api() as api, open(f"{place}/t/f1", "rb") as read:
             view = api.view("v")
-            for at in range(9):
-                api.call("fs.write", view=view, path="new", offset=at * MIB, data=random.randbytes(MIB), create=True)
-            with open(f"{place}/t/f1", "rb") as read:
-                read.read(MIB)
-                with self.assertRaises(remora.ApiError) as refusal:
-                    api.call("view.commit", view=view, timeout_ms=2000)
-            self.assertEqual(refusal.exception.symbol, "NOSPACE")
-            for advice in "remora pin", "--cache-size":
-                self.assertIn(advice, str(refusal.exception))
-            api.commit(view)  # the reader has gone
+            for at in range(0, len(data), MIB):
+                api.call("fs.write", view=view, path="new", offset=at, data=data[at : at + MIB], create=True)
+            self.check(read.read(), 1)
+            api.commit(view)
+            self.assertEqual(cluster[1].cli("cat", "v", "/new").stdout, data)
+            remora.wait_for("eviction restores the limit", lambda: self.held(cache) <= size)
         cache.cli("umount", place)
 
     @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
@@ -453,7 +450,7 @@ class Cache(unittest.TestCase):
                 for at in range(0, len(data), MIB):
                     api.call("fs.write", view=view, path=f"written{n}", offset=at, data=data[at : at + MIB], create=True)
                 api.commit(view)
-                self.assertLessEqual(self.held(cache), size)
+                remora.wait_for("eviction restores the limit", lambda: self.held(cache) <= size)
                 for name in ("put", "written"):
                     self.assertEqual(cluster[1].cli("cat", "v", f"/{name}{n}").stdout, data)
 
@@ -470,7 +467,7 @@ class Cache(unittest.TestCase):
                 for at in range(0, 4 * MIB, MIB):
                     api.call("fs.write", view=view, path=name, offset=at, data=written[name][at : at + MIB], create=True)
                 api.commit(view)
-                self.assertLessEqual(self.held(cache), size)
+                remora.wait_for("eviction restores the limit", lambda: self.held(cache) <= size)
             for name, data in written.items():
                 self.assertEqual(api.read(view, name), data, name)
                 self.assertEqual(cluster[1].cli("cat", "v", f"/{name}").stdout, data, name)

@@ -120,8 +120,15 @@ class Writes(SpaceTest):
         error = self.cache.cli("put", "v", source, "/new", check=5).stderr.decode()
         self.assertRegex(error, "disk.*75 MiB.*not committed.*smaller parts")
         self.assertNotIn("--cache-size", error)
-        for i in range(4):  # The failed put has left data behind, which must be freed too.
+        for i in range(4):
             self.cache.cli("put", "v", f"{source}/{i}", f"/new/{i}")
+
+    @remora.full("garbage is collected after two scans, ten seconds apart")
+    def test_a_put_waits_until_the_data_of_a_failed_put_is_collected(self):
+        source = self.tree("new", {str(i): random.Random(i).randbytes(25 * MIB) for i in range(4)})
+        self.cache.cli("put", "v", source, "/new", check=5)
+        self.cache.cli("put", "v", self.tree("other", {"checkpoint": self.checkpoint}), "/other")
+        self.assert_committed("/other/checkpoint", self.checkpoint)
 
     def test_another_program_fills_the_disk(self):
         """First it gets space although the node is idle. Then it takes the last block, and the node can still write."""

@@ -295,17 +295,7 @@ int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, s
     if (is_worth_waiting(peer))
         return REPLICA_E_BUSY;
     peer_collect_soon(peer, update);
-    return rv;
-}
-
-/* A writer cannot wait for garbage collection: what looks like garbage may be its own earlier files. */
-int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
-                         struct gossip_update *update)
-{
-    const int rv = peer_evict_for(peer, bytes, is_prefetch, update);
-    return rv == REPLICA_E_NOSPACE && !is_prefetch && peer->evict.has_garbage && peer->failed == 0
-               ? REPLICA_E_BUSY
-               : rv;
+    return peer->evict.has_garbage ? REPLICA_E_BUSY : rv;
 }
 
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)

@@ -178,12 +178,9 @@ int peer_collect_is_left(const struct gossip_peer *peer, const struct replica_co
 
 /* Lets go of cached contents while there are too many bytes, a few per step. */
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
-/* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed), NOSPACE, IO,
- * NOMEM. */
+/* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed, for example
+ * after garbage was collected), NOSPACE, IO, NOMEM. */
 int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
-/* The same as make_space of gossip_swarm_directory. It is also BUSY while garbage waits to be collected. */
-int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
-                         struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
 /* A pin has ended, so data that was kept may be evictable now. */

@@ -7,6 +7,7 @@ import pathlib
 import random
 import unittest
 
+import damage
 import remora
 
 MIB = 1 << 20
@@ -157,11 +158,8 @@ class Warm(unittest.TestCase):
 
     def test_what_nobody_has_is_named_and_the_rest_comes(self):
         self.begin("a", "b")
-        with self.cluster[1].api() as api:
-            view = api.view("v", read_only=True)
-            root = api.call("fs.stat", view=view, path="a")["content"]
         self.cluster[1].stop()
-        os.remove(os.path.join(self.cluster[1].data, "contents", "whole", root[:2], f"{root}-{5 * MIB}"))
+        os.remove(damage.rot(self.cluster[1], content("a")))
         self.cluster[1].start()
         told = self.refuse(1, "warm", "v", "--wait")
         self.assertIn("/a", told)
@@ -223,13 +221,13 @@ class Warm(unittest.TestCase):
         self.begin()
         self.put("a", content("a", 20 * MIB))
         self.put("b", content("b", 12 * MIB))
-        self.put("c", content("c", 8 * MIB))
+        self.put("c", content("c", 9 * MIB))
         self.cache.cli("pin", "v", "/a", "--wait")
         for chunk in range(10, 2, -1):
             self.cache.cli("cat", "v", "/b", "--offset", str(chunk * MIB), "--length", "1")
         self.cache.kill()  # so that nobody fetches it any more
         self.cache.start()
-        self.assertIn(b"has room for 16 MiB", self.cache.cli("pin", "v", "/b", "/c", check=5).stderr)
+        self.assertIn(b"has room for 20 MiB", self.cache.cli("pin", "v", "/b", "/c", check=5).stderr)
 
     def test_a_pin_follows_a_file_of_which_one_version_fits(self):
         self.begin()
@@ -274,11 +272,15 @@ class Warm(unittest.TestCase):
         self.crowd()
         self.assertFalse(self.here("/keep/a") and self.here("/keep/b"))
 
-    def test_who_gets_more_than_the_cache_holds_is_told_what_bounds_it(self):
+    def test_more_than_the_cache_holds_can_be_read_but_not_warmed(self):
         self.begin("more", size=4 * MIB)
-        told = self.refuse(5, "get", "v", "/more", os.path.join(self.cluster.directory, "more"))
+        out = os.path.join(self.cluster.directory, "more")
+        self.cache.cli("get", "v", "/more", out)
+        with open(out, "rb") as file:
+            self.assertEqual(file.read(), content("more"))
+        told = self.refuse(5, "warm", "v", "/more")
         self.assertIn("--cache-size", told)
-        self.assertIn("no more than 4 MiB", told)
+        self.assertIn("may store 4 MiB", told)
 
     def test_a_pin_is_of_names_and_lasts(self):
         """A later commit's bytes come by themselves, what they replace may go, and a restart changes nothing."""
@@ -298,7 +300,7 @@ class Warm(unittest.TestCase):
 
     def test_pins_rest_while_their_volume_is_deleted(self):
         """Nobody could end them then: so they take no room from others, and count again once the volume is back."""
-        self.begin("keep", size=8 * MIB)
+        self.begin("keep", size=5 * MIB + MIB // 2)  # The pin leaves less than a chunk.
         self.cache.cli("pin", "v", "/keep", "--wait")
         self.cluster[1].cli("volume", "create", "w")
         self.cluster[1].cli("put", "w", "-", "/f", input=content("f"))

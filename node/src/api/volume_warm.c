@@ -288,14 +288,19 @@ static void pin_next(struct warming *warming)
 
 /* Free space */
 
-/* Whether what is missing fits, if so many bytes of what is here were let go of. The call holds its own files, so they are not among the evictable. */
-static bool fits(const struct warming *warming, uint64_t evictable, uint64_t *ret_space)
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* Whether what is missing fits if `evictable` bytes are evicted, or all but `kept` bytes. Each figure alone is too
+ * cautious: the first lacks files that are being read, and the second has the call's own files, which it holds. */
+static bool fits(const struct warming *warming, uint64_t evictable, uint64_t kept, uint64_t *ret_space)
 {
     const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
-    const uint64_t limit = capacity.target;
-    const uint64_t usable = evictable + warming->claimed_bytes;
-    const uint64_t stays = capacity.held > usable ? capacity.held - usable : 0;
-    *ret_space = limit > stays ? limit - stays : 0;
+    const uint64_t stays = excess(capacity.held, evictable + warming->claimed_bytes);
+    const bool is_kept_less = kept < excess(stays, capacity.uncommitted);
+    *ret_space = excess(capacity.target, is_kept_less ? kept + capacity.uncommitted : stays);
     return warming->total_bytes <= *ret_space;
 }
 
@@ -305,7 +310,7 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
 {
     struct warming *warming = context;
     struct replica_pack_reader reader;
-    uint64_t contents, evictable, others, alone, space;
+    uint64_t contents, evictable, voted, pinned, used, alone, space;
     size_t items;
     char advice[NODE_SPACE_TEXT];
     if (code == REPLICA_E_BUSY && node_now_ms() < warming->space_from_ms + SPACE_WAIT_MS) {
@@ -316,10 +321,11 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
         return;
     replica_pack_read_uint(&reader, UINT64_MAX, &contents);
     replica_pack_read_uint(&reader, UINT64_MAX, &evictable);
-    for (int i = 0; i < 3; i++)
-        replica_pack_read_uint(&reader, UINT64_MAX, &others);
+    replica_pack_read_uint(&reader, UINT64_MAX, &voted);
+    replica_pack_read_uint(&reader, UINT64_MAX, &pinned);
+    replica_pack_read_uint(&reader, UINT64_MAX, &used);
     replica_pack_read_uint(&reader, UINT64_MAX, &alone); /* goes, too, when space is needed */
-    if (fits(warming, evictable + alone, &space)) {
+    if (fits(warming, evictable + alone, voted + pinned, &space)) {
         pin_next(warming);
         return;
     }
@@ -335,7 +341,7 @@ static void look_for_space(struct api_call *call)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
     struct warming *warming = call->state;
     uint64_t space;
-    if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, &space))
+    if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, UINT64_MAX, &space))
         pin_next(warming);
     else
         api_request(call, &request, on_evictable, warming);

@@ -81,7 +81,8 @@ struct node_capacity {
         target; /* Cached data is evicted down to this: the limit, or less to keep headroom on the disk. */
     uint64_t
         writable; /* What programs can write. On a cache that includes what is held, which would be evicted. */
-    bool is_disk_bound; /* The limit comes from the disk, and not from a setting. */
+    uint64_t uncommitted; /* of what is held, as far as it was stored since the start */
+    bool is_disk_bound;   /* The limit comes from the disk, and not from a setting. */
 };
 struct node_capacity node_space_measure(struct node *node);
 const struct gossip_peer *node_get_peer(struct node *node);

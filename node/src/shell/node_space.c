@@ -289,6 +289,7 @@ struct node_capacity node_space_measure(struct node *node)
         .limit = limit,
         .free = excess(limit, usage.held),
         .writable = node_votes(node) ? excess(limit, usage.held) : of_disk,
+        .uncommitted = node->uncommitted.stored,
         .is_disk_bound = limit != usage.configured || limit == 0,
         .target = within_configured(&usage, disk_limit(&usage, usage.floor + usage.headroom))};
 }

@@ -224,6 +224,61 @@ static void nobody_reads_what_went(void **state)
     free(data);
 }
 
+/* After a loss of power, no record may show that the file was linked. */
+static void a_file_with_a_second_name_is_neither_punched_nor_written(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replica_content_id id = begin_partial(fixture);
+    char path[DATA_PATH_SIZE], linked[DATA_PATH_SIZE];
+    uint8_t *data = malloc(4 * MIB);
+    int fd;
+    assert_int_equal(bring(fixture, &id, 0), 0);
+    assert_int_equal(bring(fixture, &id, 1), 0);
+    assert_int_equal(evict(fixture, &id, one(1)), 0);
+    data_path(fixture->contents, fixture->path, &id, 0, path);
+    snprintf(linked, sizeof linked, "%s/linked", fixture->path);
+    assert_int_equal(link(path, linked), 0);
+    assert_int_equal(replica_contents_reclaim(fixture->contents), 0);
+    assert_int_equal(bring(fixture, &id, 2), 0);
+    expect_chunk(fixture, &id, 0, true);
+    expect_chunk(fixture, &id, 2, true);
+    fd = open(linked, O_RDONLY);
+    assert_int_equal(pread(fd, data, 4 * MIB, 0), 4 * MIB);
+    assert_memory_equal(data, fixture->bytes, 2 * MIB);
+    assert_true(replica_is_zero(data + 2 * MIB, 2 * MIB));
+    close(fd);
+    free(data);
+}
+
+static void a_file_that_somebody_touched_is_evicted_whole(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 4 * MIB);
+    assert_int_equal(replica_contents_sync(fixture->contents), 0);
+    damage_at(fixture, &id, 5, false);
+    assert_int_equal(evict(fixture, &id, one(3)), 0);
+    assert_int_equal(replica_contents_state(fixture->contents, &id), REPLICA_CONTENTS_ABSENT);
+}
+
+/* The same root with another length passes the check of the ids. */
+static void a_chunk_of_another_size_is_not_shared(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 2 * MIB + 100);
+    struct replica_content_id forged = id;
+    struct replica_buffer ids;
+    forged.length += 1000;
+    replica_buffer_init(&ids);
+    assert_int_equal(replica_contents_read_piece(fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0), &ids),
+                     0);
+    assert_int_equal(replica_contents_begin(fixture->contents, &forged), 0);
+    assert_int_equal(
+        replica_contents_write(fixture->contents, &forged, piece(REPLICA_PIECE_PAGE, 0), ids.data, ids.size),
+        0);
+    assert_int_equal(replica_contents_part(fixture->contents, &forged).present, 2 * MIB);
+    replica_buffer_close(&ids);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +290,9 @@ int main(void)
         FILES(a_file_that_was_handed_out_is_never_punched),
         cmocka_unit_test_setup_teardown(holes_stay, setup_memory, teardown),
         FILES(holes_stay),
+        FILES(a_file_with_a_second_name_is_neither_punched_nor_written),
+        FILES(a_file_that_somebody_touched_is_evicted_whole),
+        FILES(a_chunk_of_another_size_is_not_shared),
         FILES(it_goes_while_it_is_open),
         cmocka_unit_test_setup_teardown(nobody_reads_what_went, setup_files_on_leveldb, teardown),
     };

@@ -340,6 +340,7 @@ int store_map_finish(struct store *store, struct store_item *item, int code);
 /* store_file.c. The first five need no lock. */
 void store_file_path(uint64_t file, char ret_path[STORE_PATH_MAX]);
 void store_file_directory(uint64_t file, char ret_path[STORE_PATH_MAX]);
+/* Errors: those of the disk; DENIED (for writing: the file has a second name). */
 int store_file_open(struct store *store, uint64_t file, enum replica_disk_mode mode, int *ret_handle);
 int store_file_status(struct store *store, uint64_t file, struct replica_disk_status *ret_status);
 int store_file_sync_path(struct store *store, const char *path);

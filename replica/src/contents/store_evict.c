@@ -190,6 +190,16 @@ static bool is_useless(const struct store_item *item)
            (item->id.length <= REPLICA_CHUNK_SIZE || (item->readers == 0 && item->holds == NULL));
 }
 
+/* The first punch changes the file's time, after which nothing would show that somebody else has touched it. */
+static bool is_touched(struct store *store, const struct store_item *item)
+{
+    const struct store_head *head = &item->head;
+    struct replica_disk_status status;
+    return head->state == REPLICA_CONTENTS_COMPLETE && head->own != 0 &&
+           store_file_status(store, head->own, &status) == 0 &&
+           (status.inode != head->inode || status.mtime_ns != head->mtime_ns);
+}
+
 static int evict(struct store *store, struct store_item *item, struct eviction *eviction)
 {
     int rv;
@@ -197,6 +207,8 @@ static int evict(struct store *store, struct store_item *item, struct eviction *
         return REPLICA_E_ABSENT;
     if (item->head.state == REPLICA_CONTENTS_FILLED || (item->bases > 0 && !eviction->is_forced))
         return REPLICA_E_BUSY;
+    if (is_touched(store, item))
+        eviction->range = REPLICA_RANGE_ALL;
     rv = store_item_each_page(store, item, eviction->range, evict_in_page, eviction);
     if (eviction->end == 0)
         return rv != 0 ? rv : eviction->has_skipped ? REPLICA_E_BUSY : REPLICA_E_ABSENT;

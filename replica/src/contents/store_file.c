@@ -28,11 +28,22 @@ void store_file_path(uint64_t file, char ret_path[STORE_PATH_MAX])
              (unsigned long long)file);
 }
 
+/* A loss of power can lose the record that a file was handed out. Its permissions do not stop root, but a hard link shows. */
 int store_file_open(struct store *store, uint64_t file, enum replica_disk_mode mode, int *ret_handle)
 {
+    struct replica_disk *disk = store->disk;
+    struct replica_disk_status status;
     char path[STORE_PATH_MAX];
+    int rv;
     store_file_path(file, path);
-    return store->disk->ops->open(store->disk, path, mode, ret_handle);
+    rv = disk->ops->open(disk, path, mode, ret_handle);
+    if (rv != 0 || mode == REPLICA_DISK_READ)
+        return rv;
+    rv = disk->ops->status(disk, *ret_handle, &status);
+    if (rv == 0 && status.links <= 1)
+        return 0;
+    disk->ops->close(disk, *ret_handle);
+    return rv != 0 ? rv : REPLICA_E_DENIED;
 }
 
 int store_file_status(struct store *store, uint64_t file, struct replica_disk_status *ret_status)
@@ -230,10 +241,17 @@ int store_file_delete_if_empty(struct store *store, uint64_t number)
     return rv;
 }
 
+static bool covers(const struct store_release *release, uint64_t offset)
+{
+    if (offset == STORE_WHOLE_FILE || release->offset == STORE_WHOLE_FILE)
+        return offset == release->offset;
+    return offset >= release->offset && offset - release->offset < release->bytes;
+}
+
 bool store_file_is_releasing(const struct store *store, uint64_t file, uint64_t offset)
 {
     for (size_t i = 0; i < store->releases_n; i++)
-        if (store->releases[i].file == file && store->releases[i].offset == offset)
+        if (store->releases[i].file == file && covers(&store->releases[i], offset))
             return true;
     return false;
 }
@@ -283,12 +301,10 @@ static void punch(struct store *store, uint64_t file, uint64_t offset, uint64_t 
 static void empty_file(struct store *store, uint64_t file)
 {
     struct replica_disk *disk = store->disk;
-    struct replica_disk_status status;
     int handle;
     if (store_file_open(store, file, REPLICA_DISK_WRITE, &handle) != 0)
         return;
-    if (disk->ops->status(disk, handle, &status) == 0 && status.links == 1)
-        (void)disk->ops->resize(disk, handle, 0);
+    (void)disk->ops->resize(disk, handle, 0);
     disk->ops->close(disk, handle);
 }
 

@@ -268,6 +268,20 @@ static void clear_place(struct store_item *item, struct store_page *page, uint32
     page->is_changed = true;
 }
 
+static void release_runs(struct store *store, const struct store_item *item, const struct store_page *page,
+                         uint64_t file, const struct store_bits *chunks)
+{
+    for (uint32_t first = 0, end = 0; first < page->n; first = ++end) {
+        uint64_t bytes = 0;
+        for (; end < page->n && store_bit(chunks, end); end++)
+            bytes += chunk_size(item, page, end);
+        if (bytes > 0)
+            store_file_release(store, file,
+                               store_chunk(page, first) * REPLICA_CHUNK_SIZE + page->places[first].offset,
+                               bytes);
+    }
+}
+
 /* Frees the unused chunks in the way that the file allows. Returns whether its owner can still write their slots. */
 static bool release_unused(struct store *store, const struct store_item *item, const struct store_page *page,
                            struct store_file *file, const struct store_bits *unused)
@@ -282,11 +296,8 @@ static bool release_unused(struct store *store, const struct store_item *item, c
         return false;
     }
     punches = is_pack || bytes == 0 || store_file_may_punch(store, file);
-    for (uint32_t i = 0; punches && i < page->n; i++)
-        if (store_bit(unused, i))
-            store_file_release(store, file->number,
-                               store_chunk(page, i) * REPLICA_CHUNK_SIZE + page->places[i].offset,
-                               chunk_size(item, page, i));
+    if (punches)
+        release_runs(store, item, page, file->number, unused);
     file->bytes -= bytes < file->bytes ? bytes : file->bytes;
     file->wasted += punches ? 0 : bytes;
     store_file_put(store, file);

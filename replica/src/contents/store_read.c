@@ -186,7 +186,7 @@ int store_read_piece(struct replica_contents *contents, const struct replica_con
 
 /* Whole files */
 
-/* A FILLED content has no inode and time yet: its bytes were verified moments ago. */
+/* The inode and time of a FILLED content are recorded only by its sync. */
 static int check_file(struct store *store, const struct store_item *item, int handle)
 {
     const struct store_head *head = &item->head;

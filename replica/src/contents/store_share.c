@@ -178,10 +178,16 @@ static void limit_files(uint64_t *files, uint32_t n)
 
 /* Sharing for a fetch */
 
-static bool is_wanted(const struct store_page *page, const struct store_page *from, uint32_t i)
+/* The root does not cover a content's length, so a peer can claim a stored chunk's id for a chunk of another size. */
+static bool is_wanted(const struct search *search, size_t source, uint32_t i)
 {
+    const struct store_item *item = search->item, *other = search->sources[source];
+    const struct store_page *page = item->pages[search->page], *from = other->pages[search->page];
+    const uint32_t chunk = store_chunk(page, i);
     return i < from->n && page->places[i].flags == 0 && page->places[i].file == 0 &&
-           memcmp(&page->ids[i], &from->ids[i], sizeof page->ids[i]) == 0;
+           memcmp(&page->ids[i], &from->ids[i], sizeof page->ids[i]) == 0 &&
+           replica_merkle_chunk_size(item->id.length, chunk) ==
+               replica_merkle_chunk_size(other->id.length, chunk);
 }
 
 static uint32_t count_offered(const struct search *search, const struct store_page *page, size_t source)
@@ -189,7 +195,7 @@ static uint32_t count_offered(const struct search *search, const struct store_pa
     const struct store_page *from = search->sources[source]->pages[search->page];
     uint32_t n = 0;
     for (uint32_t i = 0; i < page->n; i++)
-        n += search->origins[i] == 0 && is_wanted(page, from, i) && from->places[i].file != 0;
+        n += search->origins[i] == 0 && is_wanted(search, source, i) && from->places[i].file != 0;
     return n;
 }
 
@@ -209,7 +215,7 @@ static void choose_origins(struct search *search, const struct store_page *page)
             return;
         from = search->sources[best]->pages[search->page];
         for (uint32_t i = 0; i < page->n; i++)
-            if (search->origins[i] == 0 && is_wanted(page, from, i) && from->places[i].file != 0) {
+            if (search->origins[i] == 0 && is_wanted(search, best, i) && from->places[i].file != 0) {
                 search->origins[i] = (uint8_t)(best + 1);
                 search->files[i] = from->places[i].file;
             }
@@ -254,7 +260,7 @@ static const struct store_item *find_awaited(const struct search *search, const 
         const struct store_page *from = search->sources[source]->pages[search->page];
         uint32_t common = 0;
         for (uint32_t i = 0; i < page->n; i++)
-            common += is_wanted(page, from, i) && from->places[i].file == 0;
+            common += is_wanted(search, source, i) && from->places[i].file == 0;
         if (search->sources[source]->is_open && common > 0 && 2 * common >= absent)
             return search->sources[source];
     }

@@ -36,7 +36,8 @@ static int open_pack(struct store *store)
     return store_record_commit(store, store_file_create(store, 0, NULL, &store->totals.pack));
 }
 
-/* The pack is opened by its name each time, so nothing is ever appended to a file that somebody has removed. */
+/* The pack is opened by its name each time, so nothing is ever appended to a file that somebody has removed or
+ * linked. */
 static int append(struct store *store, uint64_t pack, const void *data, size_t n)
 {
     struct replica_disk *disk = store->disk;
@@ -91,10 +92,8 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
     rv = append(store, place.file, data, n);
     pthread_mutex_lock(&store->lock);
     store->unsaved -= n;
-    if (rv == REPLICA_E_NOTFOUND && place.offset > 0)
-        return (rv = store_write_close_pack(store)) != 0 ? rv : TRY_AGAIN;
-    if (rv == REPLICA_E_NOTFOUND)
-        return (rv = store_write_close_pack(store)) != 0 ? rv : REPLICA_E_IO;
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED)
+        return (rv = store_write_close_pack(store)) != 0 ? rv : place.offset > 0 ? TRY_AGAIN : REPLICA_E_IO;
     return rv != 0 ? rv : fill_packed(store, item, place, checksum);
 }
 

@@ -75,16 +75,6 @@ def warm(size, directory):
     return contextlib.closing(WarmMemory(size, directory, ahead=GIB // 2))
 
 
-def wait_durable(node):
-    """Waits until the node has synced everything that it received."""
-    partial = os.path.join(node.data, "contents", "partial")
-    while True:
-        with contextlib.suppress(FileNotFoundError):  # A synced file gets a second name, and then loses this one.
-            if all(os.stat(os.path.join(partial, name)).st_nlink > 1 for name in os.listdir(partial)):
-                return
-        time.sleep(0.001)
-
-
 def transfer(bench):
     """a file of 2 GiB from one node to another until it is durable, beside the bare pipeline"""
     size = bench.scaled(2 * GIB)
@@ -98,8 +88,7 @@ def transfer(bench):
             with cache.api() as api:
                 view = api.view("v")
                 with warm(size, cluster.directory), work.ours(cluster[1], cache):
-                    api.call("fs.fetch", view=view, path="file")
-                    wait_durable(cache)
+                    api.call("fs.fetch", view=view, path="file")  # It returns once the data is synced.
             cache.stop()
             shutil.rmtree(cache.data)
             with warm(size, cluster.directory), work.yardstick("the bare pipeline"):
@@ -123,7 +112,6 @@ def replicate(bench):
                     for voter in voters:
                         with voter.api() as api:
                             api.call("fs.fetch", view=api.view("v"), path="file")
-                        wait_durable(voter)
             with warm(4 * size, directory), work.yardstick("a copy and three bare pipelines"):
                 program("bench_pipeline", "--copy", CORES, source, copy_path)
                 program("bench_pipeline", CORES, copy_path, *targets)

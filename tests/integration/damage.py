@@ -1,4 +1,5 @@
 """Files whose bytes can be found on a node's disk, and damaged there."""
+import contextlib
 import glob
 import os
 import random
@@ -32,37 +33,46 @@ def content(source, name):
         return f.read()
 
 
-def complete(node):
-    """The files of complete contents."""
-    return glob.glob(os.path.join(node.data, "contents", "data", "*", "*"))
+def data_files(node):
+    """The path and the bytes of each data file and pack."""
+    for path in glob.glob(os.path.join(node.data, "contents", "data", "*", "*")):
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:  # The node deletes files at any time.
+            yield path, f.read()
+
+
+def find(node, data):
+    """The file that has the data, and the offset in it."""
+    for path, stored in data_files(node):
+        if data in stored:
+            return path, stored.find(data)
+    raise AssertionError(f"{node.name} does not hold these {len(data)} bytes")
 
 
 def rot(node, data, at=-1):
     """Flips a bit of what holds data in that node's contents, and leaves the times alone, as a disk would. Returns the path."""
-    for path in complete(node):
-        with open(path, "rb") as f:
-            where = f.read().find(data)
-        if where < 0:
-            continue
-        status = os.stat(path)
-        os.chmod(path, 0o600)
-        with open(path, "r+b") as f:
-            f.seek(where + at % len(data))
-            f.write(bytes([data[at] ^ 8]))
-        os.chmod(path, status.st_mode & 0o777)
-        os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
-        return path
-    raise AssertionError(f"{node.name} does not hold these {len(data)} bytes")
+    path, where = find(node, data)
+    status = os.stat(path)
+    os.chmod(path, 0o600)
+    with open(path, "r+b") as f:
+        f.seek(where + at % len(data))
+        f.write(bytes([data[at] ^ 8]))
+    os.chmod(path, status.st_mode & 0o777)
+    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+    return path
 
 
 def holds(node, data):
-    for path in complete(node):
-        with open(path, "rb") as f:
-            if data in f.read():
-                return True
+    return any(data in stored for _, stored in data_files(node))
+
+
+def is_synced(node, path):
+    """fs.fetch returns once the file is complete. It would also fetch a missing file, so the caller checks the disk first."""
+    with contextlib.suppress(remora.ApiError, OSError), node.api() as api:  # The node may be reopening its store.
+        api.call("fs.fetch", view=api.view("v", read_only=True), path=path)
+        return True
     return False
 
 
 def wait_held(node, source, *names):
     for name in names:
-        remora.wait_for(f"{node.name} holds {name}", lambda data=content(source, name): holds(node, data))
+        remora.wait_for(f"{node.name} holds {name}", lambda name=name: holds(node, content(source, name)) and is_synced(node, f"t/{name}"))

@@ -40,7 +40,7 @@ def bench_threads(node):
 
 
 def temporary_files(node):
-    return [path for path in proc_entries(node, "fd", os.readlink) if "/contents/partial/" in path]
+    return [path for path in proc_entries(node, "fd", os.readlink) if "/contents/tmp/" in path]
 
 
 def bulk_bytes(node, direction):
@@ -127,7 +127,7 @@ class Local(unittest.TestCase):
         with remora.Threads(repeat):
             remora.wait_for("no file is opened", pause_within_the_disk_test)
             self.node.kill()
-        self.assertEqual(os.listdir(os.path.join(self.node.data, "contents", "partial")), [])
+        self.assertEqual(os.listdir(os.path.join(self.node.data, "contents", "tmp")), [])
 
     @unittest.skipIf(disks.REFUSED, disks.REFUSED)
     def test_a_small_disk_is_not_filled_and_memory_is_not_called_a_disk(self):
@@ -175,7 +175,7 @@ class Link(unittest.TestCase):
                     self.assertLessEqual(result[direction]["rate"], link[direction]["rate"])
                 for node in (voter, cache):
                     self.assertGreaterEqual(bulk_bytes(node, "received"), 5 * 16384)  # The smallest reading.
-                    self.assertEqual(node.taken("contents/partial") + node.taken("contents/whole"), 0)
+                    self.assertEqual(node.taken("contents/tmp") + node.taken("contents/data"), 0)
                     self.assertNotRegex(node.tail(), r"(?i)malformed|bad_piece")
                 self.assertIn("a peer measures its link to this node", voter.tail())
                 self.assertRegex(voter.cli("bench", "n2", *BRIEF).stdout.decode(), r"\nsend +[\d.]+ .iB/s \(.*\) +to n2, \d+ connections?\n")

@@ -47,7 +47,7 @@ class Changes(unittest.TestCase):
                     view = api.view("v")
                     remora.wait_for("the change did not come", lambda: self.part(api, view) == data[9 * MIB : 11 * MIB])
                 if not self.clones(cluster.directory):
-                    self.assertLess(node.taken("contents/whole"), SIZE + 2 * MIB)
+                    self.assertLess(node.taken("contents/data"), SIZE + 2 * MIB)
             for node in (cluster[2], cluster[3]):
                 self.assertEqual(node.cli("cat", "v", "/f").stdout, data)
                 self.assertLess(received(node) - before[node.name], 3 * MIB)  # a chunk, and what nodes always say

@@ -1,5 +1,6 @@
 """Bytes that rot on a node's disk: never read by anybody as they are, named, set aside, and had from another holder where there is one."""
 import glob
+import json
 import os
 import shutil
 import signal
@@ -7,7 +8,7 @@ import subprocess
 import unittest
 
 import remora
-from damage import FILES, MIB, content, put_source, rot, wait_held
+from damage import FILES, MIB, content, find, put_source, rot, wait_held
 
 
 class Damage(unittest.TestCase):
@@ -19,8 +20,9 @@ class Damage(unittest.TestCase):
         self.assertEqual(node.cli("cat", "v", "/t/whole").stdout, whole)
         log = node.tail(1 << 20)
         self.assertIn("content_damaged", log)
-        self.assertIn(os.path.basename(path), log)
-        self.assertTrue(os.path.exists(os.path.join(node.data, "contents", "quarantine", os.path.basename(path))))
+        self.assertIn(path, log)
+        root = json.loads(node.cli("stat", "v", "/t/whole", "--json").stdout)["content"]
+        self.assertTrue(os.path.exists(os.path.join(node.data, "contents", "quarantine", f"{root}-{len(whole)}")))
         rot(node, packed)
         self.assertEqual(node.cli("get", "v", "/t/packed", "-").stdout, packed)
         if node.name == "cache":  # a voter has fetched it all, a cache what was read since
@@ -49,17 +51,16 @@ class Damage(unittest.TestCase):
         """What the size or the times of a file tell before it is read."""
         whole = content(source, "whole")
         wait_held(node, source, "whole")
-        path = rot(node, whole)
-        os.utime(path)
+        os.utime(rot(node, whole))
         node.cli("checkout", "--hardlink", "v:t", out + "-hardlinks")
         self.assertEqual(content(out + "-hardlinks", "whole"), whole)
         with node.api() as api:
             view = api.view("v", read_only=True)
             self.assertTrue(api.call("fs.stat", view=view, path="t/whole")["complete"])
             for wrong in (lambda p: os.unlink(p), lambda p: os.truncate(p, MIB)):
-                remora.wait_for("the file is there again", lambda: os.path.exists(path))
+                wait_held(node, source, "whole")
                 said = node.tail(1 << 20).count("content_damaged")
-                wrong(path)
+                wrong(find(node, whole)[0])
 
                 def noticed():  # at once, or once its seal is done: it may just have come back
                     api.call("fs.stat", view=view, path="t/whole")
@@ -104,7 +105,7 @@ class Damage(unittest.TestCase):
             source = put_source(cluster)
             node = cluster[3]
             contents = os.path.join(node.data, "contents")
-            for i, gone in enumerate(("whole", "whole/*", "packs", "partial", "draft", "")):
+            for i, gone in enumerate(("data", "data/*", "tmp", "draft", "")):
                 wait_held(node, source, "whole", "packed")
                 begun = node.tail(1 << 20).count("info start ")
                 away = os.path.join(cluster.directory, f"away-{i}")

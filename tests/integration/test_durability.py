@@ -54,7 +54,7 @@ class Durability(unittest.TestCase):
                 view = api.view("v")
                 rng = random.Random(1)
                 for i in range(12):
-                    size = [100, 20_000, 200_000, 3_000_000][i % 4]  # in the record, carried or packed, whole files
+                    size = [100, 20_000, 200_000, 3_000_000][i % 4]  # in the record, carried, packed, a file of its own
                     api.call("fs.write", view=view, path=f"f{i}", offset=0, data=rng.randbytes(min(size, 1 << 20)), create=True)
                     if size > 1 << 20:
                         api.call("fs.write", view=view, path=f"f{i}", offset=1 << 20, data=rng.randbytes(1 << 20))
@@ -66,25 +66,18 @@ class Durability(unittest.TestCase):
                 os.kill(api.call("node.info")["pid"], signal.SIGTERM)  # strace itself would let go of it
             cluster[2].process.wait(60)
             syncs = completed_syncs(trace)
-            for began, returned, size in commits:
+            for i, (began, returned, size) in enumerate(commits):
                 within = [(t, p) for t, p in syncs if began < t <= returned + 0.005]
                 logs = [t for t, p in within if "/log/" in p and p.endswith(".log")]
                 self.assertTrue(logs, f"a commit of {size} bytes returned before the voter's log was synced: {within}")
-                if size > remora_packed_max():
-                    files = [t for t, p in within if "/whole/" in p or "/partial/" in p]
-                    directories = [t for t, p in within if re.search(r"/whole(/..)?$", p)]
-                    self.assertTrue(files, f"… before the voter's content was: {within}")
-                    self.assertTrue(directories, f"… before the directory of the content was: {within}")
+                if size > 256:
+                    files = [t for t, p in within if re.search(r"/contents/data/\d+/\d+$", p)]
+                    self.assertTrue(files, f"… before the voter's data file or pack was: {within}")
                     self.assertLess(min(files), max(logs))
+                if size > 1 << 20 or i == 1:  # A new file: its own, or the first pack.
+                    directories = [t for t, p in within if re.search(r"/contents/data/\d+$", p)]
+                    self.assertTrue(directories, f"… before the directory of the content was: {within}")
                     self.assertLess(min(directories), max(logs))
-                elif size > 256:
-                    packs = [t for t, p in within if p.endswith(".pack")]
-                    self.assertTrue(packs, f"… before the voter's pack was: {within}")
-                    self.assertLess(min(packs), max(logs))
-
-
-def remora_packed_max():
-    return 64 * 1024
 
 
 if __name__ == "__main__":

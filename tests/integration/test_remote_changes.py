@@ -212,7 +212,7 @@ class RemoteFile(unittest.TestCase):
         self.write(b"mine\n")
         with open(os.path.join(self.path, "other"), "wb") as file:
             file.write(b"kept")
-        for directory, _, names in os.walk(os.path.join(self.voter.data, "contents/whole")):
+        for directory, _, names in os.walk(os.path.join(self.voter.data, "contents/data")):
             for name in names:
                 os.unlink(os.path.join(directory, name))
         self.voter.cli("cat", "v", "/big", check=1)  # The voter now knows that it has lost the data.

@@ -9,7 +9,7 @@ import time
 import unittest
 
 import remora
-from damage import FILES, content, make_source
+from damage import FILES, content, find, make_source
 
 MARKS = ("content_damaged", "contents_lost", "map_damaged", "map_behind", "draft_lost")  # of what is mended, in the log
 
@@ -50,8 +50,8 @@ MENDED = {
     "map/*.log": ALL,
     "map/*.ldb": ALL,
     "contents": (remove, older),
-    "contents/whole/*/*": (cut, empty, flip, remove),
-    "contents/packs/*": (cut, empty, flip, remove),
+    "contents: whole": (cut, empty, flip, remove),  # the data file or the pack that has this file of the source
+    "contents: packed": (cut, empty, flip, remove),
     "log/LOG": ALL,
 }
 # What the node is: named on standard error, and nothing else is touched.
@@ -160,6 +160,8 @@ class StoreDamage(unittest.TestCase):
 
     def find(self, kind):
         """The newest file of that kind, and one of its kind from before. The node is down."""
+        if kind.startswith("contents: "):
+            return find(self.node, content(self.source, kind.split()[1]))[0], None
         while not glob.glob(os.path.join(self.node.data, kind)):  # a start writes the map's log out as a table
             self.node.start()
             self.assertEqual(self.node.stop(), 0)

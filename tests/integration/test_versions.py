@@ -5,6 +5,7 @@ import os
 import re
 import sys
 import tarfile
+import tempfile
 import unittest
 import urllib.request
 
@@ -17,6 +18,7 @@ NEXT = os.environ.get("REMORA_NEXT")
 HERE = os.path.dirname(os.path.abspath(__file__))
 STORE = os.path.join(HERE, "store-2.tar.xz")
 STORE_3 = os.path.join(HERE, "store-3.tar.xz")
+STORE_4 = os.path.join(HERE, "store-4.tar.xz")
 MOUNT_3 = "/tmp/remora-store-3"  # the view's label in STORE_3 has this path
 BASE_3 = 3 << 20  # several chunks, so that a draft stores only those that it changes
 PROTOCOL = os.path.join(HERE, "protocol-1.json")
@@ -116,14 +118,48 @@ def make_store_3():
             archive.add(node.data, "store", filter=lambda entry: None if os.path.basename(entry.name) in omitted else entry)
 
 
+def versions_4():
+    """The versions of a file in STORE_4. Each differs from the former one in one chunk."""
+    version = bytearray(b"".join(data(f"chunk{i}", 1 << 20) for i in range(4)))
+    yield bytes(version)
+    for chunk in (1, 2):
+        version[chunk << 20:(chunk << 20) + 7] = b"changed"
+        yield bytes(version)
+
+
+def make_store_4():
+    """Writes STORE_4: python3 test_versions.py make-store-4, with a program of format 4 in REMORA, on a file system without reflinks.
+    The later versions of m:/file have chunks in the files of the earlier ones. The node is killed after an uncommitted put."""
+    with remora.Alone() as node:
+        fill(node)
+        node.cli("volume", "create", "m")
+        node.cli("put", "m", "-", "/file", input=next(versions_4()))
+        with node.api() as api, tempfile.TemporaryFile() as source:
+            view = api.view("m", label="work")
+            for chunk in (1, 2):
+                api.call("fs.write", view=view, path="file", offset=chunk << 20, data=b"changed")
+                api.commit(view)
+            source.write(data("put", 1_500_000))
+            source.flush()
+            api.call("fs.put", view=view, entries=[{"path": "put", "kind": "file", "fd": 0}], fds=[source.fileno()])
+            node.kill()
+        with tarfile.open(STORE_4, "w:xz") as archive:
+            archive.add(node.data, "store", filter=lambda entry: None if os.path.basename(entry.name) in ("RESERVE", "LOG") else entry)
+
+
 class Store(unittest.TestCase):
     def start(self, directory, store):
         with tarfile.open(store) as archive:
             archive.extractall(directory)
+        inodes = {os.stat(path).st_ino for path in glob.glob(f"{directory}/store/contents/whole/*/*")}
         node = remora.Node(directory, "store", remora.free_ports(1)[0], ["--history", "36500"]).start()
         node.wait_cluster()
         with open(os.path.join(node.data, "FORMAT"), "rb") as file:
             self.assertEqual(file.readline(), b"remora store 5\n")
+        self.assertRegex(node.tail(1 << 20), "(?s)store_migrating .* store_migrated ")
+        self.assertNotIn("contents_lost", node.tail(1 << 20))
+        self.assertEqual(sorted(os.listdir(f"{node.data}/contents")), ["data", "draft", "quarantine", "tmp"])
+        self.assertLessEqual(inodes, {os.stat(path).st_ino for path in glob.glob(f"{node.data}/contents/data/*/*")})  # Nothing was copied.
         return node
 
     def check_filled(self, node):
@@ -140,6 +176,21 @@ class Store(unittest.TestCase):
         self.assertEqual(node.cli("cat", "v", "/draft").stdout, b"not committed")
         node.cli("volume", "fsck", "v")
         node.cli("put", "v", "-", "/new", input=b"by this version")
+
+    def test_format_4_opens_with_shared_chunks_and_an_uncommitted_put(self):
+        with remora.scratch() as directory:
+            node = self.start(directory, STORE_4)
+            self.check_filled(node)
+            commits = json.loads(node.cli("log", "m", "--json").stdout)["commits"]
+            for commit, expected in zip(reversed(commits), versions_4(), strict=True):
+                self.assertTrue(node.cli("cat", "m", "/file", "--at", commit["commit"]).stdout == expected)
+            node.cli("commit", "m", "--label", "work")
+            node.kill()
+            said = len(node.tail(1 << 20))
+            node.start().wait_cluster()
+            self.assertNotIn("store_migrat", node.tail(1 << 20)[said:])
+            self.assertTrue(node.cli("cat", "m", "/put").stdout == data("put", 1_500_000))
+            node.cli("volume", "fsck", "m")
 
     def test_format_3_opens_with_its_pin_and_the_drafts_of_a_mount(self):
         with remora.scratch() as directory:
@@ -261,5 +312,7 @@ if __name__ == "__main__":
         make()
     elif sys.argv[1:] == ["make-store-3"]:
         make_store_3()
+    elif sys.argv[1:] == ["make-store-4"]:
+        make_store_4()
     else:
         unittest.main(verbosity=2)

@@ -131,7 +131,7 @@ static void every_kind_of_content_arrives_on_a_full_disk(void **state)
     expect_all(f);
     assert_int_equal(replica_disk_memory_stats(f->disk)->written_bytes, before.written_bytes);
     assert_true(replica_disk_memory_stats(f->disk)->punches > before.punches + 1 /* the store's probe */);
-    assert_true(f->last.is_finished && f->last.total == 6 && f->last.done == 9 && f->last.lost == 0);
+    assert_true(f->last.is_finished && f->last.total == 9 && f->last.done == 9 && f->last.lost == 0);
     remove_all(f, OLD_WHOLE);
 }
 

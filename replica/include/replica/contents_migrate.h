@@ -8,7 +8,7 @@
 
 /* The amounts are numbers of contents. */
 struct replica_migration {
-    uint64_t total; /* the complete ones of the old store */
+    uint64_t total; /* the complete ones of the old store, and at least `done` */
     uint64_t done;  /* It includes earlier attempts, and contents that were only filled. */
     uint64_t lost;  /* complete ones that this attempt found missing or damaged, and marked as damaged */
     bool is_finished;

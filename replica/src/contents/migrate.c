@@ -18,6 +18,8 @@ enum { BATCH_IS_FULL = 1 };
 static void report(struct migration *migration)
 {
     migration->progress.done = migration->store.totals.count;
+    if (migration->progress.total < migration->progress.done)
+        migration->progress.total = migration->progress.done;
     if (migration->observer != NULL)
         migration->observer(migration->context, &migration->progress);
 }

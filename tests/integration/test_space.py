@@ -180,6 +180,35 @@ class FullDisk(SpaceTest):
             os.remove(f"{top}/large")
             self.read_all()
 
+    @needs_fuse
+    def test_a_node_stops_while_writes_wait_for_space(self):
+        self.start({"f": MIB}, disk_mib=32)
+        refused = set()
+
+        def write_mount(stop):
+            with contextlib.suppress(OSError), open(f"{top}/large", "wb", 0) as file:
+                while not stop.is_set():
+                    try:
+                        file.write(b"x" * MIB)
+                    except OSError as error:
+                        if error.errno != errno.ENOSPC:
+                            return
+                        refused.add("mount")
+
+        def write_api(stop):
+            with contextlib.suppress(OSError), self.cache.api() as api:
+                view, at = api.view("v"), 0
+                while not stop.is_set():
+                    try:
+                        api.call("fs.write", view=view, path="other", offset=at, data=b"x" * MIB, create=True)
+                        at += MIB
+                    except remora.ApiError:
+                        refused.add("api")
+
+        with mounted(self.cache, "v", "--commit", "manual") as top, remora.Threads(write_mount, write_api):
+            remora.wait_for("the disk is full", lambda: len(refused) == 2)
+            self.assertEqual(self.cache.stop(), 0)
+
 
 class SmallCache(SpaceTest):
     @needs_fuse
@@ -212,6 +241,29 @@ class SmallCache(SpaceTest):
                 self.cache.cli("commit", top)
         self.assert_committed("/t/changed", changed)
         self.wait_until_within(size)
+
+    def test_a_descriptor_for_a_new_version_that_does_not_fit_beside_the_old_one(self):
+        size = 12 * MIB
+        self.start({"f": 9 * MIB}, "--cache-size", str(size))
+        self.read_all()
+        changed = b"changed" + self.files["f"][7:]
+        self.voter.cli("put", "-f", "v", "-", "/t/f", input=changed)
+        with self.cache.api() as api:
+            api.call("fs.open", view=api.view("v", read_only=True), path="t/f")
+            with open(api.fds.pop(), "rb") as file:
+                self.wait_until_within(size)
+                self.assert_same(file.read(), changed)
+        self.assertLess(self.status()["received_bytes"], 11 * MIB)
+
+    @remora.full("it samples the disk while 1 GiB is read")
+    def test_the_directory_stays_near_the_size_while_files_are_read(self):
+        """Evicted data leaves the disk in batches."""
+        size = 32 * MIB
+        self.start({f"f{i}": (3 + 5 * i) * MIB for i in range(10)}, "--cache-size", str(size))
+        with remora.Largest(lambda: self.cache.taken("contents")) as largest, remora.Threads(*[lambda _: self.read_all()] * 4):
+            pass
+        print(f"at most {largest.value // MIB} MiB")
+        self.assertLessEqual(largest.value, size + size // 4)
 
     def test_put_of_more_than_the_cache_holds(self):
         size = 8 * MIB

@@ -33,13 +33,16 @@ struct fixture {
     struct replica_kv *log;
     char path[64];
     uint64_t capacity, kept_free;
+    bool is_cache;
     uint8_t *bytes; /* 4 MiB of noise */
 };
 
 static inline void open_files(struct fixture *fixture)
 {
-    const struct replica_contents_options options = {
-        .log = fixture->log, .capacity = fixture->capacity, .kept_free = fixture->kept_free};
+    const struct replica_contents_options options = {.log = fixture->log,
+                                                     .capacity = fixture->capacity,
+                                                     .kept_free = fixture->kept_free,
+                                                     .is_cache = fixture->is_cache};
     assert_int_equal(replica_contents_files_open(fixture->path, &options, &fixture->contents), 0);
 }
 

@@ -2,6 +2,8 @@
 #include "contents_fixture.h"
 #include "draft_support.h"
 
+#include "contents/store.h"
+
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -297,6 +299,43 @@ static void a_change_fits_once_the_former_version_is_removed(void **state)
     teardown(&other);
 }
 
+static void the_capacity_of_a_cache_refuses_only_what_is_fetched(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_content_id id, fetched = ingest(fixture->source, fixture->bytes + 9, MIB);
+    const int fd = make_source(fixture->path, fixture->bytes + 1, 3 * MIB);
+    uint64_t draft;
+    fixture->capacity = 2 * MIB;
+    fixture->is_cache = true;
+    reopen(fixture);
+    ingest(fixture->contents, fixture->bytes, 3 * MIB);
+    assert_int_equal(replica_contents_files_ingest_fd(fixture->contents, fd, NULL, NULL, &id), 0);
+    close(fd);
+    draft = make_draft(fixture->contents, fixture->path, fixture->bytes + 2, 3 * MIB, 0);
+    assert_int_equal(replica_contents_files_ingest_draft(fixture->contents, draft, NULL, NULL, &id), 0);
+    assert_int_equal(bytes_of(fixture->contents), 9 * MIB);
+    assert_int_equal(replica_contents_begin(fixture->contents, &fetched), 0);
+    assert_int_equal(reserve_all(fixture->contents, &fetched), REPLICA_E_NOSPACE);
+    assert_int_equal(transfer(fixture->source, fixture->contents, &fetched, piece(REPLICA_PIECE_CHUNK, 0)),
+                     REPLICA_E_NOSPACE);
+}
+
+static void a_reservation_leaves_the_disk_space_that_a_copy_needs(void **state)
+{
+    struct fixture *fixture = *state;
+    struct store *store = store_of(fixture->contents);
+    const struct replica_content_id id = ingest(fixture->source, fixture->bytes, MIB);
+    const uint64_t more_than_the_disk = UINT64_MAX / 4;
+    uint64_t remaining = 0;
+    assert_int_equal(replica_contents_begin(fixture->contents, &id), 0);
+    store_space_set_copying(store, &remaining, 2 * more_than_the_disk);
+    store_space_note_copied(store, &remaining, more_than_the_disk);
+    assert_int_equal(reserve_all(fixture->contents, &id), REPLICA_E_NOSPACE);
+    store_space_note_copied(store, &remaining, more_than_the_disk + MIB /* The source has grown. */);
+    assert_int_equal(store->copying, 0);
+    assert_int_equal(reserve_all(fixture->contents, &id), 0);
+}
+
 static void the_floor_of_free_space_is_kept(void **state)
 {
     struct fixture *fixture = *state;
@@ -439,6 +478,8 @@ int main(void)
         FILES(a_chunk_that_failed_takes_nothing),
         FILES(a_large_file_needs_room_for_what_is_new),
         FILES(a_change_fits_once_the_former_version_is_removed),
+        FILES(the_capacity_of_a_cache_refuses_only_what_is_fetched),
+        FILES(a_reservation_leaves_the_disk_space_that_a_copy_needs),
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),

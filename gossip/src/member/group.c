@@ -68,7 +68,8 @@ struct candidate {
     const struct group_member *member;
     uint64_t distance; /* less than 2^38 */
 };
-_Static_assert(GOSSIP_WEIGHT_MIB_MAX <= 1u << 26, "a distance times a weight fits into 64 bits");
+_Static_assert(UINT64_MAX / GOSSIP_WEIGHT_MIB_MAX >= ((uint64_t)1 << 38) - 1,
+               "a distance times a weight fits into 64 bits");
 
 /* -log2(1 - draw / 2^32) with 32 fractional bits, found bit by bit by squaring. It is never less than the draw. */
 static uint64_t distance_of(uint32_t draw)

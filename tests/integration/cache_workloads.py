@@ -8,10 +8,12 @@ import metrics
 import remora
 
 MIB = 1 << 20
+FILLER = random.Random(0).randbytes(MIB)
 
 
 def file_data(path, size):
-    return random.Random(path).randbytes(size)
+    """No two chunks are equal."""
+    return b"".join(f"{path} {at}".encode().ljust(64) + FILLER[64 : size - at] for at in range(0, size, MIB))
 
 
 class Reader:

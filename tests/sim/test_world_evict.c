@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #define SIZE      100000 /* a content of its own, which does not travel in the delta */
-#define FILES_MAX 160
+#define FILES_MAX 400
 #define CACHE     1 /* the node beside the only voter */
 
 struct fixture {
@@ -214,7 +214,7 @@ static void what_the_disk_refuses_makes_room(void **state)
     test_three_end(&f.three);
 }
 
-/* A refused put leaves what it had written. That is collected soon, and readers wait for it. What another put has just
+/* A refused put leaves what it had written. That is collected soon, and others wait for it. What another put has just
  * written, and not referenced yet, stays. */
 static void what_a_refused_put_left_goes_soon(void **state)
 {
@@ -230,7 +230,7 @@ static void what_a_refused_put_left_goes_soon(void **state)
     world_run_for(f.world, 70000); /* between two passes */
     assert_int_equal(replica_contents_ingest(contents, bytes, SIZE, &left), 0);
     assert_int_equal(replica_contents_sync(contents), 0);
-    assert_int_equal(make_space(&f), REPLICA_E_NOSPACE);
+    assert_int_equal(make_space(&f), REPLICA_E_BUSY);
     assert_int_equal(fetch_file(&f, 0, false, false), REPLICA_E_BUSY);
     world_run_for(f.world, 7000);
     assert_int_equal(replica_contents_state(contents, &left), REPLICA_CONTENTS_COMPLETE);
@@ -268,11 +268,132 @@ static void untracked_files_are_evicted_too(void **state)
     struct fixture f;
     (void)state;
     begin(&f, 64 * SIZE);
-    commit_files(&f, "files", FILES_MAX, SIZE);
+    commit_files(&f, "files", 160, SIZE);
     peer_of(&f)->usage.cache.entries_max = 32;
-    read_files(&f, 0, FILES_MAX);
-    assert_in_range(count_stored(&f, 0, FILES_MAX), 60, 64);
+    read_files(&f, 0, 160);
+    assert_in_range(count_stored(&f, 0, 160), 60, 64);
     assert_in_range(peer_of(&f)->usage.cache.table.n, 1, 34);
+    test_three_end(&f.three);
+}
+
+/* In a very large cache a segment has many chunks. Reading on within a segment is no reuse. */
+static void segments_of_several_chunks_are_evicted_by_use(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, (uint64_t)32 << 30);
+    assert_int_equal(cache_segment_chunks(&peer_of(&f)->usage.cache), 2);
+    commit_files(&f, "large", 2, 3 * REPLICA_CHUNK_SIZE);
+    world_disk_set_cache_size(f.world, CACHE, 7 * REPLICA_CHUNK_SIZE);
+    read_files(&f, 0, 1);
+    assert_int_equal(fetch_file(&f, 1, false, false), 0);
+    for (uint64_t at = 0; at < 3 * REPLICA_CHUNK_SIZE; at += REPLICA_CHUNK_SIZE / 4) {
+        const struct gossip_cache_read read = {f.contents[1], at, REPLICA_CHUNK_SIZE / 4, false};
+        gossip_cache_note_read(peer_of(&f), &read, world_time(f.world, CACHE).now_ms);
+    }
+    read_files(&f, 0, 1);
+    assert_int_equal(make_space(&f), 0);
+    assert_int_equal(count_stored(&f, 0, 1), 1);
+    assert_int_equal(replica_contents_stored(peer_of(&f)->contents, &f.contents[1], REPLICA_RANGE_ALL),
+                     REPLICA_CHUNK_SIZE);
+    test_three_end(&f.three);
+}
+
+/* A hot set also survives a scan in the little space that pins leave. */
+static void pins_do_not_disturb_the_order(void **state)
+{
+    struct fixture f;
+    unsigned hot;
+    (void)state;
+    begin(&f, 100 * SIZE);
+    commit_files(&f, "pinned", 80, SIZE);
+    hot = commit_files(&f, "others", 80, SIZE);
+    pin(&f, GOSSIP_PEER_PIN, "pinned");
+    read_files(&f, 0, 110);
+    for (int round = 0; round < 3; round++)
+        read_files(&f, hot, 10);
+    read_files(&f, 110, 50);
+    assert_int_equal(count_stored(&f, hot, 10), 10);
+    test_three_end(&f.three);
+}
+
+/* A file that cannot fit beside the pins is refused, and nothing is evicted for it. One that just fits is fetched. */
+static void a_hopeless_fetch_evicts_nothing(void **state)
+{
+    struct fixture f;
+    unsigned cached, fitting, hopeless;
+    (void)state;
+    begin(&f, 20 * SIZE);
+    commit_files(&f, "pinned", 12, SIZE);
+    cached = commit_files(&f, "cached", 8, SIZE);
+    fitting = commit_files(&f, "fitting", 1, 8 * SIZE);
+    hopeless = commit_files(&f, "hopeless", 1, 8 * SIZE + 1);
+    pin(&f, GOSSIP_PEER_PIN, "pinned");
+    read_files(&f, 0, 20);
+    assert_int_equal(fetch_file(&f, hopeless, true, false), REPLICA_E_NOSPACE);
+    assert_int_equal(count_stored(&f, cached, 8), 8);
+    assert_int_equal(fetch_file(&f, fitting, false, false), 0);
+    test_three_end(&f.three);
+}
+
+/* Puts files as the API does: their contents are stored before the commit. */
+static int put_checkpoint(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    static uint8_t bytes[SIZE];
+    int rv = 0;
+    for (unsigned i = 0; rv == 0 && i < 30; i++) {
+        struct replica_entry entry = {
+            .kind = REPLICA_KIND_FILE, .mode = 0644, .size = SIZE, .blob.kind = REPLICA_BLOB_CONTENT};
+        char path[32];
+        snprintf(path, sizeof path, "checkpoint-%u", i);
+        test_fill(bytes, SIZE, 1000 + i);
+        rv = replica_contents_ingest(context, bytes, SIZE, &entry.blob.content);
+        if (rv == 0)
+            rv = replica_view_put(view, (struct replica_path){path, strlen(path)}, &entry, log);
+    }
+    return rv;
+}
+
+/* Files that were parked while they were uncommitted are evicted before the hot set once they are committed. */
+static void a_committed_checkpoint_goes_before_the_hot_set(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, 80 * SIZE);
+    commit_files(&f, "files", 80, SIZE);
+    read_files(&f, 0, 20);
+    read_files(&f, 0, 20);
+    assert_int_equal(world_edit(f.world, CACHE, &f.three.views[CACHE], put_checkpoint, peer_of(&f)->contents),
+                     0);
+    assert_int_equal(replica_contents_sync(peer_of(&f)->contents), 0);
+    read_files(&f, 20, 60);
+    assert_int_equal(peer_of(&f)->usage.cache.table.lists[CACHE_KEPT].n, 30);
+    assert_int_equal(count_stored(&f, 0, 20), 20);
+    assert_int_equal(world_view_commit(f.world, CACHE, &f.three.views[CACHE]), 0);
+    assert_int_equal(world_view_reload(f.world, CACHE, &f.three.views[CACHE]), 0);
+    world_run_for(f.world, 5000);
+    world_disk_set_cache_size(f.world, CACHE, 40 * SIZE);
+    world_run_for(f.world, 1000);
+    assert_int_equal(count_stored(&f, 0, 20), 20);
+    test_three_end(&f.three);
+}
+
+/* One request is enough to get past more pinned files than a batch examines, and the caller sees progress. */
+static void a_long_search_continues_by_itself(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, 1000 * SIZE);
+    commit_files(&f, "pinned", FILES_MAX - 1, 70000);
+    commit_files(&f, "loose", 1, SIZE);
+    pin(&f, GOSSIP_PEER_PIN, "pinned");
+    read_files(&f, 0, FILES_MAX);
+    assert_int_equal(ask(&f, (struct gossip_peer_request){.kind = GOSSIP_PEER_MAKE_SPACE, .bytes = 1}),
+                     REPLICA_E_BUSY);
+    assert_true(gossip_cache_status(peer_of(&f)).progress > 0);
+    world_run_for(f.world, 40 /* less than a node waits before it asks again */);
+    test_sound(f.world);
+    assert_int_equal(count_stored(&f, 0, FILES_MAX), FILES_MAX - 1);
     test_three_end(&f.three);
 }
 
@@ -287,6 +408,11 @@ int main(void)
         cmocka_unit_test(what_a_refused_put_left_goes_soon),
         cmocka_unit_test(a_cache_shrinks_and_then_sleeps),
         cmocka_unit_test(untracked_files_are_evicted_too),
+        cmocka_unit_test(segments_of_several_chunks_are_evicted_by_use),
+        cmocka_unit_test(pins_do_not_disturb_the_order),
+        cmocka_unit_test(a_hopeless_fetch_evicts_nothing),
+        cmocka_unit_test(a_committed_checkpoint_goes_before_the_hot_set),
+        cmocka_unit_test(a_long_search_continues_by_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

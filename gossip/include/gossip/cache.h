@@ -21,6 +21,8 @@ void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_
 struct gossip_cache_status {
     uint64_t evictions; /* ranges of contents */
     uint64_t evicted_bytes;
+    /* This rises while the peer answers BUSY because it has more data to examine. A caller should go on waiting then. */
+    uint64_t progress;
 };
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
 

@@ -180,13 +180,14 @@ static void make_fresh(struct cache *cache, struct cache_entry *entry)
 /* The segment stays stored. The peer finds it again when it looks for untracked data. */
 static void untrack_coldest(struct cache *cache)
 {
-    static const enum cache_list ORDER[] = {CACHE_KEPT,   CACHE_ONCE,   CACHE_REJECTED, CACHE_FOREIGN,
-                                            CACHE_REUSED, CACHE_UNREAD, CACHE_FRESH,    CACHE_BUSY};
+    static const enum cache_list ORDER[] = {CACHE_PINNED,   CACHE_KEPT,    CACHE_ONCE,
+                                            CACHE_REJECTED, CACHE_FOREIGN, CACHE_REUSED,
+                                            CACHE_UNREAD,   CACHE_FRESH,   CACHE_BUSY};
     size_t i = 0;
     while (cache->table.lists[ORDER[i]].n == 0)
         i++;
     cache_remove(cache, cache_table_oldest(&cache->table, ORDER[i]));
-    cache->overflows += ORDER[i] != CACHE_KEPT; /* A scan for pinned data would be in vain. */
+    cache->overflows += ORDER[i] != CACHE_PINNED; /* A scan for pinned data would be in vain. */
 }
 
 static struct cache_entry *add(struct cache *cache, const struct cache_segment *segment, enum cache_list list)
@@ -376,7 +377,7 @@ void cache_remove(struct cache *cache, struct cache_entry *entry)
 
 void cache_park(struct cache *cache, struct cache_entry *entry, enum cache_list list)
 {
-    assert(list == CACHE_BUSY || list == CACHE_KEPT);
+    assert(list >= CACHE_BUSY);
     cache_table_append(&cache->table, entry, list);
 }
 

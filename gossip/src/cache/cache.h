@@ -8,7 +8,7 @@
  *                 └──never read──▸ ONCE            any list ──another use──▸ REUSED
  *
  * Victims come from REJECTED, then ONCE, then REUSED, so a scan cannot displace reused data. A victim that cannot be
- * evicted waits in BUSY or KEPT. In a cache group, the segments of other members enter FOREIGN, which goes first.
+ * evicted is parked in BUSY, KEPT or PINNED. In a cache group, the segments of other members enter FOREIGN, which goes first.
  *
  * Up to here this is 2Q (Johnson and Shasha, 1994). In shuffled epochs over more data than fits, 2Q, S3-FIFO, SIEVE
  * and LRU all evict the data that is needed soonest, and keeping any fixed subset is better. So admission rejects new
@@ -30,7 +30,8 @@ enum cache_list {
     CACHE_ONCE,
     CACHE_REUSED,
     CACHE_BUSY, /* It was being read or fetched when its turn came. */
-    CACHE_KEPT, /* It was pinned or uncommitted when its turn came. */
+    CACHE_KEPT, /* It was uncommitted or unreferenced when its turn came. */
+    CACHE_PINNED,
     CACHE_LISTS_N
 };
 
@@ -46,7 +47,7 @@ struct cache_entry {
     uint32_t older, newer, chain; /* indexes of entries; 0: none */
     uint16_t touched_s;           /* the time of its last read; it wraps */
     uint8_t list;
-    unsigned home : 3; /* the list that it enters from FRESH, BUSY or KEPT */
+    unsigned home : 3; /* the list that it enters from FRESH, or when it is unparked */
     unsigned is_warm : 1;
     unsigned is_foreign : 1; /* Another node of the cache group keeps it. */
     unsigned is_unread : 1;  /* `used` is the time of its arrival. */
@@ -137,7 +138,7 @@ enum cache_reach cache_prefetch_reach(const struct cache *cache, uint64_t incomi
 struct cache_entry *cache_victim(struct cache *cache, enum cache_reach reach);
 /* The segment is not stored any more. Its uses are remembered for a while. */
 void cache_remove(struct cache *cache, struct cache_entry *entry);
-/* Moves an entry to the end of BUSY or KEPT, and back. */
+/* Moves an entry to the end of BUSY, KEPT or PINNED, and back. */
 void cache_park(struct cache *cache, struct cache_entry *entry, enum cache_list list);
 void cache_unpark(struct cache *cache, struct cache_entry *entry);
 

@@ -6,9 +6,10 @@
  * A victim that cannot be evicted is parked. When the policy has no victim left, a *search* tries the last resorts, a few
  * entries per call:
  *
- *   KEPT (untracked and parked data may have become evictable) ─▸ BUSY ─▸ FORCED ─▸ the caller's answer
+ *   KEPT ─▸ PINNED ─▸ BUSY ─▸ FORCED ─▸ the caller's answer
  *
- * The search ends as soon as anything is freed. */
+ * The search ends as soon as anything is freed. If a caller's batch runs out of time before that, timer steps continue
+ * the work at once, and the caller finds the result when it asks again. */
 #include "peer/peer.h"
 
 #include "gossip/cache.h"
@@ -16,24 +17,31 @@
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
-#define REST_CONTENTS_PER_MS                                                                                 \
-    10 /* A search visits every content, so a large store rests longer in the background. */
+/* A search visits every content, so a large store rests longer in the background. */
+#define REST_CONTENTS_PER_MS 10
 
 /* Each batch costs a sync of the log, so it frees more than is needed. */
 #define SPARE_SHARE 64
 #define SPARE_MAX   ((uint64_t)64 << 20)
 
-/* The work of one batch, in reads of the kv */
-#define COST_MAX   (3 * GOSSIP_STEP_READS_MAX)
+#define EVICTABLE_SHARE_MIN 1024
+
+/* The work of all batches of one step, in reads of the kv */
+#define COST_MAX   (2 * GOSSIP_STEP_READS_MAX)
 #define COST_KEPT  8
 #define COST_EVICT 4
 
 /* Parked entries that each batch examines again */
 #define BUSY_PER_BATCH 64
-#define KEPT_PER_BATCH 4
+#define KEPT_PER_BATCH 4 /* contents that still have to stay; those that need not are all unparked */
 
 /* A store with at most this many contents is searched for every request, and a larger one once per REST_MS. */
 #define SEARCH_ALWAYS_MAX 100
+#define RESCAN_MS                                                                                            \
+    60000 /* The search of a large store repeats the scan after this time, or if untracked data has grown. */
+
+/* A fetch that lacks more than this share of the cache evicts only if that can free enough. */
+#define SURVEY_SHARE 16
 
 struct batch {
     struct gossip_peer *peer;
@@ -41,10 +49,20 @@ struct batch {
     uint64_t freed;
     uint64_t unsynced; /* bytes of victims that can be evicted after the next sync */
     size_t cost;
+    bool has_unparked; /* KEPT or PINNED had evictable entries, and may have more. */
     /* The last content that was examined. Its segments tend to follow each other. */
     struct replica_content_id content;
     enum peer_kept kept;
 };
+
+/* The policy's shares are of the space that a voter's data and pins leave. */
+static uint64_t evictable_space(const struct gossip_peer *peer)
+{
+    const uint64_t limit = peer->evict.limit, least = limit / EVICTABLE_SHARE_MIN,
+                   kept = peer->usage.untracked_bytes + peer->usage.cache.table.lists[CACHE_KEPT].bytes +
+                          peer->usage.cache.table.lists[CACHE_PINNED].bytes;
+    return kept < limit - least ? limit - kept : least;
+}
 
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
 {
@@ -52,24 +70,33 @@ void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
         return;
     peer->evict.limit = limit_bytes > 0 ? limit_bytes : 1;
     gossip_swarm_set_cache_size(peer->swarm, peer->evict.limit);
-    cache_resize(&peer->usage.cache, peer->evict.limit);
+    cache_resize(&peer->usage.cache, evictable_space(peer));
 }
 
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
 {
-    return (struct gossip_cache_status){peer->evict.evictions, peer->evict.evicted_bytes};
+    return (struct gossip_cache_status){peer->evict.evictions, peer->evict.evicted_bytes,
+                                        peer->evict.progress};
 }
 
 void peer_evict_reconsider(struct gossip_peer *peer)
 {
     struct cache *cache = &peer->usage.cache;
     struct cache_entry *entry;
-    while ((entry = cache_table_oldest(&cache->table, CACHE_KEPT)) != NULL)
+    while ((entry = cache_table_oldest(&cache->table, CACHE_PINNED)) != NULL)
         cache_unpark(cache, entry);
+    if (cache->table.end >= cache->entries_max) /* Pinned data was left untracked. */
+        peer_usage_rescan(peer);
     peer->evict.searched_ms = peer->evict.at_ms = 0;
+    peer->evict.survey.next = 0;
 }
 
 /* One victim */
+
+static bool has_time(const struct batch *batch)
+{
+    return batch->update->reads + batch->cost < COST_MAX;
+}
 
 static int examine(struct batch *batch, const struct replica_content_id *content)
 {
@@ -122,7 +149,10 @@ static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_f
         cache_remove(cache, entry);
         return 0;
     }
-    cache_park(cache, entry, is_evictable(batch->kept) ? CACHE_BUSY : CACHE_KEPT);
+    cache_park(cache, entry,
+               is_evictable(batch->kept)         ? CACHE_BUSY
+               : batch->kept == PEER_KEPT_BY_PIN ? CACHE_PINNED
+                                                 : CACHE_KEPT);
     if (!is_evictable(batch->kept) || gossip_swarm_is_wanted_whole(peer->swarm, &segment.content))
         return 0;
     batch->cost += COST_EVICT;
@@ -139,23 +169,40 @@ static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_f
 
 /* A batch */
 
+/* After a commit, its data must be back in the policy's order before any reused data is evicted. */
+static int rotate_kept(struct batch *batch, enum cache_list list)
+{
+    struct cache *cache = &batch->peer->usage.cache;
+    const size_t cost_max = batch->cost + COST_MAX / 4;
+    size_t staying = 0;
+    int rv = 0;
+    for (uint32_t left = cache->table.lists[list].n;
+         rv == 0 && left > 0 && staying <= KEPT_PER_BATCH && batch->cost < cost_max && has_time(batch);
+         left--) {
+        struct cache_entry *entry = cache_table_oldest(&cache->table, list);
+        const bool is_other = !replica_content_id_equal(&batch->content, &entry->segment.content);
+        rv = examine(batch, &entry->segment.content);
+        if (is_evictable(batch->kept)) {
+            cache_unpark(cache, entry);
+            batch->has_unparked = true;
+        } else {
+            cache_park(cache, entry, list);
+            staying += is_other;
+        }
+    }
+    return rv;
+}
+
 static int rotate_parked(struct batch *batch)
 {
     struct cache *cache = &batch->peer->usage.cache;
     struct cache_entry *entry;
-    int rv = 0;
+    int rv;
     for (size_t i = 0; i < BUSY_PER_BATCH && (entry = cache_table_oldest(&cache->table, CACHE_BUSY)) != NULL;
          i++)
         cache_unpark(cache, entry);
-    for (size_t i = 0; rv == 0 && i < KEPT_PER_BATCH && i < cache->table.lists[CACHE_KEPT].n; i++) {
-        entry = cache_table_oldest(&cache->table, CACHE_KEPT);
-        rv = examine(batch, &entry->segment.content);
-        if (is_evictable(batch->kept))
-            cache_unpark(cache, entry);
-        else
-            cache_park(cache, entry, CACHE_KEPT);
-    }
-    return rv;
+    rv = rotate_kept(batch, CACHE_KEPT);
+    return rv != 0 ? rv : rotate_kept(batch, CACHE_PINNED);
 }
 
 static enum cache_reach smaller(enum cache_reach a, enum cache_reach b)
@@ -163,17 +210,24 @@ static enum cache_reach smaller(enum cache_reach a, enum cache_reach b)
     return a < b ? a : b;
 }
 
-/* Untracked data is colder than reused data, so the scan has to find it first. */
 static enum cache_reach reach_of(const struct gossip_peer *peer, uint64_t needed, bool is_prefetch)
 {
     struct replica_contents_totals totals;
     uint64_t free_bytes;
     replica_contents_totals(peer->contents, &totals);
     free_bytes = peer->evict.limit > totals.bytes ? peer->evict.limit - totals.bytes : 0;
-    return smaller(is_prefetch
-                       ? cache_prefetch_reach(&peer->usage.cache, totals.reserved + free_bytes + needed)
-                       : CACHE_REACH_ALL,
-                   peer->usage.is_scanning ? CACHE_REACH_ONCE : CACHE_REACH_ALL);
+    return is_prefetch ? cache_prefetch_reach(&peer->usage.cache, totals.reserved + free_bytes + needed)
+                       : CACHE_REACH_ALL;
+}
+
+/* Data that the scan or the rotation has yet to find is colder than reused data. So while they are finding any, a batch
+ * takes reused data only if it would otherwise free nothing. */
+static enum cache_reach reach_now(const struct batch *batch, uint64_t needed)
+{
+    const uint64_t done = batch->freed + batch->unsynced;
+    if (batch->peer->usage.is_scanning || batch->has_unparked)
+        return done > 0 ? CACHE_REACH_ONCE : CACHE_REACH_REUSED;
+    return done < needed ? CACHE_REACH_ALL : CACHE_REACH_REUSED;
 }
 
 /* Returns with *ret_is_exhausted set if the policy has no victim left that the caller may take. */
@@ -183,10 +237,8 @@ static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach
     const uint64_t share = usage->cache.size / SPARE_SHARE, spare = share < SPARE_MAX ? share : SPARE_MAX;
     int rv = 0;
     *ret_is_exhausted = false;
-    while (rv == 0 && batch->freed + batch->unsynced < needed + spare && batch->cost < COST_MAX) {
-        const enum cache_reach wanted =
-            batch->freed + batch->unsynced < needed ? most : smaller(most, CACHE_REACH_REUSED);
-        struct cache_entry *victim = cache_victim(&usage->cache, wanted);
+    while (rv == 0 && batch->freed + batch->unsynced < needed + spare && has_time(batch)) {
+        struct cache_entry *victim = cache_victim(&usage->cache, smaller(most, reach_now(batch, needed)));
         if (victim == NULL) {
             *ret_is_exhausted = !usage->is_scanning;
             break;
@@ -196,10 +248,27 @@ static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach
     return rv;
 }
 
+static enum cache_list list_of(enum peer_evict_stage stage)
+{
+    return stage == EVICT_STAGE_KEPT ? CACHE_KEPT : stage == EVICT_STAGE_PINNED ? CACHE_PINNED : CACHE_BUSY;
+}
+
 static void enter_stage(struct gossip_peer *peer, enum peer_evict_stage stage)
 {
     peer->evict.stage = stage;
-    peer->evict.left = peer->usage.cache.table.lists[stage == EVICT_STAGE_KEPT ? CACHE_KEPT : CACHE_BUSY].n;
+    peer->evict.left = peer->usage.cache.table.lists[list_of(stage)].n;
+}
+
+/* Makes sure that the policy will know all evictable data. */
+static int scan_if_stale(struct batch *batch)
+{
+    struct gossip_peer *peer = batch->peer;
+    struct replica_contents_totals totals;
+    replica_contents_totals(peer->contents, &totals);
+    if (!peer->usage.is_scanning && (totals.count <= SEARCH_ALWAYS_MAX || peer_usage_has_untracked(peer) ||
+                                     peer->usage.cache.now_ms >= peer->usage.scanned_ms + RESCAN_MS))
+        peer_usage_rescan(peer);
+    return peer_usage_scan(peer, batch->update);
 }
 
 static int begin_search(struct batch *batch)
@@ -207,7 +276,7 @@ static int begin_search(struct batch *batch)
     struct gossip_peer *peer = batch->peer;
     struct replica_contents_totals totals;
     replica_contents_totals(peer->contents, &totals);
-    if (totals.count > SEARCH_ALWAYS_MAX && peer->evict.searched_ms != 0 &&
+    if (totals.count > SEARCH_ALWAYS_MAX && peer->evict.searched_ms != 0 && !peer_usage_has_untracked(peer) &&
         peer->usage.cache.now_ms < peer->evict.searched_ms + REST_MS) {
         enter_stage(peer, EVICT_STAGE_BUSY);
         return 0;
@@ -215,8 +284,7 @@ static int begin_search(struct batch *batch)
     peer->evict.has_garbage = false;
     batch->content = (struct replica_content_id){0};
     enter_stage(peer, EVICT_STAGE_KEPT);
-    peer_usage_rescan(peer);
-    return peer_usage_scan(peer, batch->update);
+    return scan_if_stale(batch);
 }
 
 /* Continues the search. It has failed if its stage is NONE afterwards, and nothing was freed. */
@@ -226,16 +294,17 @@ static int search(struct batch *batch, uint64_t needed, bool may_force)
     struct peer_evict *evict = &peer->evict;
     int rv = evict->stage == EVICT_STAGE_NONE ? begin_search(batch) : 0;
     while (rv == 0 && evict->stage != EVICT_STAGE_NONE && batch->freed + batch->unsynced < needed &&
-           batch->cost < COST_MAX && !peer->usage.is_scanning) {
+           has_time(batch) && !peer->usage.is_scanning) {
         struct cache_entry *entry = cache_victim(&peer->usage.cache, CACHE_REACH_ALL);
         if (entry == NULL && evict->left > 0) {
             evict->left--;
-            entry = cache_table_oldest(&peer->usage.cache.table,
-                                       evict->stage == EVICT_STAGE_KEPT ? CACHE_KEPT : CACHE_BUSY);
+            entry = cache_table_oldest(&peer->usage.cache.table, list_of(evict->stage));
         }
         if (entry != NULL)
             rv = evict_entry(batch, entry, evict->stage == EVICT_STAGE_FORCED && entry->list == CACHE_BUSY);
-        else if (evict->stage == EVICT_STAGE_KEPT) {
+        else if (evict->stage == EVICT_STAGE_KEPT)
+            enter_stage(peer, EVICT_STAGE_PINNED);
+        else if (evict->stage == EVICT_STAGE_PINNED) {
             evict->searched_ms = peer->usage.cache.now_ms;
             enter_stage(peer, EVICT_STAGE_BUSY);
         } else if (evict->stage == EVICT_STAGE_BUSY && may_force && batch->freed + batch->unsynced == 0)
@@ -257,7 +326,9 @@ static int evict_batch(struct gossip_peer *peer, uint64_t needed, enum urgency u
     int rv;
     if (!peer_kept_is_known_of_seats(peer))
         return REPLICA_E_BUSY;
+    peer->evict.unfinished = urgency == FOR_CALLER ? 0 : peer->evict.unfinished;
     rv = peer_usage_scan(peer, update);
+    cache_resize(&peer->usage.cache, evictable_space(peer));
     if (rv == 0)
         rv = rotate_parked(&batch);
     if (rv == 0)
@@ -269,6 +340,11 @@ static int evict_batch(struct gossip_peer *peer, uint64_t needed, enum urgency u
     update->reads += batch.cost;
     /* The disk gets the freed space back with the next sync. */
     update->sync = update->sync || batch.freed + batch.unsynced > 0;
+    if (rv == 0 && batch.freed + batch.unsynced == 0 && !is_exhausted && urgency == FOR_CALLER) {
+        peer->evict.unfinished = needed;
+        peer->evict.progress++;
+        update->again = true;
+    }
     if (batch.freed > 0)
         peer->evict.stage = EVICT_STAGE_NONE;
     if (rv != 0 || batch.freed > 0)
@@ -298,11 +374,84 @@ int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, s
     return peer->evict.has_garbage ? REPLICA_E_BUSY : rv;
 }
 
+/* Adds up the data that no pin or seat keeps, until that is enough. The sum is kept while fetches go on asking. Errors:
+ * BUSY (the survey is unfinished), NOSPACE, IO, NOMEM. */
+static int survey_evictable(struct batch *batch, uint64_t needed)
+{
+    struct gossip_peer *peer = batch->peer;
+    struct peer_survey *survey = &peer->evict.survey;
+    const struct cache *cache = &peer->usage.cache;
+    int rv = 0;
+    if (survey->next == 0 || cache->now_ms >= survey->used_ms + REST_MS) {
+        *survey = (struct peer_survey){.next = 1};
+        rv = scan_if_stale(batch);
+    } else if (survey->bytes < needed)
+        rv = peer_usage_scan(peer, batch->update);
+    survey->used_ms = cache->now_ms;
+    for (; rv == 0 && survey->bytes < needed && survey->next <= cache->table.end && has_time(batch);
+         survey->next++) {
+        const struct cache_entry *entry = &cache->table.entries[survey->next];
+        if (entry->list == CACHE_LISTS_N)
+            continue;
+        rv = examine(batch, &entry->segment.content);
+        if (batch->kept != PEER_KEPT_BY_PIN && batch->kept != PEER_KEPT_BY_SEAT)
+            survey->bytes += replica_contents_stored(
+                peer->contents, &entry->segment.content,
+                (struct replica_range){entry->segment.first, cache_segment_chunks(cache)});
+    }
+    batch->update->reads += batch->cost;
+    if (rv != 0 || survey->bytes >= needed)
+        return rv;
+    if (survey->next <= cache->table.end || peer->usage.is_scanning) {
+        peer->evict.progress++;
+        return REPLICA_E_BUSY;
+    }
+    survey->next = 0;
+    return REPLICA_E_NOSPACE;
+}
+
+/* Whether a fetch could empty the cache and still not fit. Beyond the policy's limit of entries that cannot be known. */
+static bool needs_survey(const struct gossip_peer *peer, uint64_t bytes)
+{
+    return (peer->pins.n > 0 || peer->usage.seats_n > 0) && peer->evict.limit > 0 && peer->failed == 0 &&
+           bytes > peer->evict.limit / SURVEY_SHARE &&
+           peer->usage.cache.table.end < peer->usage.cache.entries_max && peer_kept_is_known_of_seats(peer);
+}
+
+int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                         struct gossip_update *update)
+{
+    struct batch batch = {.peer = peer, .update = update};
+    struct replica_contents_totals totals;
+    int rv = 0;
+    replica_contents_totals(peer->contents, &totals);
+    if (bytes > totals.reserved && needs_survey(peer, bytes))
+        rv = survey_evictable(&batch, bytes - totals.reserved);
+    if (rv == REPLICA_E_NOSPACE)
+        peer_collect_soon(peer, update);
+    return rv != 0 ? rv : peer_evict_for(peer, bytes, is_prefetch, update);
+}
+
+static int continue_unfinished(struct gossip_peer *peer, struct gossip_update *update)
+{
+    const uint64_t needed = peer->evict.unfinished;
+    int rv;
+    if (update->reads >= GOSSIP_STEP_READS_MAX) {
+        update->again = true;
+        return 0;
+    }
+    peer->evict.unfinished = 0;
+    rv = evict_batch(peer, needed, FOR_CALLER, update);
+    return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
+}
+
 int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
 {
     struct peer_evict *evict = &peer->evict;
     struct replica_contents_totals totals;
     int rv = 0;
+    if (evict->unfinished > 0)
+        return continue_unfinished(peer, update);
     replica_contents_totals(peer->contents, &totals);
     if (evict->limit == 0 || totals.bytes <= evict->limit)
         return 0;

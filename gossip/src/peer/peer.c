@@ -22,7 +22,7 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
-    return peer_evict_for(context, bytes, is_prefetch, update);
+    return peer_evict_for_fetch(context, bytes, is_prefetch, update);
 }
 
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)

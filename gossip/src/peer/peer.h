@@ -40,7 +40,19 @@ struct peer_collect {
 };
 
 /* The stages of a search for last resorts: evict.c. */
-enum peer_evict_stage { EVICT_STAGE_NONE, EVICT_STAGE_KEPT, EVICT_STAGE_BUSY, EVICT_STAGE_FORCED };
+enum peer_evict_stage {
+    EVICT_STAGE_NONE,
+    EVICT_STAGE_KEPT,
+    EVICT_STAGE_PINNED,
+    EVICT_STAGE_BUSY,
+    EVICT_STAGE_FORCED
+};
+
+/* How much could be evicted at most. */
+struct peer_survey {
+    uint32_t next; /* the index of an entry of the policy; 0: no survey has begun */
+    uint64_t bytes, used_ms;
+};
 
 /* Eviction of cached data. */
 struct peer_evict {
@@ -50,7 +62,10 @@ struct peer_evict {
     enum peer_evict_stage stage;
     uint32_t left;        /* entries that this stage has yet to try */
     bool has_garbage;     /* The last search met a content that nothing references. */
-    uint64_t searched_ms; /* when the stage KEPT last ended; 0: it is due */
+    uint64_t searched_ms; /* when the stage PINNED last ended; 0: it is due */
+    uint64_t unfinished;  /* bytes that a caller needs, and that timer steps go on looking for */
+    uint64_t progress;
+    struct peer_survey survey;
 };
 
 /* The eviction policy, and what keeps it up to date. */
@@ -60,7 +75,7 @@ struct peer_usage {
     bool are_seats_stale;
     bool is_scanning;
     struct peer_pass scan;
-    uint64_t scan_ms;
+    uint64_t scan_ms, scanned_ms;        /* of its next step in the background, and of its last end */
     uint64_t untracked_bytes, overflows; /* as they were after the last scan */
     uint64_t save_ms, saved_promotions;
 };
@@ -181,6 +196,9 @@ int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_
 /* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed, for example
  * after garbage was collected), NOSPACE, IO, NOMEM. */
 int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+/* The same as make_space of gossip_swarm_directory. It evicts nothing if pins and seats leave too little for a large fetch. */
+int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                         struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
 /* A pin has ended, so data that was kept may be evictable now. */
@@ -193,9 +211,8 @@ int peer_usage_init(struct gossip_peer *peer, uint64_t limit, uint64_t seed);
 /* Chunks have arrived from a peer. */
 void peer_usage_arrive(struct gossip_peer *peer, const struct replica_content_id *content,
                        struct replica_range range);
-/* So many bytes were sent to a peer, starting at that chunk. */
-void peer_usage_upload(struct gossip_peer *peer, const struct replica_content_id *content, uint32_t chunk,
-                       uint64_t bytes);
+/* event: of kind UPLOADED. */
+void peer_usage_upload(struct gossip_peer *peer, const struct gossip_peer_event *event);
 /* This node has written the content. */
 void peer_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
                       const struct replica_content_id *content);
@@ -205,6 +222,8 @@ void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
 /* Chunks of the range were evicted or removed. */
 void peer_usage_forget(struct gossip_peer *peer, const struct replica_content_id *content,
                        struct replica_range range);
+/* Whether untracked data has grown since the last scan. */
+bool peer_usage_has_untracked(const struct gossip_peer *peer);
 /* Starts the scan for untracked data from the beginning. */
 void peer_usage_rescan(struct gossip_peer *peer);
 /* Continues the scan by a few contents, if it is running or due. Errors: IO, NOMEM. */

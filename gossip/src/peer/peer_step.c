@@ -350,8 +350,7 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_PIECE:
         return piece(peer, event, update);
     case GOSSIP_PEER_EVENT_UPLOADED:
-        if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
-            peer_usage_upload(peer, &event->content, event->piece.index, event->bytes);
+        peer_usage_upload(peer, event);
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UPLOADED, event, NULL, update);
     case GOSSIP_PEER_EVENT_RESOLVED:
         return to_member(peer, GOSSIP_MEMBER_EVENT_JOIN, event, update);

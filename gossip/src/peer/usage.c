@@ -15,7 +15,7 @@
 
 #include <assert.h>
 
-#define SCAN_PER_STEP   100 /* contents; each costs a few reads */
+#define SCAN_PER_STEP   250 /* contents; each costs a few reads */
 #define SCAN_STEP_MS    20
 #define UNTRACKED_SHARE 32 /* Another scan is due when untracked data has grown by this share of the cache. */
 /* A changed filter is saved after this time, and later in proportion to its size. */
@@ -193,12 +193,18 @@ void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_
     visit_stored(peer, read, use_segment);
 }
 
-void peer_usage_upload(struct gossip_peer *peer, const struct replica_content_id *content, uint32_t chunk,
-                       uint64_t bytes)
+/* Uploads to storage nodes replicate a commit. If they were uses, every checkpoint would displace reused data. */
+void peer_usage_upload(struct gossip_peer *peer, const struct gossip_peer_event *event)
 {
-    const struct gossip_cache_read read = {*content, (uint64_t)chunk * REPLICA_CHUNK_SIZE, bytes, false};
-    if (bytes > 0 && read.offset + bytes <= content->length)
-        gossip_cache_note_read(peer, &read, peer->usage.cache.now_ms);
+    const struct gossip_cache_read read = {event->content, (uint64_t)event->piece.index * REPLICA_CHUNK_SIZE,
+                                           event->bytes, false};
+    struct gossip_member_record receiver;
+    if (event->code != 0 || event->piece.kind != REPLICA_PIECE_CHUNK || read.n == 0 ||
+        read.offset + read.n > read.content.length || !is_caching(peer))
+        return;
+    if (!gossip_member_find(peer->member, &event->source, &receiver) ||
+        (receiver.roles & GOSSIP_MEMBER_VOTE) == 0)
+        gossip_cache_note_read(peer, &read, event->time.now_ms);
 }
 
 static void write_segment(struct gossip_peer *peer, const struct cache_segment *segment,
@@ -226,7 +232,7 @@ void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
     if (!is_caching(peer) || has_seat(peer, volume))
         return;
     /* A sparse content may be far larger than the cache. */
-    for (uint32_t at = range.first; at < end_of(content, range) && bytes < cache->size;) {
+    for (uint32_t at = range.first; at < end_of(content, range) && bytes < peer->evict.limit;) {
         const struct cache_segment segment = segment_at(peer, content, at);
         cache_warm(cache, &segment);
         bytes += segment.bytes;
@@ -265,6 +271,11 @@ static uint64_t untracked_bytes(const struct gossip_peer *peer)
     return totals.bytes > known ? totals.bytes - known : 0;
 }
 
+bool peer_usage_has_untracked(const struct gossip_peer *peer)
+{
+    return untracked_bytes(peer) > peer->usage.untracked_bytes;
+}
+
 void peer_usage_rescan(struct gossip_peer *peer)
 {
     peer->usage.is_scanning = true;
@@ -284,6 +295,7 @@ static void end_scan(struct gossip_peer *peer)
     usage->is_scanning = usage->scan.begun = false;
     usage->untracked_bytes = untracked_bytes(peer);
     usage->overflows = usage->cache.overflows;
+    usage->scanned_ms = usage->cache.now_ms;
     cache_filter_close(&usage->cache);
 }
 
@@ -298,10 +310,11 @@ int peer_usage_scan(struct gossip_peer *peer, struct gossip_update *update)
     }
     if (untracked < usage->untracked_bytes)
         usage->untracked_bytes = untracked;
-    if (untracked > usage->untracked_bytes + usage->cache.size / UNTRACKED_SHARE ||
+    if (untracked > usage->untracked_bytes + peer->evict.limit / UNTRACKED_SHARE ||
         usage->overflows != usage->cache.overflows)
         usage->is_scanning = true;
-    for (size_t i = 0; i < SCAN_PER_STEP && usage->is_scanning; i++) {
+    for (size_t i = 0; i < SCAN_PER_STEP && usage->is_scanning && update->reads < GOSSIP_STEP_READS_MAX;
+         i++) {
         struct gossip_cache_read all = {0};
         const int rv = peer_kept_next(peer, &usage->scan, &all.content);
         if (rv == REPLICA_E_NOTFOUND) {

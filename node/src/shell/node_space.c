@@ -12,6 +12,7 @@
 #include "process/descriptors.h"
 #include "shell/node_internal.h"
 
+#include "gossip/cache.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 
@@ -389,13 +390,16 @@ bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int c
 {
     const uint64_t now_ms = node_now_ms();
     struct gossip_swarm_status swarm;
+    uint64_t done;
     bool gets_on; /* whoever has the space */
     assert(node_loop_is_here(node->loop));
     gossip_swarm_status(gossip_peer_swarm(node->peer), &swarm);
-    gets_on = wait->progress_ms == 0 || swarm.received_bytes != wait->received;
+    /* Both counters only rise, so their sum changes with either. */
+    done = swarm.received_bytes + gossip_cache_status(node->peer).progress;
+    gets_on = wait->progress_ms == 0 || done != wait->received;
     if (gets_on)
         wait->progress_ms = now_ms;
-    wait->received = swarm.received_bytes;
+    wait->received = done;
     if (code == REPLICA_E_NOSPACE && node_space_is_returning(node)) {
         hasten_returns(node);
         code = REPLICA_E_BUSY;

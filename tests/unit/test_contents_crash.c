@@ -115,11 +115,10 @@ static struct replica_range draw_range(struct model *model, const struct item *i
     return (struct replica_range){first, 1 + (uint32_t)draw(model, 2)};
 }
 
-static void evict(struct model *model, struct item *item)
+static void evict_range(struct model *model, struct item *item, struct replica_range range)
 {
     struct replica_contents_totals before, after;
     struct replica_evicted evicted;
-    struct replica_range range = draw_range(model, item);
     replica_contents_totals(model->contents, &before);
     int rv = replica_contents_evict(model->contents, &item->sample->id, range, draw(model, 2), &evicted);
     if (!succeeded(model, rv == REPLICA_E_ABSENT ? REPLICA_E_BUSY : rv, REPLICA_E_BUSY))
@@ -133,6 +132,11 @@ static void evict(struct model *model, struct item *item)
         if (is_in_range(evicted.range, chunk) && !is_held)
             item->chunks[slot] = PROMISED_NOTHING;
     }
+}
+
+static void evict(struct model *model, struct item *item)
+{
+    evict_range(model, item, draw_range(model, item));
 }
 
 static void remove_item(struct model *model, struct item *item)
@@ -580,7 +584,7 @@ static void random_operations_keep_the_promises(void **state)
         run_seed(seed, first == last);
 }
 
-/* Scenarios that few seeds meet */
+/* Scenarios: one for each safeguard, and for each bug that few seeds meet */
 
 static struct item *begin_scenario(struct model *model, uint64_t seed, const char *chunks)
 {
@@ -596,6 +600,24 @@ static struct item *begin_scenario(struct model *model, uint64_t seed, const cha
     return &model->items[0];
 }
 
+static void store_durably(struct model *model, struct item *item)
+{
+    fetch_all(model, item);
+    sync_contents(model, item);
+    compare(model);
+    sync_log(model, NULL);
+}
+
+/* Stores "abc", and returns "abcd", which shares two chunks with it. */
+static struct item *begin_with_versions(struct model *model)
+{
+    struct item *base = begin_scenario(model, 0, "abc"), *version = &model->items[model->item_count++];
+    *version = (struct item){.sample = base->sample + 1, .handed_out = -1};
+    store_durably(model, base);
+    store_durably(model, version);
+    return version;
+}
+
 /* Kills the process, and loses the log's unsynced records but nothing else. */
 static void lose_log(struct model *model)
 {
@@ -605,14 +627,94 @@ static void lose_log(struct model *model)
     (void)open_store(model);
 }
 
+static void space_is_freed_only_after_the_log_is_synced(void **state)
+{
+    struct model model;
+    (void)state;
+    struct item *item = begin_scenario(&model, 0, "abc");
+    store_durably(&model, item);
+    evict_range(&model, item, (struct replica_range){1, 1});
+    reclaim(&model, NULL);
+    assert_true(disk_stats(&model)->allocated_bytes < 2 * CHUNK);
+    lose_log(&model);
+    tear_down(&model);
+}
+
+static void recovery_after_a_failed_sync_reads_the_disk(void **state)
+{
+    struct model model;
+    (void)state;
+    struct item *item = begin_scenario(&model, 0, "abc");
+    fetch_all(&model, item);
+    sync_log(&model, NULL);
+    replica_disk_memory_fail(model.disk, 1 /* the open succeeds */, 1, REPLICA_E_IO);
+    assert_int_equal(replica_contents_sync(model.contents), REPLICA_E_IO);
+    lose_log(&model);
+    store_durably(&model, item);
+    replica_disk_memory_crash(model.disk, REPLICA_DISK_MEMORY_LOSE_ALL, 0);
+    lose_log(&model);
+    tear_down(&model);
+}
+
+static void shared_chunks_outlive_their_first_content(void **state)
+{
+    struct model model;
+    (void)state;
+    (void)begin_with_versions(&model);
+    assert_true(disk_stats(&model)->allocated_bytes < 4 * CHUNK);
+    remove_item(&model, &model.items[0]);
+    tear_down(&model);
+}
+
+static void a_held_chunk_is_not_evicted(void **state)
+{
+    struct model model;
+    (void)state;
+    struct item *item = begin_scenario(&model, 0, "abc");
+    store_durably(&model, item);
+    item->held = (struct replica_range){1, 1};
+    assert_int_equal(replica_contents_hold(model.contents, &item->sample->id, item->held, &item->hold), 0);
+    evict_range(&model, item, REPLICA_RANGE_ALL);
+    assert_false(has_chunk(&model, item, 0));
+    assert_true(has_chunk(&model, item, 1));
+    tear_down(&model);
+}
+
+static void a_handed_out_file_survives_eviction_and_a_kill(void **state)
+{
+    struct model model;
+    (void)state;
+    struct item *item = begin_scenario(&model, 0, "abc");
+    store_durably(&model, item);
+    hand_out(&model, item);
+    assert_true(item->handed_out >= 0);
+    kill_process(&model);
+    (void)open_store(&model);
+    evict_range(&model, item, (struct replica_range){1, 1});
+    assert_false(has_chunk(&model, item, 1));
+    reclaim(&model, NULL);
+    close_handed_out(&model, item);
+    tear_down(&model);
+}
+
+static void a_chunk_is_fetched_again_before_its_punch(void **state)
+{
+    struct model model;
+    (void)state;
+    struct item *item = begin_scenario(&model, 0, "abc");
+    store_durably(&model, item);
+    evict_range(&model, item, (struct replica_range){1, 1});
+    assert_true(replica_contents_status(model.contents).releasing > 0);
+    fetch_all(&model, item);
+    tear_down(&model);
+}
+
 static void one_failed_read_is_not_damage(void **state)
 {
     struct model model;
     (void)state;
     struct item *item = begin_scenario(&model, 0, "c");
-    fetch_all(&model, item);
-    sync_contents(&model, item);
-    compare(&model);
+    store_durably(&model, item);
     read_span_unverified(&model, item, whole_chunk(item, 0));
     replica_disk_memory_fail(model.disk, 1 /* the open succeeds */, 1, REPLICA_E_IO);
     read_span_unverified(&model, item, whole_chunk(item, 0));
@@ -642,12 +744,7 @@ static void a_content_is_handed_out_again_after_a_loss_of_power(void **state)
 {
     struct model model;
     (void)state;
-    struct item *base = begin_scenario(&model, 0, "abc"), *version = &model.items[model.item_count++];
-    *version = (struct item){.sample = base->sample + 1 /* "abcd" */, .handed_out = -1};
-    fetch_all(&model, base);
-    fetch_all(&model, version);
-    sync_contents(&model, version);
-    sync_log(&model, NULL);
+    struct item *version = begin_with_versions(&model);
     hand_out(&model, version);
     close_handed_out(&model, version);
     lose_log(&model);
@@ -659,6 +756,12 @@ static void a_content_is_handed_out_again_after_a_loss_of_power(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(space_is_freed_only_after_the_log_is_synced),
+        cmocka_unit_test(recovery_after_a_failed_sync_reads_the_disk),
+        cmocka_unit_test(shared_chunks_outlive_their_first_content),
+        cmocka_unit_test(a_held_chunk_is_not_evicted),
+        cmocka_unit_test(a_handed_out_file_survives_eviction_and_a_kill),
+        cmocka_unit_test(a_chunk_is_fetched_again_before_its_punch),
         cmocka_unit_test(one_failed_read_is_not_damage),
         cmocka_unit_test(a_gathering_of_holes_may_fail_at_any_operation),
         cmocka_unit_test(a_content_is_handed_out_again_after_a_loss_of_power),

@@ -14,6 +14,7 @@
 
 #include "gossip/cache.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
@@ -109,7 +110,7 @@ static int examine(struct batch *batch, const struct replica_content_id *content
     batch->content = *content;
     /* A fetch evicts in the middle of a step, which may just have counted on the content for a commit. */
     batch->kept = PEER_KEPT_IN_USE;
-    if (peer_kept_is_pending(batch->update, content))
+    if (peer_kept_is_pending(batch->update, content) && !REPLICA_MUTANT(EVICT_WHAT_A_STEP_NEEDS))
         return 0;
     rv = peer_kept_why(batch->peer, content, &batch->kept);
     if (rv == 0 && batch->kept == PEER_KEPT_IN_USE)

@@ -121,6 +121,7 @@
     X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
     X(FREE_SHARED_CHUNKS, "a chunk stays while another content uses it")                                     \
     X(EVICT_HELD_CHUNKS, "a chunk that a reader holds is not evicted")                                       \
+    X(EVICT_WHAT_A_STEP_NEEDS, "a content that the running step has referenced is not evicted")              \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \

@@ -37,7 +37,7 @@ struct world;
     X(CHUNKS_SHARED, "two contents of a store shared chunks")                                                \
     X(PARTIAL_READ, "a range was read from a partly present content")                                        \
     X(PARTIAL_RECOVERED, "a node started with a partly present content")                                     \
-    X(EVICTED, "a cache with a size limit freed data")                                                       \
+    X(EVICTED, "a cache evicted data")                                                                       \
     X(PUNCHED, "a range was punched out of a data file")                                                     \
     X(STORE_FULL, "a store had no space for a written file")                                                 \
     X(WRITE_TORN, "a loss of power tore a write to a data file")                                             \

@@ -115,7 +115,8 @@ void world_disk_fail_at_operation(struct world *world, size_t node, uint64_t k, 
 void world_disk_crash_at_operation(struct world *world, size_t node, uint64_t k);
 /* Whether one of these two has hit the running process. */
 bool world_disk_has_failed_operation(const struct world *world, size_t node);
-/* Limits the node's contents from now on, also in later lives; 0: no limit. */
+/* Limits the node's contents from now on, also in later lives; 0: no limit. A process that has started without a limit
+ * evicts nothing. */
 void world_disk_set_cache_size(struct world *world, size_t node, uint64_t bytes);
 
 enum world_damage {
@@ -257,6 +258,9 @@ int world_view_read(struct world *world, size_t node, const struct replica_id *v
 struct world_call *world_range_read_start(struct world *world, size_t node, const struct replica_id *volume,
                                           const struct replica_content_id *content,
                                           struct replica_range range);
+
+/* Fails the world if such a read is still unanswered after so many ms. */
+void world_range_await_reads(struct world *world, uint64_t ms);
 
 /* Any request whose effects the oracles need not know of; its token is drawn here. */
 struct world_call *world_call_request(struct world *world, size_t node,

@@ -71,6 +71,16 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_FOUND_WITHOUT_PROMISES] = "test_control_begin/init_beside_founders",
     [REPLICA_MUTANT_BELIEVE_BYTES] = "test_swarm_sources/liar_is_excluded",
     [REPLICA_MUTANT_MINT_ANY_STAMP] = "test_world_writer/stamps_do_not_run_away",
+    [REPLICA_MUTANT_FREE_BEFORE_LOG_SYNCED] =
+        "test_contents_crash/space_is_freed_only_after_the_log_is_synced",
+    [REPLICA_MUTANT_TRUST_PAGE_CACHE] = "test_contents_crash/recovery_after_a_failed_sync_reads_the_disk",
+    [REPLICA_MUTANT_FREE_SHARED_CHUNKS] = "test_contents_crash/shared_chunks_outlive_their_first_content",
+    [REPLICA_MUTANT_EVICT_HELD_CHUNKS] = "test_contents_crash/a_held_chunk_is_not_evicted",
+    [REPLICA_MUTANT_PUNCH_EXPOSED_FILES] =
+        "test_contents_crash/a_handed_out_file_survives_eviction_and_a_kill",
+    [REPLICA_MUTANT_WRITE_BEFORE_PUNCH] = "test_contents_crash/a_chunk_is_fetched_again_before_its_punch",
+    [REPLICA_MUTANT_EVICT_WHAT_A_STEP_NEEDS] =
+        "test_world_store/a_voter_keeps_cached_data_that_a_commit_references",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights/a_voters_word_needs_a_voters_credential",
 };

@@ -39,6 +39,7 @@
 #define MORE_MS_MAX      300 /* for a sync or a message: below what time-outs take for dead, and above */
 #define STORE_PERCENT    30  /* of the plans have faults of the store of contents */
 #define VERSIONS_PERCENT 8   /* have a growing file of several chunks, which is slow to hash */
+#define SCANS            3   /* through a small cache */
 #define VERSIONS_MAX     3
 #define RANGES_MAX       8   /* reads of each version */
 #define OPERATIONS_AHEAD 12  /* about as many file operations as one content needs */
@@ -431,12 +432,29 @@ static void add_cache_limit(struct drawing *drawing, int64_t at_ms, int64_t for_
     plan_add(drawing->plan, &step);
 }
 
+/* The last node, which is a cache if any is, reloads and reads every path. */
+static void add_scan(struct drawing *drawing, int64_t at_ms)
+{
+    struct plan_step step = {.at_ms = at_ms, .kind = STEP_RELOAD};
+    step.values[FIELD_NODE] = drawing->plan->settings[SETTING_NODES] - 1;
+    step.values[FIELD_CHUNKS] = 1;
+    plan_add(drawing->plan, &step);
+    step.kind = STEP_RANGE;
+    for (int64_t path = 0; path < PLAN_PATHS_N; path++) {
+        step.at_ms += draw(drawing, 0, GAP_MS);
+        step.values[FIELD_PATH] = path;
+        plan_add(drawing->plan, &step);
+    }
+}
+
 /* Faults that hit the small files of the usual work. */
 static void draw_store_faults(struct drawing *drawing, uint64_t ops)
 {
     if (chance(drawing, 50)) {
-        int64_t at_ms = draw_moment(drawing), bytes = draw(drawing, 1, 4 * LARGE_BYTES);
-        add_cache_limit(drawing, at_ms, draw(drawing, 1, drawing->at_ms + 1), bytes);
+        int64_t at_ms = draw(drawing, 0, drawing->at_ms / 2), bytes = draw(drawing, 1, 3 * LARGE_BYTES);
+        add_cache_limit(drawing, at_ms, draw(drawing, drawing->at_ms / 2, drawing->at_ms) + 1, bytes);
+        for (int i = 0; i < SCANS; i++)
+            add_scan(drawing, draw(drawing, at_ms, drawing->at_ms));
     }
     for (int64_t n = draw(drawing, 0, (int64_t)ops / 4); n > 0; n--) {
         int64_t at_ms = draw_moment(drawing);
@@ -448,12 +466,12 @@ static void draw_store_faults(struct drawing *drawing, uint64_t ops)
 static void add_range_reads(struct drawing *drawing, struct plan_step put, int64_t reader)
 {
     struct plan_step step = put;
-    step.kind = STEP_RELOAD;
-    step.at_ms += SPREAD_MS;
     step.values[FIELD_NODE] = reader;
-    plan_add(drawing->plan, &step);
     for (int64_t n = draw(drawing, 1, RANGES_MAX); n > 0; n--) {
+        step.kind = STEP_RELOAD;
         step.at_ms += draw(drawing, 1, SPREAD_MS);
+        plan_add(drawing->plan, &step);
+        step.at_ms += SOON_MS;
         step.kind = chance(drawing, 85) ? STEP_RANGE : STEP_READ;
         step.values[FIELD_CHUNK] = draw(drawing, 0, PLAN_BYTES_MAX / REPLICA_CHUNK_SIZE);
         step.values[FIELD_CHUNKS] = chance(drawing, 80) ? 1 : 2;
@@ -474,7 +492,7 @@ static void draw_versions(struct drawing *drawing)
     if (chance(drawing, 70))
         add_cache_limit(drawing, put.at_ms, (VERSIONS_MAX + 1) * PAUSE_MS, draw(drawing, chunk, 4 * chunk));
     for (int64_t n = draw(drawing, 2, VERSIONS_MAX); n > 0; n--) {
-        put.values[FIELD_NODE] = draw(drawing, 0, last);
+        put.values[FIELD_NODE] = draw(drawing, 0, last > 0 ? last - 1 : 0); /* not the reader */
         struct plan_step commit = put;
         commit.kind = STEP_COMMIT;
         commit.at_ms += AFTER_MS;

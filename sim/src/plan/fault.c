@@ -152,6 +152,12 @@ static void set_disk(struct run *run, size_t node)
     world_disk_set(run->world, node, more_ms == 0 ? NULL : &disk);
 }
 
+static void set_cache_size(struct run *run, size_t node)
+{
+    uint64_t bytes = (uint64_t)sum(run, STEP_CACHE, node, FIELD_SIZE);
+    world_disk_set_cache_size(run->world, node, bytes > 0 ? bytes : RUN_CACHE_BYTES);
+}
+
 /* False: the atlas leaves it out, or there is nothing to be damaged. */
 static bool begin_at(struct run *run, const struct plan_step *step, size_t node)
 {
@@ -237,7 +243,7 @@ static void set_lasting(struct run *run, enum plan_kind kind, size_t node)
         world_disk_fill(run->world, node, sum(run, kind, node, FIELD_FOR) > 0);
         break;
     case STEP_CACHE:
-        world_disk_set_cache_size(run->world, node, (uint64_t)sum(run, kind, node, FIELD_SIZE));
+        set_cache_size(run, node);
         break;
     case STEP_SLOW:
         set_disk(run, node);

@@ -5,6 +5,9 @@
 
 #include "plan/run.h"
 
+/* The cache size outside of a `cache` fault. It is never reached. */
+#define RUN_CACHE_BYTES ((uint64_t)1 << 30)
+
 /* Many files, some in each step of the node. */
 struct bulk {
     unsigned done, fill;

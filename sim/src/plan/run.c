@@ -187,6 +187,8 @@ static struct world *make_world(struct run *run)
 
 static bool begin_run(struct run *run)
 {
+    for (size_t node = 0; node < run->nodes; node++)
+        world_disk_set_cache_size(run->world, node, RUN_CACHE_BYTES);
     if (!world_cluster_begin(run->world, BEGIN_MS))
         return false;
     for (size_t volume = 0; volume < (size_t)run->plan->settings[SETTING_VOLUMES]; volume++)
@@ -213,6 +215,7 @@ static void run_phases(struct run *run)
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
     if (work_once_more(run) && world_converge(run->world, CONVERGE_MS))
         read_back(run);
+    world_range_await_reads(run->world, CONVERGE_MS);
 }
 
 static void sum_up(const struct world *world, struct plan_result *ret_result)

@@ -166,9 +166,9 @@ struct node {
         int code; /* 0: none is planned */
         bool loses_power;
         uint64_t injected_before;
-    } disk_fault;                   /* It lasts until the process ends. */
-    uint64_t cache_bytes;           /* 0: no limit */
-    uint64_t stored_bytes, punches; /* as last seen, for marks */
+    } disk_fault;                /* It lasts until the process ends. */
+    uint64_t cache_bytes;        /* 0: no limit */
+    uint64_t evictions, punches; /* as last seen, for marks */
     bool is_flush_planned;
     bool failed;   /* a write or sync did: nothing is written any more */
     bool leaving;  /* its process is about to end */

@@ -155,7 +155,8 @@ static void send_all(struct world *world, size_t at)
         world_mix(world, (uint64_t)send->module << 40 | (uint64_t)send->type << 32 | send->size);
         world_mix_bytes(world, update->bytes.data + (send->size > 0 ? send->offset : 0), send->size);
     }
-    if (gossip_outbox_take(&node->outbox, update, node->batch, node->synced))
+    if (gossip_outbox_take(&node->outbox, update, node->batch, node->synced) ||
+        (update->sync && !node->failed))
         node->dirty = true;
 }
 

@@ -3,6 +3,7 @@
 #include "oracle/promises.h"
 #include "world/inside.h"
 
+#include "gossip/cache.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -79,7 +80,7 @@ int storage_open(struct node *node)
     assert(node->disk.contents == NULL);
     int rv = replica_contents_open(node->disk.files, &options, &node->disk.contents);
     node->is_flush_planned = false;
-    node->stored_bytes = 0;
+    node->evictions = 0;
     node->punches = stats_of(node)->punches;
     if (rv == 0)
         inspect(node, true);
@@ -171,24 +172,15 @@ int storage_ingest(struct node *node, const struct draft *draft, struct replica_
     return rv;
 }
 
-static void mark_eviction(struct node *node)
-{
-    struct replica_contents_totals totals;
-    replica_contents_totals(node->disk.contents, &totals);
-    if (totals.bytes - totals.reserved < node->stored_bytes)
-        oracle_mark(node->world, WORLD_MARK_EVICTED);
-    node->stored_bytes = totals.bytes - totals.reserved;
-}
-
 /* Durability */
 
 void storage_after_step(struct world *world, size_t at)
 {
     struct node *node = node_at(world, at);
-    if (node->cache_bytes != 0)
-        mark_eviction(node);
-    else
-        node->stored_bytes = 0;
+    uint64_t evictions = gossip_cache_status(node->peer).evictions;
+    if (evictions > node->evictions)
+        oracle_mark(world, WORLD_MARK_EVICTED);
+    node->evictions = evictions;
     if (node->is_flush_planned)
         return;
     struct replica_contents_status status = replica_contents_status(node->disk.contents);

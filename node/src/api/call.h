@@ -15,7 +15,7 @@
 #include "gossip/peer.h"
 #include "mount/mount.h"
 #include "process/guess.h"
-#include "shell/node_make_space.h"
+#include "shell/node.h"
 
 #include <stdatomic.h>
 #include <sys/types.h>

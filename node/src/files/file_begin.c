@@ -14,7 +14,6 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "shell/node.h"
-#include "shell/node_make_space.h"
 
 #include <assert.h>
 #include <stdlib.h>

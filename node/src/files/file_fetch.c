@@ -19,7 +19,6 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "shell/node.h"
-#include "shell/node_make_space.h"
 
 #include <assert.h>
 #include <stdio.h>

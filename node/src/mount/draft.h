@@ -6,7 +6,7 @@
 #include "mount/inside.h"
 #include "mount/interrupt.h"
 #include "mount/tracker.h"
-#include "shell/node_make_space.h"
+#include "shell/node.h"
 
 struct mount_change {
     struct node_mount *mount;

@@ -4,7 +4,7 @@
 #define NODE_MOUNT_EDIT_H
 
 #include "mount/inside.h"
-#include "shell/node_make_space.h"
+#include "shell/node.h"
 
 struct mount_edit {
     struct node_mount *mount;

@@ -6,8 +6,6 @@
  *
  * The measurement decides, not the peer's answer: an evicted file keeps its blocks while a program has it open, and other
  * programs use the disk too. */
-#include "shell/node_make_space.h"
-
 #include "shell/node_internal.h"
 
 #include "replica/error.h"

@@ -9,7 +9,6 @@
  * If the base is not on this node, the content is only derived (replica/contents_derived.h), unless the node is a voter
  * of the volume and must store it anyway. */
 #include "shell/node_internal.h"
-#include "shell/node_make_space.h"
 
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"

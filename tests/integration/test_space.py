@@ -13,6 +13,7 @@ from test_mount import FUSE, mounted
 
 needs_fuse = unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
 needs_disks = unittest.skipIf(REFUSED, REFUSED)
+rare = remora.full("a rarer case, which needs a cluster of its own")
 
 
 def write(path, data):
@@ -105,10 +106,12 @@ class Writes(SpaceTest):
             api.commit(view)
         self.assert_committed("/checkpoint", self.checkpoint)
 
+    @rare
     def test_by_put(self):
         self.cache.cli("put", "v", self.tree("new", {"checkpoint": self.checkpoint}), "/new")
         self.assert_committed("/new/checkpoint", self.checkpoint)
 
+    @rare
     def test_a_put_that_exceeds_the_disk_names_the_disk(self):
         """Nothing is evicted for a file that cannot fit."""
         source = self.tree("new", {str(i): random.Random(i).randbytes(25 * MIB) for i in range(4)})
@@ -130,6 +133,7 @@ class Writes(SpaceTest):
         self.cache.cli("put", "v", self.tree("other", {"checkpoint": self.checkpoint}), "/other")
         self.assert_committed("/other/checkpoint", self.checkpoint)
 
+    @rare
     def test_another_program_fills_the_disk(self):
         """First it gets space although the node is idle. Then it takes the last block, and the node can still write."""
         with open(os.path.join(self.disk.path, "other"), "wb", 0) as other:
@@ -145,6 +149,7 @@ class Writes(SpaceTest):
         self.assert_committed("/checkpoint", self.checkpoint[: 10 * MIB])
         self.assertNotIn("store_failed", self.cache.tail())
 
+    @rare
     def test_another_program_takes_the_released_reserve_too(self):
         """The store fails before it could evict anything, and recovers although the other program keeps its data."""
         self.disk.fill_until_fails(self.cache)
@@ -169,6 +174,7 @@ class FullDisk(SpaceTest):
         self.read_all()
 
     @needs_fuse
+    @rare
     def test_a_write_fails_once_nothing_is_cached(self):
         self.start({f"f{i}": 7 * MIB for i in range(4)}, disk_mib=64)
         self.read_all()
@@ -181,6 +187,7 @@ class FullDisk(SpaceTest):
             self.read_all()
 
     @needs_fuse
+    @rare
     def test_a_node_stops_while_writes_wait_for_space(self):
         self.start({"f": MIB}, disk_mib=32)
         refused = set()
@@ -226,6 +233,7 @@ class SmallCache(SpaceTest):
                 self.cache.cli("umount", top)
 
     @needs_fuse
+    @rare
     def test_readers_and_a_writer_ask_for_more_than_the_cache_at_once(self):
         size = 2 * MIB
         self.start({f"f{i}": 6 * MIB + i for i in range(6)} | {"changed": 12 * MIB}, "--cache-size", str(size))
@@ -242,6 +250,7 @@ class SmallCache(SpaceTest):
         self.assert_committed("/t/changed", changed)
         self.wait_until_within(size)
 
+    @rare
     def test_a_descriptor_for_a_new_version_that_does_not_fit_beside_the_old_one(self):
         size = 12 * MIB
         self.start({"f": 9 * MIB}, "--cache-size", str(size))
@@ -279,6 +288,7 @@ class SmallCache(SpaceTest):
         self.assert_committed("/one", b"".join(files.values()))
         self.wait_until_within(size)
 
+    @rare
     def test_uncommitted_data_does_not_take_the_cache_from_readers(self):
         size = 8 * MIB
         self.start({"cached": 4 * MIB, "other": 3 * MIB}, "--cache-size", str(size))

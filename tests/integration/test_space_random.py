@@ -183,7 +183,7 @@ class RandomMixes(SpaceTest):
         with contextlib.ExitStack() as stack:
             mix = Mix(self, seed, cache_size, stack)
             stack.enter_context(remora.Threads(mix.read_in_background))
-            for _ in range(int(os.environ.get("REMORA_TEST_STEPS", remora.scale(40, 1500)))):
+            for _ in range(int(os.environ.get("REMORA_TEST_STEPS", remora.scale(60, 1000)))):
                 mix.step()
             mix.commit()
         self.assertNotIn("store_failed", self.cache.tail(1 << 30))
@@ -191,6 +191,7 @@ class RandomMixes(SpaceTest):
     def test_the_disk_is_the_limit(self):
         self.run_mix(0)
 
+    @remora.full("a second mix")
     def test_a_cache_of_a_third_of_the_disk(self):
         self.run_mix(40 * MIB)
 

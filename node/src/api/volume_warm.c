@@ -356,8 +356,9 @@ static int visit(void *context, struct replica_path path, const struct replica_e
     const struct replica_content_id *content = &entry->blob.content;
     (void)path;
     if (entry->blob.kind == REPLICA_BLOB_CONTENT) {
-        (void)replica_contents_glance(contents, content); /* if its file was removed, it is missing */
-        if (content->length > 0 && replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED) {
+        /* A content whose file was removed is missing, too. */
+        if (content->length > 0 && (replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED ||
+                                    replica_contents_glance(contents, content) == REPLICA_E_CORRUPT)) {
             if (warming->missing_n == MISSING_MAX)
                 return REPLICA_E_TOOBIG;
             if (replica_grow(&warming->missing, warming->missing_n, &warming->missing_capacity,

@@ -146,7 +146,7 @@ uint64_t node_resources_memory(void)
     return bytes;
 }
 
-/* Each part gets about a sixteenth of the memory; a connection in each direction takes 2.25 MiB. The upper bounds serve 16
+/* Each part gets about a sixteenth of the memory; a connection in each direction takes 2.5 MiB. The upper bounds serve 16
  * peers with 16 connections each, and are beyond what the data channel can use. The lower bounds keep one transfer at
  * full speed. */
 struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)

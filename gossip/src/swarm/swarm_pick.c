@@ -170,21 +170,23 @@ struct span {
     bool starved; /* The reader has waited for the first one too long to leave it to others. */
 };
 
-static bool extend_span(struct span *span, uint32_t low, uint32_t end)
+static bool extend_span(struct span *span, uint32_t low, uint32_t end, bool spans_gaps)
 {
-    if (low > span->end || end <= span->end)
+    if ((low > span->end && !spans_gaps) || end <= span->end)
         return false;
     span->end = end;
     return true;
 }
 
-/* The first span at or after `from`. Nobody reads the gaps between spans. False: there is none. */
+/* The first span at or after `from`. False: there is none. If the whole content is fetched anyway, a span includes the
+ * gaps between readers, because a wider choice spreads chunks better. */
 static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t from,
                       struct span *ret_span)
 {
     const uint32_t read_at = fetch->large->read_at, ahead_to = swarm_reader_ahead_to(swarm, fetch);
     const uint64_t patience_ms = (uint64_t)SWARM_PATIENCE * swarm->taking[swarm->taking[0].ms == 0].ms;
     struct span span = {.low = UINT32_MAX};
+    const bool is_whole = swarm_fetch_whole(fetch);
     bool has_grown = true;
     for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
         const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
@@ -195,11 +197,11 @@ static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch
     if (span.low == UINT32_MAX && read_at >= from)
         span = (struct span){.low = read_at, .end = ahead_to};
     while (has_grown && span.low < span.end) {
-        has_grown = extend_span(&span, read_at, ahead_to);
+        has_grown = extend_span(&span, read_at, ahead_to, is_whole);
         for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters;
              link = link->next) {
             const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
-            has_grown |= waiter->range && extend_span(&span, waiter->cursor, waiter->end);
+            has_grown |= waiter->range && extend_span(&span, waiter->cursor, waiter->end, is_whole);
         }
     }
     *ret_span = span;

@@ -14,8 +14,6 @@
 #define JUMPS_MIN 2
 /* A file is prefetched whole once this part of it is here, which bounds the data that is fetched in vain. */
 #define WHOLE_FACTOR 64
-/* The same for a file whose end was read first. One column has long ranges too, and they are read out of order. */
-#define INDEXED_WHOLE_FACTOR 2
 /* A sparse reader's window is this part of its current range. */
 #define SPARSE_PART 2
 /* The longest that such a reader waits for the order of a complete holder. */
@@ -70,9 +68,27 @@ static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint
     return n < most ? n : most;
 }
 
-static bool is_sparse(const struct swarm_large *large)
+static bool is_volume_read_out_of_order(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    return large->began_at_end || large->present < large->read_at / 2;
+    const struct swarm_jumps *jumps = &swarm->jumps;
+    return jumps->n == JUMPS_MIN && jumps->volume == fetch->volume && swarm->now_ms < jumps->until_ms;
+}
+
+static bool has_neighbour(const struct swarm_fetch *fetch)
+{
+    const struct swarm_holder *holder = fetch->holders;
+    while (holder != NULL && !swarm_holder_is_neighbour(holder))
+        holder = holder->next;
+    return holder != NULL;
+}
+
+/* Nodes that load the same model need the large window from the start, to have chunks to pass on to each other. */
+static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    const struct swarm_large *large = fetch->large;
+    if (is_volume_read_out_of_order(swarm, fetch))
+        return false;
+    return large->began_at_end || (large->present < large->read_at / 2 && !has_neighbour(fetch));
 }
 
 /* Readers in a larger swarm are further behind its front, so their window is larger. */
@@ -86,8 +102,9 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
     n = SWARM_AHEAD_MAX * large->scale * sources / SWARM_DEGREE;
     if (n < SWARM_AHEAD_MAX)
         n = SWARM_AHEAD_MAX;
-    n = is_sparse(large) ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
-                         : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
+    n = is_sparse(swarm, fetch)
+            ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
+            : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
@@ -107,17 +124,17 @@ static void watch_for_jumps(struct gossip_swarm *swarm, struct swarm_fetch *fetc
 {
     struct swarm_large *large = fetch->large;
     struct swarm_jumps *jumps = &swarm->jumps;
-    if (!in_order && chunk + LONG_READ_CHUNKS < large->last_read &&
+    /* A column has long ranges too, and they are read out of order. */
+    const bool may_be_column = large->began_at_end && large->present < large->chunks / 2;
+    if (!in_order && !may_be_column && chunk + LONG_READ_CHUNKS < large->last_read &&
         count_before(large, large->last_read, LONG_READ_CHUNKS) == LONG_READ_CHUNKS) {
         if (jumps->volume != fetch->volume || swarm->now_ms >= jumps->until_ms)
             *jumps = (struct swarm_jumps){.volume = fetch->volume};
         jumps->n += jumps->n < JUMPS_MIN;
         jumps->until_ms = swarm->now_ms + SWARM_READER_MS;
     }
-    if (jumps->n == JUMPS_MIN && jumps->volume == fetch->volume && swarm->now_ms < jumps->until_ms &&
-        !swarm_space_is_transient(swarm, fetch) &&
-        (large->present + LONG_READ_CHUNKS) * (large->began_at_end ? INDEXED_WHOLE_FACTOR : WHOLE_FACTOR) >=
-            large->chunks)
+    if (is_volume_read_out_of_order(swarm, fetch) && !swarm_space_is_transient(swarm, fetch) &&
+        (large->present + LONG_READ_CHUNKS) * WHOLE_FACTOR >= large->chunks)
         large->is_read_all_over = true;
 }
 

@@ -16,6 +16,7 @@ enum { TOKEN_MISSING = 1, TOKEN_PRESENT, TOKEN_AHEAD };
 struct reader_file {
     uint32_t read_to; /* The chunk after the last one that was read. */
     bool prefetching;
+    bool has_jumped;     /* A read that missed was not in order. */
     uint32_t unreported; /* Chunks before read_to that the swarm has not been told of. */
     uint64_t reported_ms;
 };
@@ -78,8 +79,10 @@ static void prefetch(struct fan *fan, uint32_t node, uint16_t number)
     struct reader_file *state = &reader->files[number];
     uint32_t first = reader->cursor + 1, end = (uint32_t)smaller(first + AHEAD_CHUNKS, file->chunks),
              missing = first;
-    if (state->prefetching || reader->cursor + IN_ORDER_CHUNKS < state->read_to ||
+    if (reader->cursor + IN_ORDER_CHUNKS < state->read_to ||
         reader->cursor > state->read_to + IN_ORDER_CHUNKS)
+        state->has_jumped = true;
+    if (state->prefetching || state->has_jumped || reader->cursor == 0)
         return;
     while (missing < end && store_has_chunk(file, missing))
         missing++;

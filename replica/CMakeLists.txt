@@ -2,7 +2,7 @@
 file(GLOB_RECURSE REPLICA_SOURCES CONFIGURE_DEPENDS src/*.c)
 file(GLOB REPLICA_LEVELDB_SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/kv/*leveldb*.c)
 file(GLOB REPLICA_FILES_SOURCES CONFIGURE_DEPENDS src/contents/files*.c src/contents/draft*.c src/contents/reader.c
-  src/contents/migrate*.c src/contents/store*.c src/disk/disk_posix*.c)
+  src/migrate/migrate*.c src/contents/store*.c src/disk/disk_posix*.c)
 list(REMOVE_ITEM REPLICA_SOURCES ${REPLICA_LEVELDB_SOURCES} ${REPLICA_FILES_SOURCES})
 
 add_library(replica STATIC ${REPLICA_SOURCES})

@@ -89,7 +89,7 @@ string.h
 sys/platform/x86.h
 END
 find "$source/replica" "$source/gossip" -name '*.[ch]' ! -name '*leveldb*' ! -name 'contents_files*' ! -path '*/src/contents/files*' ! -path '*/src/contents/draft*' ! -path '*/src/contents/reader.c' \
-    ! -path '*/src/contents/store*' ! -path '*/src/contents/migrate*' ! -path '*/src/disk/disk_posix*' -print0 |
+    ! -path '*/src/contents/store*' ! -path '*/src/migrate/*' ! -path '*/src/disk/disk_posix*' -print0 |
     xargs -0 grep -HoE '^#include <[^>]*>' | sed 's/^\(.*\):#include <\(.*\)>$/\2 \1/' | sort -u >"$work/included"
 [ -s "$work/included" ] || { echo "no headers were found below $source"; exit 1; }
 awk 'NR == FNR { allowed[$1] = 1; next } !($1 in allowed) { print }' "$work/headers" "$work/included" >"$work/strange"

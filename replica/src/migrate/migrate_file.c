@@ -2,7 +2,7 @@
  *
  * A pack or a lender has several users, which may be converted in different batches. Such a file is *listed*: a record maps
  * its old name to its number, and says which of its chunks are counted already. */
-#include "contents/migrate.h"
+#include "migrate/migrate.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,8 +5,8 @@
  *   migrate_file.c     the new names of files, and the removal of the old directories
  *
  * The store is not open yet, so there is one thread and no locking. */
-#ifndef REPLICA_SRC_CONTENTS_MIGRATE_H
-#define REPLICA_SRC_CONTENTS_MIGRATE_H
+#ifndef REPLICA_SRC_MIGRATE_H
+#define REPLICA_SRC_MIGRATE_H
 
 #include "contents/store.h"
 #include "replica/contents_migrate.h"

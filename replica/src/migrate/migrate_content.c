@@ -3,7 +3,7 @@
  * A complete content is not read: it keeps its chunk ids, its checksum, and the inode and time that were recorded for its
  * file. A content that was filled but not synced has no recorded chunk ids, so it is synced and hashed. A complete content
  * with a bad record is hashed, too. */
-#include "contents/migrate.h"
+#include "migrate/migrate.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
  * Each batch takes four steps: the new names of its files are synced, its records are written, the log is synced, and the old
  * names are removed. At any time, the durable record of a content therefore refers to durable names. After a crash, the new
  * names of a lost batch have numbers that are not recorded, so they are replaced, or deleted when the store recovers. */
-#include "contents/migrate.h"
+#include "migrate/migrate.h"
 
 #include <stdlib.h>
 

@@ -186,6 +186,22 @@ class FullDisk(SpaceTest):
             os.remove(f"{top}/large")
             self.read_all()
 
+    @rare
+    def test_a_put_gives_up_when_a_reader_keeps_refilling_what_is_evicted(self):
+        """A pin leaves space for the reader, but not for the put."""
+        self.start({"pinned": 30 * MIB, "f": 40 * MIB}, disk_mib=64)
+        self.cache.cli("pin", "v", "/t/pinned", "--wait")
+        write(f"{self.directory}/new", random.randbytes(35 * MIB))
+
+        def read_on(stop):
+            while not stop.is_set():
+                self.read_all()
+
+        with remora.Threads(read_on), self.cache.api() as api, open(f"{self.directory}/new", "rb") as new:
+            with self.assertRaisesRegex(remora.ApiError, "NOSPACE: .*disk.*remora unpin"):
+                api.call("fs.put", fds=[new.fileno()], view=api.view("v"), entries=[{"path": "new", "kind": "file", "fd": 0}],
+                         timeout_ms=2000)
+
     @needs_fuse
     @rare
     def test_a_node_stops_while_writes_wait_for_space(self):

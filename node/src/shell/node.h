@@ -179,7 +179,9 @@ struct node_space_waiter {
     /* private */
     struct node_space_waiter *next, **at;
     struct node_space_wait wait;
+    uint64_t least_lacking, least_lacking_ms; /* The fewest bytes that were lacking so far, and when. */
     unsigned attempts;
+    bool is_stalled; /* Others take the space as fast as it is freed. */
     bool must_evict, is_asked, has_freed, is_refused;
 };
 

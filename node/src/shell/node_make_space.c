@@ -1,5 +1,5 @@
-/* All waiters are served together, in rounds. A round measures the disk, ends the waiters that fit now, and takes one of
- * these steps for the others:
+/* Operations that wait for space. All waiters are served together, in rounds. A round measures the disk, ends the waiters
+ * that fit now, and takes one of these steps for the others:
  *
  *   - The peer evicts what is lacking, and the headroom too. If the data is in use, the next round follows after a pause.
  *   - In the critical state, a sync returns evicted data to the disk. Otherwise the store does that when it is written.
@@ -85,6 +85,7 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
             continue;
         waiter->must_evict = waiter->must_evict && code != 0;
         waiter->has_freed = waiter->has_freed || code == 0;
+        waiter->is_stalled = code == 0 && node_now_ms() >= waiter->least_lacking_ms + timeout_ms;
         if (code == 0)
             waiter->wait = (struct node_space_wait){0};
         else
@@ -96,12 +97,19 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
 /* 0, an error, or AGAIN if the waiter goes on waiting. */
 static int outcome(struct node *node, struct node_space_waiter *waiter, const struct node_usage *usage)
 {
+    const uint64_t lacking = lacking_bytes(waiter, usage, 0);
     if (waiter->is_abandoned != NULL && waiter->is_abandoned(waiter))
         return REPLICA_E_CANCELLED;
     if (node->failed != 0)
         return REPLICA_E_NOSPACE;
-    if (lacking_bytes(waiter, usage, 0) == 0)
+    if (lacking == 0)
         return node->space.critical && usage->available < usage->floor ? REPLICA_E_AGAIN : 0;
+    if (lacking < waiter->least_lacking) {
+        waiter->least_lacking = lacking;
+        waiter->least_lacking_ms = node_now_ms();
+    } else if (waiter->is_stalled) {
+        return REPLICA_E_NOSPACE;
+    }
     if (!waiter->is_refused && !is_hopeless(node, waiter, usage))
         return REPLICA_E_AGAIN;
     return waiter->has_freed ? 0 : REPLICA_E_NOSPACE; /* The operation may need less than it has estimated. */
@@ -162,7 +170,8 @@ bool node_make_space(struct node *node, struct node_space_waiter *waiter)
     /* After a second failure something goes even if the bytes seem to fit: the estimate may be low, or a quota applies. */
     waiter->must_evict = waiter->attempts > 1;
     waiter->wait = (struct node_space_wait){0};
-    waiter->is_asked = waiter->has_freed = waiter->is_refused = false;
+    waiter->least_lacking = UINT64_MAX;
+    waiter->is_stalled = waiter->is_asked = waiter->has_freed = waiter->is_refused = false;
     link_waiter(&node->make_space.waiters, waiter);
     if (!node->make_space.is_busy)
         schedule_round(node, 0);

@@ -289,7 +289,7 @@ struct node_capacity node_space_measure(struct node *node)
         .held = usage.held,
         .limit = limit,
         .free = excess(limit, usage.held),
-        .writable = node_votes(node) ? excess(limit, usage.held) : of_disk,
+        .writable = node_votes(node) ? excess(limit, usage.held) : excess(of_disk, node->uncommitted.stored),
         .uncommitted = node->uncommitted.stored,
         .is_disk_bound = limit != usage.configured || limit == 0,
         .target = within_configured(&usage, disk_limit(&usage, usage.floor + usage.headroom))};
@@ -341,14 +341,12 @@ void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t 
     else if (!votes && node->uncommitted.stored >= MIB)
         snprintf(ret_text, n,
                  "the node's disk is full, and %llu MiB on it are not committed yet; a cache must hold a "
-                 "whole commit, so "
-                 "%sfree disk space, or commit the data in smaller parts",
+                 "whole commit, so %sfree disk space, or commit the data in smaller parts",
                  (unsigned long long)(node->uncommitted.stored / MIB), unpin);
     else
         snprintf(ret_text, n,
                  "the node's disk has %llu MiB free, of which --free-space keeps %llu MiB, and eviction "
-                 "cannot free "
-                 "enough; %sfree disk space",
+                 "cannot free enough; %sfree disk space",
                  (unsigned long long)(node_store_space(node->store) / MIB),
                  (unsigned long long)(node->space.kept_free / MIB), unpin);
 }

@@ -24,9 +24,10 @@ struct replica_disk_memory_stats {
     /* The following counters only grow. */
     uint64_t operations; /* The operations that can fail. */
     uint64_t syncs, punches, written_bytes;
-    uint64_t injected;    /* Operations that failed because of replica_disk_memory_fail. */
-    uint64_t over_limit;  /* Writes that failed because the disk was full. */
-    uint64_t torn_blocks; /* Blocks that a loss of power left as a mixture of two versions. */
+    uint64_t injected;     /* Operations that failed because of replica_disk_memory_fail. */
+    uint64_t failed_syncs; /* Those of them that were syncs of files, and may have lost data. */
+    uint64_t over_limit;   /* Writes that failed because the disk was full. */
+    uint64_t torn_blocks;  /* Blocks that a loss of power left as a mixture of two versions. */
     uint64_t lost_blocks, lost_names;
 };
 

@@ -191,8 +191,10 @@ static int memory_sync(struct replica_disk *disk, int file)
     struct disk_memory *m = disk_memory_of(disk);
     struct disk_inode *inode = handle_of(m, file)->inode;
     /* A lasting fault stands for a killed process, whose dirty pages the kernel keeps. */
-    if (is_fault_beginning(m) && m->fault.count != UINT64_MAX)
+    if (is_fault_beginning(m) && m->fault.count != UINT64_MAX) {
         disk_memory_data_fail_sync(inode, m->stats.operations);
+        m->stats.failed_syncs += !inode->is_directory;
+    }
     int rv = begin(m);
     if (rv != 0)
         return rv;

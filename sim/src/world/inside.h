@@ -165,7 +165,7 @@ struct node {
     struct {
         int code; /* 0: none is planned */
         bool loses_power;
-        uint64_t injected_before;
+        uint64_t injected_before, failed_syncs_before;
     } disk_fault;                /* It lasts until the process ends. */
     uint64_t cache_bytes;        /* 0: no limit */
     uint64_t evictions, punches; /* as last seen, for marks */
@@ -295,6 +295,8 @@ void storage_close(struct node *node);       /* like a kill; it does nothing if 
 void storage_tell_damage(struct node *node); /* what earlier lives found, and have not repaired */
 /* Whether an injected fault has hit the disk in this life. */
 bool storage_has_failed(const struct node *node);
+/* Whether it has hit the sync of a file, which loses unsynced data as a loss of power does. */
+bool storage_has_lost_data(const struct node *node);
 /* Stops the node if its disk has lost power, or if `code`, the result of a step, is the injected error. */
 bool storage_ends_life(struct world *world, size_t node, int code);
 int storage_ingest(struct node *node, const struct draft *draft, struct replica_content_id *ret_content);

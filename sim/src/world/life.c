@@ -104,6 +104,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
 {
     struct node *node = node_at(world, at);
     assert(node->peer != NULL);
+    bool loses_edits = !lose_nothing || storage_has_lost_data(node);
     world_trace(world, "node %zu dies", at);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
@@ -113,7 +114,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     node->crash_at_write = node->fail_at_write = 0;
     node->failed = node->fail_sync = false;
     call_gone(world, at, false);
-    oracle_node_stopped(world, at, !lose_nothing);
+    oracle_node_stopped(world, at, loses_edits);
 }
 
 /* Its last words go out first. */

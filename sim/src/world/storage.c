@@ -108,6 +108,11 @@ bool storage_has_failed(const struct node *node)
     return node->disk_fault.code != 0 && stats_of(node)->injected > node->disk_fault.injected_before;
 }
 
+bool storage_has_lost_data(const struct node *node)
+{
+    return storage_has_failed(node) && stats_of(node)->failed_syncs > node->disk_fault.failed_syncs_before;
+}
+
 static void plan_fault(struct node *node, uint64_t k, int code, bool loses_power)
 {
     if (node->peer == NULL || storage_has_failed(node))
@@ -115,6 +120,7 @@ static void plan_fault(struct node *node, uint64_t k, int code, bool loses_power
     node->disk_fault.code = k == 0 ? 0 : code;
     node->disk_fault.loses_power = loses_power;
     node->disk_fault.injected_before = stats_of(node)->injected;
+    node->disk_fault.failed_syncs_before = stats_of(node)->failed_syncs;
     replica_disk_memory_fail(node->disk.files, k - 1, k == 0 ? 0 : loses_power ? UINT64_MAX : 1, code);
 }
 

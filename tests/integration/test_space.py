@@ -258,7 +258,7 @@ class SmallCache(SpaceTest):
             readers = [lambda _, name=name: self.assert_same(read(f"{top}/t/{name}"), self.files[name], name) for name in self.files]
             with remora.Threads(*readers, lambda _: self.read_all()), open(f"{top}/t/changed", "r+b", 0) as file:
                 for at in 7 * MIB - 10, 100, 11 * MIB + 5:
-                    os.pwrite(file.fileno(), b"x" * 1000, at)
+                    self.assertEqual(os.pwrite(file.fileno(), b"x" * 1000, at), 1000)
                     changed[at : at + 1000] = b"x" * 1000
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
                 self.assert_same(read(f"{top}/t/changed"), changed)

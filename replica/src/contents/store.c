@@ -117,7 +117,7 @@ static void get_totals(struct replica_contents *contents, struct replica_content
     *ret_totals =
         (struct replica_contents_totals){.count = store->totals.count,
                                          .bytes = store->totals.bytes + store->unsaved + store->reserved,
-                                         .reserved = store->reserved};
+                                         .reserved = store->reserved + store->writing};
     pthread_mutex_unlock(&store->lock);
 }
 

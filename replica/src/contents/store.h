@@ -162,6 +162,7 @@ struct store {
     bool has_lost_batch;           /* Memory differs from the log for good, so nothing more is recorded. */
     struct store_totals totals;
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
+    uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
     struct store_item **buckets;
     size_t buckets_n, items_n;
     uint64_t loaded_chunks;
@@ -435,6 +436,7 @@ int store_space_check_disk(struct store *store, uint64_t bytes);
 int store_space_check(struct store *store, uint64_t bytes);
 /* Counts bytes that are about to be written in store->unsaved, at the expense of the item's reservation. */
 int store_space_take(struct store *store, struct store_item *item, uint64_t bytes);
+void store_space_end_write(struct store *store, uint64_t bytes); /* The caller counts what was stored. */
 
 /* store_evict.c */
 int store_evict(struct replica_contents *contents, const struct replica_content_id *id,

@@ -212,7 +212,7 @@ static int gather(struct pass *pass)
     rv = store_write_prepare(store, item);
     if (rv == 0)
         rv = copy_and_sync(pass);
-    store->unsaved -= bytes;
+    store_space_end_write(store, bytes);
     if (atomic_load(&item->epoch) != pass->epoch)
         return rv;
     if (rv == 0)

@@ -78,7 +78,14 @@ int store_space_take(struct store *store, struct store_item *item, uint64_t byte
         return REPLICA_E_NOSPACE;
     store_space_set_reserved(store, item, excess(item->reserved, bytes));
     store->unsaved += bytes;
+    store->writing += bytes;
     return 0;
+}
+
+void store_space_end_write(struct store *store, uint64_t bytes)
+{
+    store->unsaved -= bytes;
+    store->writing -= bytes;
 }
 
 /* Pages whose ids are unknown are expected to have the same share of holes and shared chunks as the known ones. */

@@ -91,7 +91,7 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
     pthread_mutex_unlock(&store->lock);
     rv = append(store, place.file, data, n);
     pthread_mutex_lock(&store->lock);
-    store->unsaved -= n;
+    store_space_end_write(store, n);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED)
         return (rv = store_write_close_pack(store)) != 0 ? rv : place.offset > 0 ? TRY_AGAIN : REPLICA_E_IO;
     return rv != 0 ? rv : fill_packed(store, item, place, checksum);
@@ -209,7 +209,7 @@ static int write_own(struct store *store, struct store_item *item, struct store_
     rv = store_write_slot(store, file, mode, chunk, data, n);
     pthread_mutex_lock(&store->lock);
     item->writing -= n;
-    store->unsaved -= n;
+    store_space_end_write(store, n);
     pthread_cond_broadcast(&store->changed);
     if (item->head.own != file)
         return TRY_AGAIN;

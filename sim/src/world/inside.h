@@ -30,7 +30,8 @@
 
 /* Of one node within one virtual millisecond; more is a loop without progress. */
 #define STEPS_AT_ONCE 200000
-#define FOUNDERS_MAX  5 /* as many as vote for the control log */
+#define FOUNDERS_MAX  5    /* as many as vote for the control log */
+#define FLUSH_MS_MAX  3000 /* The shipped node flushes its contents every few seconds. */
 #define FAILURE_MAX   512
 #define LEAVE_MS      100 /* from a node's last words to the end of its process */
 /* What every node tells the others that it has free. */

@@ -8,8 +8,6 @@
 
 #include <assert.h>
 
-#define FLUSH_MS_MAX 3000 /* The shipped node flushes every few seconds. */
-
 static const struct replica_disk_memory_stats *stats_of(const struct node *node)
 {
     return replica_disk_memory_stats(node->disk.files);

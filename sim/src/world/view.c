@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define READ_ATTEMPTS                                                                                        \
+    3 /* of a damaged content: while it is FILLED, once it is synced, and after it was fetched again */
+
 struct world_call *world_view_open_start(struct world *world, size_t node, const struct replica_id *volume)
 {
     struct world_call *call = call_add(world, CALL_OPEN, node);
@@ -104,9 +107,11 @@ static int read_content(struct world *world, size_t at, const struct replica_id 
     size_t n = 0;
     if (room == NULL)
         abort();
-    for (int i = 0; i < 2 && rv == REPLICA_E_CORRUPT; i++) {
-        if (i > 0)
-            world_disk_damage_content(world, at, content);
+    for (int i = 0; i < READ_ATTEMPTS && rv == REPLICA_E_CORRUPT; i++) {
+        /* The store sets a FILLED content aside only after its sync. */
+        if (i > 0 &&
+            replica_contents_state(node_at(world, at)->disk.contents, content) == REPLICA_CONTENTS_FILLED)
+            world_run_for(world, 2 * FLUSH_MS_MAX);
         if (node_at(world, at)->peer == NULL)
             return WORLD_GONE;
         rv = replica_contents_state(node_at(world, at)->disk.contents, content) < REPLICA_CONTENTS_FILLED

@@ -286,6 +286,7 @@ static void a_crash_ends_a_run_and_reports_what_was_written(void **state)
     assert_int_equal(bench->fan.nodes[1].in_flight, 0);
 }
 
+/* The reader misses its second chunk. A read of the first one alone prefetches nothing. */
 static void a_mount_prefetches_for_a_sequential_reader(void **state)
 {
     struct bench *bench = *state;
@@ -293,13 +294,14 @@ static void a_mount_prefetches_for_a_sequential_reader(void **state)
         bench->options.mounted = mounted;
         begin_bench(bench);
         reader_init(&bench->fan, 1);
+        bench->fan.nodes[1].reader.cursor = 1;
         reader_go_on(&bench->fan, 1);
         play(bench);
         assert_int_equal(bench->events_n, 1 + mounted);
-        assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->piece.index, 0);
+        assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->piece.index, 1);
         assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->following, 0);
     }
-    assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 1)->piece.index, 1);
+    assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 1)->piece.index, 2);
     assert_true(event(bench, HAPPENING_WANT_RANGE, 1)->following > 0);
 }
 

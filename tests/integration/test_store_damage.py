@@ -113,6 +113,26 @@ class Log(unittest.TestCase):
             self.assertEqual(node.cli("cat", "v", "/kept").stdout, b"k" * 200)
 
 
+class UncommittedFile(unittest.TestCase):
+    def test_missing_data_is_reported(self):
+        with remora.Alone() as node:
+            node.cli("volume", "create", "v")
+            lost = os.urandom(500_000)
+            with node.api() as api:
+                view = api.view("v", label="work", auto=False)
+                api.write(view, "lost", lost)
+                api.write(view, "kept", b"k" * 200)
+            self.assertEqual(node.stop(), 0)
+            os.unlink(find(node, lost)[0])
+            node.start()
+            self.assertRegex(node.tail(1 << 20), 'draft_lost.*path="?lost')
+            with node.api() as api:
+                view = api.view("v", label="work")
+                self.assertRaisesRegex(remora.ApiError, "NOTFOUND", api.read, view, "lost")
+                api.commit(view)
+            self.assertEqual(node.cli("cat", "v", "/kept").stdout, b"k" * 200)
+
+
 class StoreDamage(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(remora.Cluster(3))

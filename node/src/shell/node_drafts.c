@@ -285,6 +285,25 @@ static int keep(struct node *node, const struct drafts *drafts)
     return rv == 0 ? write_boot(node, false, node->first_draft) : rv;
 }
 
+static void log_lost_write(void *context, struct replica_path path)
+{
+    (void)context;
+    node_log(NODE_LOG_ERROR, "draft_lost",
+             "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it again\"",
+             (int)path.size, path.text);
+}
+
+/* The peer reverts these files when it starts. */
+static int log_lost_writes(const struct node *node)
+{
+    struct replica_views *views = gossip_peer_views(node->peer);
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < replica_view_table_count(views); i++)
+        rv = replica_view_lost_each(replica_view_table_at(views, i), node->store->contents,
+                                    (struct replica_view_lost_visitor){.visit = log_lost_write});
+    return rv;
+}
+
 int node_drafts_start(struct node *node)
 {
     struct drafts drafts = {.node = node};
@@ -294,6 +313,8 @@ int node_drafts_start(struct node *node)
         rv = set_lost_aside(node, &drafts);
     if (rv == 0)
         rv = keep(node, &drafts);
+    if (rv == 0)
+        rv = log_lost_writes(node);
     for (size_t i = 0; i < drafts.n; i++)
         free(drafts.items[i].path);
     free(drafts.items);

@@ -104,6 +104,14 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
 int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, struct replica_kv_batch *log,
                                    size_t *ret_n);
 
+struct replica_view_lost_visitor {
+    void (*visit)(void *context, struct replica_path path); /* The path is empty for a file with several names. */
+    void *context;
+};
+/* Visits the files that replica_view_lost_forget would revert, and changes nothing. Errors: IO, CORRUPT, NOMEM. */
+int replica_view_lost_each(struct replica_view *view, struct replica_contents *contents,
+                           struct replica_view_lost_visitor visitor);
+
 /* Nobody has that content any more: what names it goes, and the file is as it was before; so is the one that
  * was moved from elsewhere. *ret_n grows by the names that it was given, and ret_name is the first of all, in
  * the view, if *ret_n was 0. */

@@ -82,8 +82,17 @@ static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
     return rv;
 }
 
-int replica_view_lost_forget(struct replica_view *view, struct replica_contents *contents,
-                             struct replica_kv_batch *log, size_t *ret_n)
+struct lost_record {
+    const uint8_t *key;
+    size_t key_size;
+    uint64_t generation;
+    const struct replica_entry *entry;
+};
+
+/* Visits the records whose content is missing. Records of the generation `stage` are skipped. */
+static int each_lost(struct replica_view *view, struct replica_contents *contents, uint64_t stage,
+                     int (*visit)(struct replica_view *view, const struct lost_record *lost, void *context),
+                     void *context)
 {
     struct top top = {.n = 0};
     struct replica_kv_cursor *cursor;
@@ -91,22 +100,15 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
     size_t n;
     struct view_record record;
     struct map_key prefix;
-    uint64_t stage = view->stage;
-    int rv = forget_stage(view, log);
-    assert(view->move == NULL); /* a restart has cut off whatever was on its way */
-    if (rv == 0)
-        rv = replica_kv_cursor_open(view->views->log, &cursor);
+    int rv = replica_kv_cursor_open(view->views->log, &cursor);
     if (rv != 0)
         return rv;
-    *ret_n = 0;
-    view_lookup_forget_all(view);
     view_record_init(&record);
     map_key_start(&prefix, 'x', &view->info.options.id);
     for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
          rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
          replica_kv_cursor_next(cursor)) {
         const uint8_t *value;
-        struct map_key overlay = {.size = 0};
         uint64_t generation;
         size_t value_n;
         generation = ~replica_u64_decode(key + n - 8);
@@ -121,15 +123,76 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
         if (rv != 0)
             break;
         top.covered = !is_lost(view, generation, &record, contents);
-        if (top.covered)
-            continue;
-        map_key_append(&overlay, key, n - MAP_VERSION_SIZE);
-        view_index(view, &overlay, generation, &record.entry, false, log);
-        replica_kv_batch_delete(log, key, n);
-        *ret_n += uncount(view, generation);
+        if (!top.covered)
+            rv = visit(view, &(struct lost_record){key, n, generation, &record.entry}, context);
     }
     view_record_close(&record);
     return replica_kv_cursor_end(&cursor, rv);
+}
+
+struct forgetting {
+    struct replica_kv_batch *log;
+    size_t n;
+};
+
+static int forget_lost(struct replica_view *view, const struct lost_record *lost, void *context)
+{
+    struct forgetting *forgetting = context;
+    struct map_key overlay = {.size = 0};
+    map_key_append(&overlay, lost->key, lost->key_size - MAP_VERSION_SIZE);
+    view_index(view, &overlay, lost->generation, lost->entry, false, forgetting->log);
+    replica_kv_batch_delete(forgetting->log, lost->key, lost->key_size);
+    forgetting->n += uncount(view, lost->generation);
+    return 0;
+}
+
+int replica_view_lost_forget(struct replica_view *view, struct replica_contents *contents,
+                             struct replica_kv_batch *log, size_t *ret_n)
+{
+    struct forgetting forgetting = {.log = log};
+    uint64_t stage = view->stage;
+    int rv = forget_stage(view, log);
+    assert(view->move == NULL); /* a restart has cut off whatever was on its way */
+    view_lookup_forget_all(view);
+    if (rv == 0)
+        rv = each_lost(view, contents, stage, forget_lost, &forgetting);
+    *ret_n = forgetting.n;
+    return rv;
+}
+
+/* The path at which the view shows a record's target. It is empty for a file with several names. */
+static int shown_path(const struct replica_view *view, const uint8_t *target, size_t n, uint64_t generation,
+                      char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_path)
+{
+    struct replica_target_name name;
+    const int rv = map_key_parse_target(target, n, ret_text, &name);
+    *ret_path = (struct replica_path){"", 0};
+    if (rv != 0 || name.target != REPLICA_TARGET_PATH)
+        return rv;
+    for (size_t i = 0; i < view->grafts_n; i++)
+        if (view->grafts[i]->generation > generation)
+            (void)view_graft_follow(view->grafts[i], ret_text, &name.path);
+    *ret_path = name.path;
+    return 0;
+}
+
+static int report_lost(struct replica_view *view, const struct lost_record *lost, void *context)
+{
+    const struct replica_view_lost_visitor *visitor = context;
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    const int rv = shown_path(view, lost->key + head, lost->key_size - head - MAP_VERSION_SIZE, lost->generation,
+                              text, &path);
+    if (rv == 0)
+        visitor->visit(visitor->context, path);
+    return rv;
+}
+
+int replica_view_lost_each(struct replica_view *view, struct replica_contents *contents,
+                           struct replica_view_lost_visitor visitor)
+{
+    return each_lost(view, contents, view->stage, report_lost, &visitor);
 }
 
 int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, struct replica_kv_batch *log,
@@ -182,19 +245,15 @@ static int each_draft(struct replica_view *view, uint64_t from,
     map_key_append(&first, number, sizeof number);
     for (replica_kv_cursor_seek(cursor, first.bytes, first.size); rv == 0 && replica_kv_cursor_valid(cursor);
          replica_kv_cursor_next(cursor)) {
-        struct replica_target_name name;
+        struct replica_path path;
         const uint8_t *key;
         size_t n, head = prefix.size + 8;
         replica_kv_cursor_key(cursor, &key, &n);
         if (n < head + MAP_VERSION_SIZE || memcmp(key, prefix.bytes, prefix.size) != 0)
             break;
-        rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
-        for (size_t i = 0; i < view->grafts_n && rv == 0 && name.target == REPLICA_TARGET_PATH; i++)
-            if (view->grafts[i]->generation > replica_u64_decode(key + n - 8))
-                (void)view_graft_follow(view->grafts[i], text, &name.path); /* to where it is shown */
+        rv = shown_path(view, key + head, n - head - MAP_VERSION_SIZE, replica_u64_decode(key + n - 8), text, &path);
         if (rv == 0)
-            rv = visit(context, replica_u64_decode(key + prefix.size),
-                       name.target == REPLICA_TARGET_PATH ? name.path : (struct replica_path){"", 0});
+            rv = visit(context, replica_u64_decode(key + prefix.size), path);
     }
     return replica_kv_cursor_end(&cursor, rv);
 }

@@ -9,6 +9,7 @@ import re
 import unittest
 
 import remora
+from damage import find
 from test_mount import FUSE
 
 MIB = 1 << 20
@@ -180,6 +181,24 @@ class Cache(unittest.TestCase):
                         self.assertEqual(memory[at : at + 100], self.piece(0, at, 100), at)
             self.assertLessEqual(self.held(cache), self.size)
             cache.cli("umount", place)
+
+    @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
+    def test_the_file_of_a_partly_cached_content_is_truncated_or_deleted(self):
+        _, cache = self.begin(1, 256 * MIB, 2, 24 * MIB)
+        place = os.path.join(cache.directory, "mnt")
+        cache.cli("mount", "v", place)
+        self.addCleanup(cache.cli, "umount", place)
+
+        def read(i, at):
+            with open(f"{place}/t/f{i}", "rb", 0) as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                self.assertEqual(os.pread(file.fileno(), 100, at), random.Random(i << 32 | at).randbytes(MIB)[:100], (i, at))
+
+        for i, (damage, later) in enumerate([(lambda path: os.truncate(path, 0), [20 * MIB]), (os.unlink, [])]):
+            read(i, 5 * MIB)
+            damage(find(cache, random.Random(i << 32 | 5 * MIB).randbytes(MIB))[0])
+            for at in later + [5 * MIB]:
+                read(i, at)
 
     def test_who_finds_no_room_is_told_why(self):
         """At once where waiting cannot help, however patient the caller is; in the node's log, too, as a mount can say no more than ENOSPC."""

@@ -125,6 +125,9 @@ class UncommittedFile(unittest.TestCase):
             self.assertEqual(node.stop(), 0)
             os.unlink(find(node, lost)[0])
             node.start()
+            remora.wait_for("the missing file is noticed", lambda: "content_damaged" in node.tail(1 << 20))
+            self.assertEqual(node.stop(), 0)
+            node.start()
             self.assertRegex(node.tail(1 << 20), 'draft_lost.*path="?lost')
             with node.api() as api:
                 view = api.view("v", label="work")

@@ -88,6 +88,7 @@ static struct mount_inode *open_file(struct node_mount *mount)
 static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
 {
     struct node_store store = {.contents = ((struct fixture *)*state)->contents};
+    struct node_config config = {.no_prefetch = true};
     struct node *node = calloc(1, sizeof *node);
     struct node_mount *mount = calloc(1, sizeof *mount);
     struct node_mounts mounts = {.node = node, .first = mount};
@@ -97,6 +98,7 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
     assert_int_equal(node_loop_new(&loop), 0);
     node->loop = loop;
     node->store = &store;
+    node->config = &config;
     assert_int_equal(node_workers_new(loop, "worker", 1, &node->workers), 0);
     assert_int_equal(node_files_new(node, &node->files), 0);
     mount->node = node;

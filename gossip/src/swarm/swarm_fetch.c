@@ -295,6 +295,16 @@ static int find_or_make(struct gossip_swarm *swarm, const struct gossip_swarm_ev
     return 0;
 }
 
+/* The store drops a content without the swarm when it finds its file damaged or missing. */
+static bool has_lost_chunk(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                           const struct gossip_swarm_event *event)
+{
+    return event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL &&
+           swarm_bit(fetch->large->have, event->first) &&
+           !replica_contents_has(swarm->contents, &fetch->content,
+                                 (struct replica_piece){REPLICA_PIECE_CHUNK, event->first});
+}
+
 static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                          const struct gossip_swarm_event *event, uint16_t volume, bool made,
                          struct gossip_update *update)
@@ -307,6 +317,8 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (made && fetch->large != NULL &&
         replica_contents_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
         swarm_arrival_scan(swarm, fetch);
+    } else if (has_lost_chunk(swarm, fetch, event)) {
+        swarm_arrival_restart(swarm, fetch, update);
     } else if (!fetch->scanning) {
         if (fetch->large != NULL)
             swarm_arrival_answer_ranges(swarm, fetch, update);

@@ -288,9 +288,10 @@ static int keep(struct node *node, const struct drafts *drafts)
 static void log_lost_write(void *context, struct replica_path path)
 {
     (void)context;
-    node_log(NODE_LOG_ERROR, "draft_lost",
-             "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it again\"",
-             (int)path.size, path.text);
+    node_log(
+        NODE_LOG_ERROR, "draft_lost",
+        "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it again\"",
+        (int)path.size, path.text);
 }
 
 /* The peer reverts these files when it starts. */

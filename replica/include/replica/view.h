@@ -105,7 +105,8 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
                                    size_t *ret_n);
 
 struct replica_view_lost_visitor {
-    void (*visit)(void *context, struct replica_path path); /* The path is empty for a file with several names. */
+    void (*visit)(void *context,
+                  struct replica_path path); /* The path is empty for a file with several names. */
     void *context;
 };
 /* Visits the files that replica_view_lost_forget would revert, and changes nothing. Errors: IO, CORRUPT, NOMEM. */

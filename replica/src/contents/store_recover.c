@@ -257,23 +257,15 @@ static int check_holes(struct store *store, struct store_item *item, struct stor
 /* A loss of power can take the name or the size of a new file. A file that others may have open is never written. */
 static int check_own(struct store *store, struct store_item *item, struct recovery *recovery)
 {
-    struct replica_disk *disk = store->disk;
     struct replica_disk_status status;
     struct store_file file;
-    int handle, rv = store_file_get(store, item->head.own, &file);
+    int rv = store_file_get(store, item->head.own, &file);
     if (rv == 0)
         rv = store_file_status(store, file.number, &status);
-    if (rv == REPLICA_E_NOTFOUND || (rv == 0 && (file.is_exposed || status.links > 1) &&
-                                     (status.size != item->id.length || item->head.missing > 0)))
+    if (rv == REPLICA_E_NOTFOUND ||
+        (rv == 0 && (status.size != item->id.length ||
+                     ((file.is_exposed || status.links > 1) && item->head.missing > 0))))
         return store_map_disown(store, item);
-    if (rv == 0 && status.size != item->id.length) {
-        rv = store_file_open(store, file.number, REPLICA_DISK_WRITE, &handle);
-        if (rv != 0)
-            return rv == REPLICA_E_DENIED ? store_map_disown(store, item) : rv;
-        rv = disk->ops->resize(disk, handle, item->id.length);
-        disk->ops->close(disk, handle);
-        recovery->synced = 0;
-    }
     return rv != 0 ? rv : make_durable(store, recovery, file.number);
 }
 

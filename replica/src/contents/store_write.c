@@ -131,6 +131,23 @@ int store_write_prepare(struct store *store, struct store_item *item)
     return store_record_finish(store, item, 0);
 }
 
+/* An own file has its full size from the start. Extending a truncated one would turn its lost chunks into zeros. */
+static int open_slot(struct store *store, uint64_t file, enum replica_disk_mode mode, uint64_t end,
+                     int *ret_handle)
+{
+    struct replica_disk *disk = store->disk;
+    struct replica_disk_status status;
+    int rv = store_file_open(store, file, mode, ret_handle);
+    if (rv != 0)
+        return rv;
+    rv = disk->ops->status(disk, *ret_handle, &status);
+    if (rv == 0 && status.size < end)
+        rv = REPLICA_E_NOTFOUND;
+    if (rv != 0)
+        disk->ops->close(disk, *ret_handle);
+    return rv;
+}
+
 int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode mode, uint32_t chunk,
                      const void *data, size_t n)
 {
@@ -138,7 +155,7 @@ int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode 
     const uint64_t at = chunk * REPLICA_CHUNK_SIZE;
     int handle, rv = store_space_check_disk(store, n);
     if (rv == 0)
-        rv = store_file_open(store, file, mode, &handle);
+        rv = open_slot(store, file, mode, at + n, &handle);
     if (rv != 0)
         return rv;
     rv = disk->ops->write(disk, handle, data, n, at);
@@ -185,7 +202,7 @@ static int handle_write_error(struct store *store, struct store_item *item, int 
         return (rv = store_record_finish(store, item, store_map_disown(store, item))) != 0 ? rv : TRY_AGAIN;
     if (code != REPLICA_E_NOTFOUND)
         return code;
-    rv = store_evict_item(store, item); /* Somebody has removed the file, and the earlier chunks with it. */
+    rv = store_evict_item(store, item); /* Somebody has removed or truncated the file. */
     return rv != 0 ? rv : REPLICA_E_ABSENT;
 }
 

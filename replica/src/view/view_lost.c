@@ -182,8 +182,8 @@ static int report_lost(struct replica_view *view, const struct lost_record *lost
     const size_t head = 1 + REPLICA_ID_SIZE;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
-    const int rv = shown_path(view, lost->key + head, lost->key_size - head - MAP_VERSION_SIZE, lost->generation,
-                              text, &path);
+    const int rv = shown_path(view, lost->key + head, lost->key_size - head - MAP_VERSION_SIZE,
+                              lost->generation, text, &path);
     if (rv == 0)
         visitor->visit(visitor->context, path);
     return rv;
@@ -251,7 +251,8 @@ static int each_draft(struct replica_view *view, uint64_t from,
         replica_kv_cursor_key(cursor, &key, &n);
         if (n < head + MAP_VERSION_SIZE || memcmp(key, prefix.bytes, prefix.size) != 0)
             break;
-        rv = shown_path(view, key + head, n - head - MAP_VERSION_SIZE, replica_u64_decode(key + n - 8), text, &path);
+        rv = shown_path(view, key + head, n - head - MAP_VERSION_SIZE, replica_u64_decode(key + n - 8), text,
+                        &path);
         if (rv == 0)
             rv = visit(context, replica_u64_decode(key + prefix.size), path);
     }

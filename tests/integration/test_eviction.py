@@ -63,6 +63,29 @@ class Eviction(unittest.TestCase):
         reader.read_all(self.scans[0])
         self.assertLessEqual(reader.read_all(self.hot), 2)
 
+    def commit_checkpoint(self, reader, size):
+        """Writes a file through a draft, as a mount does, and waits until the cache is within its size again."""
+        path = f"checkpoint-{reader.node.name}"
+        data = file_data(path, size)
+        for at in range(0, size, MIB):
+            reader.api.call("fs.write", view=reader.view, path=path, offset=at, data=data[at : at + MIB], create=True)
+        reader.api.commit(reader.view)
+        remora.wait_for(reader.node.tail, lambda: reader.metric("contents_bytes") <= SIZE)
+
+    def test_a_hot_set_survives_the_commit_of_a_checkpoint(self):
+        for size in 24 * MIB, 40 * MIB:
+            with self.subTest(size):
+                reader = self.reader()
+                epochs(reader, self.hot, 3)
+                self.commit_checkpoint(reader, size)
+                self.assertLessEqual(reader.read_all(self.hot), 2)
+
+    def test_a_checkpoint_that_cannot_stay_displaces_nothing(self):
+        reader = self.reader()
+        reader.read_all(self.hot)  # They are used once, and older than the checkpoint.
+        self.commit_checkpoint(reader, SIZE)
+        self.assertLessEqual(reader.read_all(self.hot), 2)
+
     def test_files_that_were_handed_out_stay_intact(self):
         """The mounted file uses passthrough if the kernel and the node's privileges allow it."""
         reader = self.reader("mount" if FUSE else "read")

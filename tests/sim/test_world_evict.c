@@ -378,6 +378,28 @@ static void a_committed_checkpoint_goes_before_the_hot_set(void **state)
     test_three_end(&f.three);
 }
 
+/* A written file that exceeds the cache is evicted before older files. One that fits is evicted after them. */
+static void an_oversize_file_is_evicted_first(void **state)
+{
+    (void)state;
+    for (unsigned is_oversize = 0; is_oversize <= 1; is_oversize++) {
+        struct fixture f;
+        unsigned written;
+        begin(&f, 40 * SIZE);
+        commit_files(&f, "older", 8, SIZE);
+        written = commit_files(&f, "written", 1, (is_oversize ? 16 : 15) * SIZE);
+        read_files(&f, 0, 8);
+        assert_int_equal(fetch_file(&f, written, false, false), 0);
+        gossip_cache_set_limit(peer_of(&f), 40 * SIZE, 16 * SIZE);
+        peer_usage_write(peer_of(&f), &f.three.volume, &f.contents[written]);
+        assert_false(gossip_cache_is_committing(peer_of(&f), &f.three.views[CACHE]));
+        assert_int_equal(make_space(&f), 0);
+        assert_int_equal(count_stored(&f, written, 1), !is_oversize);
+        assert_int_equal(count_stored(&f, 0, 8) == 8, is_oversize);
+        test_three_end(&f.three);
+    }
+}
+
 /* One request is enough to get past more pinned files than a batch examines, and the caller sees progress. */
 static void a_long_search_continues_by_itself(void **state)
 {
@@ -412,6 +434,7 @@ int main(void)
         cmocka_unit_test(pins_do_not_disturb_the_order),
         cmocka_unit_test(a_hopeless_fetch_evicts_nothing),
         cmocka_unit_test(a_committed_checkpoint_goes_before_the_hot_set),
+        cmocka_unit_test(an_oversize_file_is_evicted_first),
         cmocka_unit_test(a_long_search_continues_by_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,13 @@ struct gossip_cache_read {
 /* Reports a read (borrowed). Report reads before the next step, which may evict. */
 void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_read *read, uint64_t now_ms);
 
+/* Sets the limit of the store, as GOSSIP_PEER_EVENT_CAPACITY does. It needs no step, so the shell can raise the limit for
+ * uncommitted data while it carries out an update. size: the cache's size without such data; 0 if none is set. */
+void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size);
+/* Whether the view has a commit in flight. Its data cannot be evicted until this node has applied it, which is later than
+ * the view reports it as done. */
+bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view);
+
 /* Since the start, and only for lack of space. */
 struct gossip_cache_status {
     uint64_t evictions; /* ranges of contents */

@@ -260,6 +260,13 @@ void cache_warm(struct cache *cache, const struct cache_segment *segment)
     settle(cache, entry, CACHE_REUSED);
 }
 
+void cache_reject(struct cache *cache, const struct cache_segment *segment)
+{
+    struct cache_entry *entry = cache_table_find(&cache->table, segment);
+    if (entry != NULL)
+        settle(cache, entry, CACHE_REJECTED);
+}
+
 void cache_begin_read(struct cache *cache, uint64_t bytes)
 {
     cache->read_start = cache->clock;

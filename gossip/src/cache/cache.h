@@ -119,6 +119,8 @@ void cache_arrive(struct cache *cache, const struct cache_segment *segment, bool
 void cache_adopt(struct cache *cache, const struct cache_segment *segment, bool is_foreign);
 /* Treats a segment as reused, whether it is stored yet or not. */
 void cache_warm(struct cache *cache, const struct cache_segment *segment);
+/* Makes a tracked segment the next victim among the node's own data. */
+void cache_reject(struct cache *cache, const struct cache_segment *segment);
 /* Starts a read of so many bytes. cache_use follows for each stored segment that the read covers. */
 void cache_begin_read(struct cache *cache, uint64_t bytes);
 /* is_continued: the read starts inside the segment, not at its first byte. */

@@ -13,6 +13,7 @@
 #include "peer/peer.h"
 
 #include "gossip/cache.h"
+#include "quorum/quorum_writer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -72,6 +73,27 @@ void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
     peer->evict.limit = limit_bytes > 0 ? limit_bytes : 1;
     gossip_swarm_set_cache_size(peer->swarm, peer->evict.limit);
     cache_resize(&peer->usage.cache, evictable_space(peer));
+}
+
+void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size)
+{
+    peer->evict.size = size;
+    peer_evict_within(peer, limit);
+}
+
+bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view)
+{
+    return quorum_writer_find(&peer->quorum, view) != NULL;
+}
+
+static uint64_t spare_of(uint64_t size)
+{
+    return size / SPARE_SHARE < SPARE_MAX ? size / SPARE_SHARE : SPARE_MAX;
+}
+
+bool peer_evict_is_oversize(const struct gossip_peer *peer, uint64_t bytes)
+{
+    return peer->evict.size > 0 && bytes > peer->evict.size - spare_of(peer->evict.size);
 }
 
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
@@ -235,7 +257,7 @@ static enum cache_reach reach_now(const struct batch *batch, uint64_t needed)
 static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach most, bool *ret_is_exhausted)
 {
     struct peer_usage *usage = &batch->peer->usage;
-    const uint64_t share = usage->cache.size / SPARE_SHARE, spare = share < SPARE_MAX ? share : SPARE_MAX;
+    const uint64_t spare = spare_of(usage->cache.size);
     int rv = 0;
     *ret_is_exhausted = false;
     while (rv == 0 && batch->freed + batch->unsynced < needed + spare && has_time(batch)) {

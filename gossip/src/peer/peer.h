@@ -57,6 +57,7 @@ struct peer_survey {
 /* Eviction of cached data. */
 struct peer_evict {
     uint64_t limit; /* bytes of contents; 0: never evict */
+    uint64_t size;  /* the limit without uncommitted data; 0: unknown */
     uint64_t at_ms; /* of the next batch in the background */
     uint64_t evictions, evicted_bytes;
     enum peer_evict_stage stage;
@@ -201,6 +202,8 @@ int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefe
                          struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
 void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
+/* Whether so many bytes cannot stay even in an otherwise empty cache. */
+bool peer_evict_is_oversize(const struct gossip_peer *peer, uint64_t bytes);
 /* A pin has ended, so data that was kept may be evictable now. */
 void peer_evict_reconsider(struct gossip_peer *peer);
 

@@ -214,14 +214,27 @@ static void write_segment(struct gossip_peer *peer, const struct cache_segment *
     use_segment(peer, segment, read);
 }
 
+static void reject_segment(struct gossip_peer *peer, const struct cache_segment *segment,
+                           const struct gossip_cache_read *read)
+{
+    (void)read;
+    cache_reject(&peer->usage.cache, segment);
+}
+
+/* A file that was written through a draft is only evicted whole. If it cannot stay, evicting older data first would empty
+ * the cache in vain. */
 void peer_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
                       const struct replica_content_id *content)
 {
     const struct gossip_cache_read all = {.content = *content, .n = content->length};
+    uint64_t bytes;
     if (all.n == 0 || !is_caching(peer) || has_seat(peer, volume))
         return;
-    cache_begin_read(&peer->usage.cache, visit_stored(peer, &all, NULL));
+    bytes = visit_stored(peer, &all, NULL);
+    cache_begin_read(&peer->usage.cache, bytes);
     visit_stored(peer, &all, write_segment);
+    if (peer_evict_is_oversize(peer, bytes))
+        visit_stored(peer, &all, reject_segment);
 }
 
 void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,

@@ -477,8 +477,8 @@ void node_keys_exchange(struct node *node);                  /* the file has cha
 int node_space_init(struct node *node);
 void node_space_look(struct node *node);                  /* once a millisecond: a disk fills no faster */
 void node_space_tell(struct node *node, uint64_t now_ms); /* others, if what can be taken in has changed */
-void node_space_tell_target(struct node *node);        /* the peer, at once or right after the current step */
-struct node_usage node_space_usage(struct node *node); /* also updates the states low and critical */
+void node_space_tell_target(struct node *node);           /* the peer, at once, even during a step */
+struct node_usage node_space_usage(struct node *node);    /* also updates the states low and critical */
 /* Starts eviction soon if the disk has filled. It is cheap enough for every step. */
 void node_space_watch(struct node *node);
 /* Whether files of deleted or committed drafts are about to leave the disk. */

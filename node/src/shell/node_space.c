@@ -449,10 +449,10 @@ static void update_target(void *context)
         tell_peer(node, capacity.target);
 }
 
-static void post_update(struct node *node)
+void node_space_watch(struct node *node)
 {
     struct node_space *space = &node->space;
-    if (space->is_watch_posted)
+    if (space->is_watch_posted || node_now_ms() < space->watched_ms + WATCH_MS)
         return;
     space->watched_ms = node_now_ms();
     space->is_watch_posted = true;
@@ -460,18 +460,10 @@ static void post_update(struct node *node)
     node_loop_post(node->loop, &space->watch);
 }
 
-void node_space_watch(struct node *node)
-{
-    if (node_now_ms() >= node->space.watched_ms + WATCH_MS)
-        post_update(node);
-}
-
 void node_space_tell_target(struct node *node)
 {
-    if (node->stepping)
-        post_update(node);
-    else
-        tell_peer(node, node_space_measure(node).target);
+    node->space.target = node_space_measure(node).target;
+    gossip_cache_set_limit(node->peer, node->space.target, node_space_limit(node->config, node_votes(node)));
 }
 
 void node_space_tell(struct node *node, uint64_t now_ms)

@@ -4,9 +4,13 @@
  * Drafts are outside the store's totals anyway. This file counts the contents that puts and commits make, and the node's
  * limit is higher by that sum. After the commit the limit falls again, and eviction restores it.
  *
+ * Invariant: the peer's limit includes such data from before it is stored until the peer may evict it. In any gap, the
+ * peer would evict other data in its place.
+ *
  * The count is kept in memory. After a restart, older uncommitted contents count like pinned data. */
 #include "shell/node_internal.h"
 
+#include "gossip/cache.h"
 #include "replica/contents_store.h"
 
 #include <assert.h>
@@ -79,10 +83,11 @@ static bool is_over(struct node *node, const struct node_uncommitted_part *part,
                     const struct replica_id *committed)
 {
     const struct replica_view_info *info = find_view(node, &part->view);
-    if (info == NULL || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE))
+    if (committed != NULL && replica_id_equal(committed, &part->view) &&
+        (info == NULL || part->generation < info->generation))
         return true;
-    return committed != NULL && replica_id_equal(committed, &part->view) &&
-           part->generation < info->generation;
+    return (info == NULL || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE)) &&
+           !gossip_cache_is_committing(node->peer, &part->view);
 }
 
 void node_uncommitted_check(struct node *node, const struct replica_id *committed)

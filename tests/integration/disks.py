@@ -36,6 +36,11 @@ class Disk:
     def resize(self, mib):
         subprocess.run(["mount", "-o", f"remount,size={mib}m", self.path], check=True)
 
+    def leave_inodes(self, n):
+        """Limits the inodes, so that n are free."""
+        status = os.statvfs(self.path)
+        subprocess.run(["mount", "-o", f"remount,nr_inodes={status.f_files - status.f_ffree + n}", self.path], check=True)
+
     def free(self):
         status = os.statvfs(self.path)
         return status.f_bavail * status.f_frsize

@@ -456,7 +456,7 @@ class Full(unittest.TestCase):
             small, large = small.read(), large.read()
         # a cache reads it through the room that it has; a voter would have to keep all of it
         self.assertEqual(self.until(cache, "cat", "v", "/large").stdout, large)
-        self.assertIn(b"are to come take 80 MiB", cache.cli("warm", "v", "/large", "--wait", check=5).stderr)
+        self.assertIn(b"not local yet take 80 MiB", cache.cli("warm", "v", "/large", "--wait", check=5).stderr)
         self.soon(cluster[3], 5, "cat", "v", "/large")
         self.soon(cluster[3], 5, "get", "v", "/large", os.path.join(self.directory, "large-copy"))
         self.assertFalse(os.path.exists(os.path.join(self.directory, "large-copy")))

@@ -233,6 +233,55 @@ class FullDisk(SpaceTest):
             self.assertEqual(self.cache.stop(), 0)
 
 
+@needs_disks
+class Inodes(SpaceTest):
+    def test_cached_files_are_evicted_for_inodes(self):
+        self.start({f"f{i}": MIB + 1 for i in range(40)}, disk_mib=200)
+        self.disk.leave_inodes(30)
+        self.read_all()
+        self.assertEqual(self.cache.stop(), 0)
+        self.cache.start().wait_cluster()
+        self.assert_same(self.cache.cli("cat", "v", "/t/f0").stdout, self.files["f0"])
+
+    @rare
+    def test_a_write_succeeds_when_no_inode_is_free(self):
+        self.start({f"f{i}": MIB + 1 for i in range(40)}, disk_mib=200)
+        self.cache.cli("warm", "v", "--wait")
+        self.cache.pause()
+        self.disk.leave_inodes(0)
+        self.cache.resume()
+        self.cache.cli("put", "v", "-", "/new", input=self.files["f0"] * 2)
+        self.assert_committed("/new", self.files["f0"] * 2)
+
+
+class Messages(SpaceTest):
+    def test_a_cache_size_without_a_unit(self):
+        self.start({"f": 100_000}, "--cache-size", "500")
+        self.assertRegex(self.cache.tail(1 << 20), "warning cache_too_small .*only 500 bytes")
+        error = self.cache.cli("cat", "v", "/t/f", check=5).stderr.decode()
+        for text in error, self.cache.cli("doctor", check=1).stdout.decode():
+            self.assertIn("--cache-size is only 500 bytes", text)
+            self.assertNotIn("than 0 MiB", text)
+
+    def test_a_pin_that_outgrows_the_cache(self):
+        self.start({"f": 2 * MIB}, "--cache-size", "4M")
+        self.cache.cli("pin", "v", "/t", "--wait")
+        self.voter.cli("put", "v", "-", "/t/new", input=random.randbytes(5 * MIB))
+        self.cache.cli("ls", "v")
+        remora.wait_for("pin gives the reason", lambda: b"do not fit" in self.cache.cli("pin").stderr)
+        self.assertRegex(self.cache.cli("doctor", check=1).stdout.decode(), "volume v do not fit.*--cache-size.*pinned: v /t")
+        self.assertRegex(self.cache.cli("warm", "v", "--wait", check=5).stderr.decode(), "7 MiB in total.* 5 MiB.* 2 MiB more")
+        self.cache.cli("unpin", "v", "/t")
+        self.assertNotIn(b"do not fit", self.cache.cli("doctor", check=None).stdout)
+        self.assertIn(b"evicted 1 file and freed 2.0 MiB", self.cache.cli("evict", "v", "/t/f").stderr)
+
+    @needs_disks
+    def test_a_stream_that_exceeds_the_disk_counts_as_uncommitted(self):
+        self.start({"f": 1}, disk_mib=32)
+        error = self.cache.cli("put", "v", "-", "/huge", input=random.randbytes(40 * MIB), check=5).stderr.decode()
+        self.assertRegex(error, r"at least 2\d MiB on it are not committed")
+
+
 class SmallCache(SpaceTest):
     @needs_fuse
     def test_open_files_that_together_exceed_the_cache(self):

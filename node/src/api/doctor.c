@@ -2,6 +2,7 @@
 #include "doctor/doctor.h"
 #include "api/api_internal.h"
 #include "api/methods.h"
+#include "api/pin_keeper.h"
 #include "api/rescue.h"
 #include "files/files.h"
 #include "mount/mount.h"
@@ -94,6 +95,35 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
         capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
                           : "has no room for more file data",
         usage);
+}
+
+static bool is_first_pin_of_volume(const struct gossip_peer *peer, size_t index)
+{
+    const struct gossip_pin pin = gossip_peer_pin_at(peer, index);
+    for (size_t i = 0; i < index; i++) {
+        const struct gossip_pin other = gossip_peer_pin_at(peer, i);
+        if (replica_id_equal(&other.volume, &pin.volume))
+            return false;
+    }
+    return true;
+}
+
+static void look_at_pins(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_peer *peer = api_peer(call);
+    char pins[NAMES_TEXT];
+    node_space_name_pins(api_node(call->api), pins, sizeof pins);
+    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
+        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+        const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(peer), &pin.volume);
+        const char *problem = api_pin_keeper_problem(call->api, &pin.volume);
+        if (problem[0] != '\0' && volume != NULL && !volume->deleted && is_first_pin_of_volume(peer, i))
+            doctor_say(
+                report, "pins", DOCTOR_WRONG,
+                "pin fewer files, or give the node more space; `remora pin` shows how much of each pin "
+                "is local",
+                "the pinned files of volume %s do not fit: %s; pinned: %s", volume->name, problem, pins);
+    }
 }
 
 static void look_at_cluster(struct api_call *call, struct doctor_report *report)
@@ -341,6 +371,7 @@ void api_doctor(struct api_call *call)
     look_at_node(call, &doctor->report);
     look_at_contents(call, &doctor->report);
     look_at_space(call, &doctor->report);
+    look_at_pins(call, &doctor->report);
     look_at_cluster(call, &doctor->report);
     look_at_join(call, &doctor->report);
     look_at_foreigners(call, &doctor->report);

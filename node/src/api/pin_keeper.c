@@ -10,6 +10,7 @@
 #include "api/api_internal.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* After so long a look is due though nothing has changed: the disk may have lost something. */
@@ -34,6 +35,7 @@ struct api_pin_keeper {
     bool looks;
     bool is_behind;  /* more was pinned since this look began */
     unsigned failed; /* times in a row */
+    char problem[API_PIN_PROBLEM_TEXT];
     struct api_pin_keeper *next;
 };
 
@@ -165,6 +167,7 @@ void api_pin_keeper_pinned(struct node_api *api, const struct replica_id *volume
     keeper->kept_seq = ANY_SEQ;
     keeper->failed = 0;
     keeper->again_ms = 0;
+    keeper->problem[0] = '\0';
     look_after(api, keeper, node_now_ms());
 }
 
@@ -187,8 +190,23 @@ void api_pin_keeper_searched(struct node_api *api, const struct replica_id *volu
 void api_pin_keeper_found_all(struct node_api *api, const struct replica_id *volume, uint64_t seq)
 {
     struct api_pin_keeper *keeper = find_keeper(api, volume);
+    if (keeper == NULL || keeper->is_behind)
+        return;
+    keeper->kept_seq = seq;
+    keeper->problem[0] = '\0';
+}
+
+void api_pin_keeper_set_problem(struct node_api *api, const struct replica_id *volume, const char *text)
+{
+    struct api_pin_keeper *keeper = find_keeper(api, volume);
     if (keeper != NULL && !keeper->is_behind)
-        keeper->kept_seq = seq;
+        snprintf(keeper->problem, sizeof keeper->problem, "%s", text);
+}
+
+const char *api_pin_keeper_problem(const struct node_api *api, const struct replica_id *volume)
+{
+    const struct api_pin_keeper *keeper = find_keeper(api, volume);
+    return keeper == NULL ? "" : keeper->problem;
 }
 
 void api_pin_keeper_close(struct node_api *api)

@@ -6,6 +6,8 @@
 #include "api/api.h"
 #include "replica/ids.h"
 
+#define API_PIN_PROBLEM_TEXT 512
+
 /* Every second: whatever is pinned of a volume that has changed is looked through, and what is missing is
  * fetched. */
 void api_pin_keeper_look(struct node_api *api);
@@ -17,6 +19,10 @@ void api_pin_keeper_unpinned(struct node_api *api, const struct replica_id *volu
 void api_pin_keeper_searched(struct node_api *api, const struct replica_id *volume);
 /* All that is pinned of volume is here, as of that place in its order. */
 void api_pin_keeper_found_all(struct node_api *api, const struct replica_id *volume, uint64_t seq);
+/* The keeper's check has found no space for the pinned files of volume. text says why, and is borrowed. */
+void api_pin_keeper_set_problem(struct node_api *api, const struct replica_id *volume, const char *text);
+/* That text, until a check succeeds or the volume's pins change; otherwise "". Borrowed for this turn of the loop. */
+const char *api_pin_keeper_problem(const struct node_api *api, const struct replica_id *volume);
 void api_pin_keeper_close(struct node_api *api);
 
 #endif

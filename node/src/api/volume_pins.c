@@ -140,13 +140,17 @@ static void pack_pin(struct api_call *call, const struct gossip_volume *volume)
 {
     struct listing *listing = call->state;
     const struct replica_path path = listing->pins[listing->at].path.path;
-    replica_pack_map(&listing->items, 5);
+    const char *problem =
+        listing->present < listing->bytes ? api_pin_keeper_problem(call->api, &volume->id) : "";
+    replica_pack_map(&listing->items, problem[0] != '\0' ? 6 : 5);
     api_pack_cstr(&listing->items, "volume", volume->name);
     api_pack_key(&listing->items, "path");
     replica_pack_str(&listing->items, path.text, path.size);
     api_pack_uint(&listing->items, "files", listing->files);
     api_pack_uint(&listing->items, "bytes", listing->bytes);
     api_pack_uint(&listing->items, "present", listing->present);
+    if (problem[0] != '\0')
+        api_pack_cstr(&listing->items, "problem", problem);
     listing->packed++;
 }
 

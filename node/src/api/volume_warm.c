@@ -18,6 +18,7 @@
 #include "replica/plural.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -127,6 +128,11 @@ static void fail_for(struct warming *warming, const struct replica_content_id *c
                      const uint8_t *result, size_t n)
 {
     struct api_path path;
+    if (code == REPLICA_E_NOSPACE && !replica_id_is_zero(&warming->call->kept)) {
+        char advice[NODE_SPACE_TEXT];
+        node_space_advise(api_node(warming->call->api), false, advice, sizeof advice);
+        api_pin_keeper_set_problem(warming->call->api, &warming->call->kept, advice);
+    }
     find_name(warming, content, &path);
     api_fs_fail_content(warming->call, path.path, content, code, result, n);
 }
@@ -304,6 +310,22 @@ static bool fits(const struct warming *warming, uint64_t evictable, uint64_t kep
     return warming->total_bytes <= *ret_space;
 }
 
+static void fail_too_large(struct warming *warming, uint64_t space)
+{
+    struct api_call *call = warming->call;
+    char advice[NODE_SPACE_TEXT], text[API_PIN_PROBLEM_TEXT];
+    node_space_advise(api_node(call->api), false, advice, sizeof advice);
+    snprintf(text, sizeof text,
+             "the files take %llu MiB in total; those that are not local yet take %llu MiB, and this node "
+             "has room for %llu MiB more: %s",
+             (unsigned long long)((warming->bytes + MIB - 1) / MIB),
+             (unsigned long long)((warming->total_bytes + MIB - 1) / MIB), (unsigned long long)(space / MIB),
+             advice);
+    if (!replica_id_is_zero(&call->kept))
+        api_pin_keeper_set_problem(call->api, &call->kept, text);
+    api_call_fail(call, REPLICA_E_NOSPACE, "%s: %s", warming->name, text);
+}
+
 static void look_for_space(struct api_call *call);
 
 static void on_evictable(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
@@ -312,7 +334,6 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     struct replica_pack_reader reader;
     uint64_t contents, evictable, voted, pinned, used, alone, space;
     size_t items;
-    char advice[NODE_SPACE_TEXT];
     if (code == REPLICA_E_BUSY && node_now_ms() < warming->space_from_ms + SPACE_WAIT_MS) {
         api_call_later(call, SPACE_AGAIN_MS, look_for_space);
         return;
@@ -325,15 +346,10 @@ static void on_evictable(struct api_call *call, void *context, int code, const u
     replica_pack_read_uint(&reader, UINT64_MAX, &pinned);
     replica_pack_read_uint(&reader, UINT64_MAX, &used);
     replica_pack_read_uint(&reader, UINT64_MAX, &alone); /* goes, too, when space is needed */
-    if (fits(warming, evictable + alone, voted + pinned, &space)) {
+    if (fits(warming, evictable + alone, voted + pinned, &space))
         pin_next(warming);
-        return;
-    }
-    node_space_advise(api_node(call->api), false, advice, sizeof advice);
-    api_call_fail(call, REPLICA_E_NOSPACE,
-                  "%s: the files that are to come take %llu MiB, and this node has room for %llu MiB: %s",
-                  warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
-                  (unsigned long long)(space / MIB), advice);
+    else
+        fail_too_large(warming, space);
 }
 
 static void look_for_space(struct api_call *call)

@@ -190,13 +190,16 @@ struct node_space {
 
 /* The disk and the store at one moment, in bytes. */
 struct node_usage {
-    uint64_t held;       /* by contents, reservations included */
-    uint64_t reserved;   /* the latter alone, which are not on the disk yet */
-    uint64_t configured; /* The limit that the settings put on `held`; 0: none. */
-    uint64_t available;  /* free on the disk */
-    uint64_t releasing;  /* evicted or removed, and still on the disk */
-    uint64_t floor;      /* Writes leave this much free. */
-    uint64_t headroom;   /* Eviction frees this much more, so that writers seldom wait for it. */
+    uint64_t held;         /* by contents, reservations included */
+    uint64_t reserved;     /* the latter alone, which are not on the disk yet */
+    uint64_t configured;   /* The limit that the settings put on `held`; 0: none. */
+    uint64_t available;    /* free on the disk */
+    uint64_t releasing;    /* evicted or removed, and still on the disk */
+    uint64_t floor;        /* Writes leave this much free. */
+    uint64_t headroom;     /* Eviction frees this much more, so that writers seldom wait for it. */
+    uint64_t for_inodes;   /* Evicting this much is expected to free the inodes that are lacking. */
+    bool is_low_on_inodes; /* The peer evicts in the background. */
+    bool is_out_of_inodes; /* The store refuses new data. */
 };
 
 struct node_make_space {

@@ -2,7 +2,8 @@
  * that fit now, and takes one of these steps for the others:
  *
  *   - The peer evicts what is lacking, and the headroom too. If the data is in use, the next round follows after a pause.
- *   - In the critical state, a sync returns evicted data to the disk. Otherwise the store does that when it is written.
+ *   - In the critical state or without free inodes, a sync returns evicted data to the disk. Otherwise the store does that
+ *     when it is written.
  *
  * The measurement decides, not the peer's answer: an evicted file keeps its blocks while a program has it open, and other
  * programs use the disk too. */
@@ -35,8 +36,9 @@ static uint64_t lacking_bytes(const struct node_space_waiter *waiter, const stru
                    of_capacity = waiter->capacity_bytes > 0 && usage->configured > 0
                                      ? excess(usage->held + waiter->capacity_bytes, usage->configured)
                                      : 0;
+    const uint64_t of_inodes = usage->is_out_of_inodes ? usage->for_inodes : 0;
     return max_u64(max_u64(of_disk > 0 ? of_disk + headroom : 0, of_capacity),
-                   waiter->must_evict ? REPLICA_CHUNK_SIZE : 0);
+                   max_u64(of_inodes, waiter->must_evict ? REPLICA_CHUNK_SIZE : 0));
 }
 
 /* Whether the operation would not fit even into an empty store. Then nothing is evicted for it. */
@@ -94,6 +96,13 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
     schedule_round(node, code == 0 ? 0 : NODE_SPACE_AGAIN_MS);
 }
 
+/* Whether evicted data has to leave the disk before an operation can succeed. */
+static bool needs_sync(const struct node *node, const struct node_usage *usage)
+{
+    return (node->space.critical && usage->available < usage->floor) ||
+           (usage->is_out_of_inodes && usage->releasing > 0);
+}
+
 /* 0, an error, or AGAIN if the waiter goes on waiting. */
 static int outcome(struct node *node, struct node_space_waiter *waiter, const struct node_usage *usage)
 {
@@ -103,7 +112,7 @@ static int outcome(struct node *node, struct node_space_waiter *waiter, const st
     if (node->failed != 0)
         return REPLICA_E_NOSPACE;
     if (lacking == 0)
-        return node->space.critical && usage->available < usage->floor ? REPLICA_E_AGAIN : 0;
+        return needs_sync(node, usage) ? REPLICA_E_AGAIN : 0;
     if (lacking < waiter->least_lacking) {
         waiter->least_lacking = lacking;
         waiter->least_lacking_ms = node_now_ms();

@@ -8,13 +8,16 @@
  *             a start
  *
  * All of it ends by itself when there is space again. Cached data is evicted before any of these states refuses an
- * operation (node_make_space.c), and in the background as soon as the free space comes near the floor. */
+ * operation (node_make_space.c), and in the background as soon as the free space comes near the floor.
+ * A shortage of inodes triggers eviction in the same two ways. */
 #include "process/descriptors.h"
 #include "shell/node_internal.h"
 
 #include "gossip/cache.h"
 #include "replica/contents_files.h"
+#include "replica/disk.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -38,6 +41,12 @@
 #define HEADROOM_PART 16
 #define HEADROOM_MAX  (1024 * MIB) /* … and at most what a fast writer writes in a second. */
 #define WATCH_MS      10           /* between measurements while the node is busy */
+/* Eviction keeps this many inodes free, but at most this part of all inodes. */
+#define INODES_KEPT      64
+#define INODES_KEPT_PART 4
+/* A read that crosses the boundary of a chunk needs two chunks. */
+#define CACHE_SIZE_MIN (2 * (uint64_t)REPLICA_CHUNK_SIZE)
+#define DRAFTS_COUNTED 1024 /* for an error message; the loop waits meanwhile */
 
 /* On a worker: some file systems can only reserve space by writing zeros. */
 struct reserve_job {
@@ -131,12 +140,35 @@ void node_space_look(struct node *node)
         update_states(node, node_store_space(node->store), releasing_bytes(node));
 }
 
+static bool is_cache_too_small(const struct node *node)
+{
+    return !node_votes(node) && node->config->cache_size > 0 && node->config->cache_size < CACHE_SIZE_MIN;
+}
+
+static void describe_small_cache(const struct node *node, char *ret_text, size_t n)
+{
+    snprintf(ret_text, n,
+             "--cache-size is only %llu bytes, and a read needs up to %llu MiB; restart the node with a "
+             "larger size and a unit, such as --cache-size 10G",
+             (unsigned long long)node->config->cache_size, (unsigned long long)(CACHE_SIZE_MIN / MIB));
+}
+
+static void warn_of_small_cache(const struct node *node)
+{
+    char text[NODE_SPACE_TEXT];
+    if (!is_cache_too_small(node))
+        return;
+    describe_small_cache(node, text, sizeof text);
+    node_log(NODE_LOG_WARNING, "cache_too_small", "text=\"%s\"", text);
+}
+
 /* Makes the reserve if there is none: this is the first start, or an earlier one had to let go of it. */
 int node_space_init(struct node *node)
 {
     struct node_space *space = &node->space;
     uint64_t free_bytes = node_store_space(node->store);
     struct node_capacity capacity;
+    warn_of_small_cache(node);
     space->kept_free = node_config_free_space(node->config);
     space->reserve = node_store_reserve_size(node->store);
     if (free_bytes >=
@@ -189,10 +221,11 @@ int node_space_refuses(struct node *node, bool grows, char *ret_text, size_t n)
 
 /* Opening */
 
-/* Bytes of the database's log files: opening it may write them out as tables, which takes as much again. */
-static uint64_t log_bytes(const struct node *node, const char *database)
+/* The sum of `measure` over the first `files_max` entries of a directory of the store. */
+static uint64_t sum_files(const struct node *node, const char *directory, size_t files_max,
+                          uint64_t (*measure)(const char *name, const struct stat *status))
 {
-    int fd = openat(node->store->directory, database, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = openat(node->store->directory, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *stream = fd < 0 ? NULL : fdopendir(fd);
     const struct dirent *entry;
     uint64_t bytes = 0;
@@ -201,14 +234,25 @@ static uint64_t log_bytes(const struct node *node, const char *database)
             close(fd);
         return 0;
     }
-    while ((entry = readdir(stream)) != NULL) {
-        const char *end = strrchr(entry->d_name, '.');
+    for (size_t i = 0; i < files_max && (entry = readdir(stream)) != NULL; i++) {
         struct stat status;
-        if (end != NULL && strcmp(end, ".log") == 0 && fstatat(dirfd(stream), entry->d_name, &status, 0) == 0)
-            bytes += (uint64_t)status.st_size;
+        if (fstatat(dirfd(stream), entry->d_name, &status, 0) == 0 && S_ISREG(status.st_mode))
+            bytes += measure(entry->d_name, &status);
     }
     closedir(stream);
     return bytes;
+}
+
+static uint64_t measure_log(const char *name, const struct stat *status)
+{
+    const char *end = strrchr(name, '.');
+    return end != NULL && strcmp(end, ".log") == 0 ? (uint64_t)status->st_size : 0;
+}
+
+/* Bytes of the database's log files: opening it may write them out as tables, which takes as much again. */
+static uint64_t log_bytes(const struct node *node, const char *database)
+{
+    return sum_files(node, database, SIZE_MAX, measure_log);
 }
 
 void node_space_reopen(struct node *node)
@@ -245,6 +289,24 @@ static uint64_t disk_limit(const struct node_usage *usage, uint64_t floor)
     return excess(usage->held - usage->reserved + usage->available + usage->releasing, floor);
 }
 
+static uint64_t min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The estimate is one content of average size for each inode. Small contents share a file, so it may be too low; then the
+ * next measurement evicts more. */
+static void measure_inodes(const struct node *node, uint64_t contents, struct node_usage *usage)
+{
+    const struct node_store_inodes inodes = node_store_inodes(node->store);
+    const uint64_t kept = min_u64(INODES_KEPT, REPLICA_DISK_INODES_MIN + inodes.total / INODES_KEPT_PART),
+                   stored = usage->held - usage->reserved,
+                   average = REPLICA_CHUNK_SIZE + excess(stored / (contents + 1), REPLICA_CHUNK_SIZE);
+    usage->is_low_on_inodes = inodes.free < kept;
+    usage->is_out_of_inodes = inodes.free < REPLICA_DISK_INODES_MIN;
+    usage->for_inodes = min_u64(stored, excess(excess(kept, inodes.free) * average, usage->releasing));
+}
+
 static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
 {
     const struct node_space *space = &node->space;
@@ -257,6 +319,7 @@ static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
     replica_contents_totals(node->store->contents, &totals);
     usage.held = totals.bytes;
     usage.reserved = totals.reserved;
+    measure_inodes(node, totals.count, &usage);
     if (usage.configured > 0)
         usage.configured += node->uncommitted.allowance;
     if (space->critical && usage.floor < NODE_SPACE_ENOUGH * space->reserve)
@@ -281,18 +344,24 @@ static uint64_t within_configured(const struct node_usage *usage, uint64_t bytes
     return usage->configured > 0 && usage->configured < bytes ? usage->configured : bytes;
 }
 
+static uint64_t eviction_target(const struct node_usage *usage)
+{
+    const uint64_t target = within_configured(usage, disk_limit(usage, usage->floor + usage->headroom));
+    return usage->is_low_on_inodes ? min_u64(target, usage->held - usage->for_inodes) : target;
+}
+
 struct node_capacity node_space_measure(struct node *node)
 {
     const struct node_usage usage = measure_usage(node, node_store_space(node->store));
     const uint64_t of_disk = disk_limit(&usage, usage.floor), limit = within_configured(&usage, of_disk);
-    return (struct node_capacity){
-        .held = usage.held,
-        .limit = limit,
-        .free = excess(limit, usage.held),
-        .writable = node_votes(node) ? excess(limit, usage.held) : excess(of_disk, node->uncommitted.stored),
-        .uncommitted = node->uncommitted.stored,
-        .is_disk_bound = limit != usage.configured || limit == 0,
-        .target = within_configured(&usage, disk_limit(&usage, usage.floor + usage.headroom))};
+    return (struct node_capacity){.held = usage.held,
+                                  .limit = limit,
+                                  .free = excess(limit, usage.held),
+                                  .writable = node_votes(node) ? excess(limit, usage.held)
+                                                               : excess(of_disk, node->uncommitted.stored),
+                                  .uncommitted = node->uncommitted.stored,
+                                  .is_disk_bound = limit != usage.configured || limit == 0,
+                                  .target = eviction_target(&usage)};
 }
 
 static bool has_pins(const struct node *node)
@@ -328,21 +397,44 @@ void node_space_name_pins(struct node *node, char *ret_text, size_t n)
         snprintf(ret_text + at, n - at, "%s%zu more", named > 0 ? " and " : "", others);
 }
 
+/* A draft with a second name has become a content, and is counted as one. */
+static uint64_t measure_draft(const char *name, const struct stat *status)
+{
+    (void)name;
+    return status->st_nlink == 1 ? (uint64_t)status->st_blocks * S_BLKSIZE : 0;
+}
+
+/* A lower bound of the disk space that uncommitted data takes. */
+static uint64_t uncommitted_bytes(const struct node *node)
+{
+    return node->uncommitted.stored + sum_files(node, "contents/draft", DRAFTS_COUNTED, measure_draft);
+}
+
 void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t n)
 {
     const struct node_capacity capacity = node_space_measure(node);
     const bool votes = node_votes(node);
     const char *unpin =
         has_pins(node) ? "release pinned data (`remora pin` lists it, `remora unpin` releases it), or " : "";
-    if (!capacity.is_disk_bound && (votes || !is_write))
+    const bool is_size_bound = !capacity.is_disk_bound && (votes || !is_write);
+    const uint64_t uncommitted = votes || is_size_bound ? 0 : uncommitted_bytes(node);
+    if (node_store_inodes(node->store).free < REPLICA_DISK_INODES_MIN)
+        snprintf(ret_text, n,
+                 "the node's disk is out of inodes (see `df -i`), and eviction cannot free enough; %sdelete "
+                 "other files on that disk",
+                 unpin);
+    else if (is_size_bound && is_cache_too_small(node))
+        describe_small_cache(node, ret_text, n);
+    else if (is_size_bound)
         snprintf(ret_text, n,
                  "the node may store %llu MiB, and eviction cannot free enough of that; %sraise its %s",
                  (unsigned long long)(capacity.limit / MIB), unpin, votes ? "--capacity" : "--cache-size");
-    else if (!votes && node->uncommitted.stored >= MIB)
-        snprintf(ret_text, n,
-                 "the node's disk is full, and %llu MiB on it are not committed yet; a cache must hold a "
-                 "whole commit, so %sfree disk space, or commit the data in smaller parts",
-                 (unsigned long long)(node->uncommitted.stored / MIB), unpin);
+    else if (uncommitted >= MIB)
+        snprintf(
+            ret_text, n,
+            "the node's disk is full, and at least %llu MiB on it are not committed yet; a cache must hold a "
+            "whole commit, so %sfree disk space, or commit the data in smaller parts",
+            (unsigned long long)(uncommitted / MIB), unpin);
     else
         snprintf(ret_text, n,
                  "the node's disk has %llu MiB free, of which --free-space keeps %llu MiB, and eviction "
@@ -357,12 +449,15 @@ void node_space_explain(struct node *node, uint64_t length, bool whole, char *re
     const uint64_t configured = node_space_limit(node->config, votes);
     const unsigned long long mib = (length + MIB - 1) / MIB;
     char advice[NODE_SPACE_TEXT];
+    if (is_cache_too_small(node)) {
+        describe_small_cache(node, ret_text, n);
+        return;
+    }
     if (whole && configured > 0 && length > configured) {
-        snprintf(
-            ret_text, n,
-            "it has %llu MiB, and this node keeps no more than %llu MiB: raise its %s, or read it piece by "
-            "piece, as `remora cat`, `get` and a mount do",
-            mib, (unsigned long long)(configured / MIB), votes ? "--capacity" : "--cache-size");
+        snprintf(ret_text, n,
+                 "it has %llu MiB, and this node keeps no more than %llu MiB: raise its %s, or read it in "
+                 "parts, as `remora cat`, `get` and a mount do",
+                 mib, (unsigned long long)(configured / MIB), votes ? "--capacity" : "--cache-size");
         return;
     }
     node_space_advise(node, false, advice, sizeof advice);
@@ -439,14 +534,17 @@ static void tell_others(struct node *node)
 static void update_target(void *context)
 {
     struct node *node = context;
-    struct node_capacity capacity;
+    struct node_usage usage;
+    uint64_t target;
     node->space.is_watch_posted = false;
     if (node->ending)
         return;
-    capacity = node_space_measure(node);
-    if (capacity.target != node->space.target &&
-        (capacity.held > capacity.target || capacity.held > node->space.target))
-        tell_peer(node, capacity.target);
+    usage = measure_usage(node, node_store_space(node->store));
+    target = eviction_target(&usage);
+    if (target != node->space.target && (usage.held > target || usage.held > node->space.target))
+        tell_peer(node, target);
+    if (usage.is_low_on_inodes && releasing_bytes(node) > 0)
+        node_step_contents_filled(node); /* The sync deletes the evicted files. */
 }
 
 void node_space_watch(struct node *node)

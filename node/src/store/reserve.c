@@ -41,6 +41,14 @@ uint64_t node_store_space(const struct node_store *store)
     return fstatvfs(store->directory, &disk) != 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
+struct node_store_inodes node_store_inodes(const struct node_store *store)
+{
+    struct statvfs disk;
+    if (fstatvfs(store->directory, &disk) != 0 || disk.f_files == 0)
+        return (struct node_store_inodes){.total = UINT64_MAX, .free = UINT64_MAX};
+    return (struct node_store_inodes){.total = disk.f_files, .free = disk.f_favail};
+}
+
 int node_store_reserve_make(struct node_store *store, uint64_t size)
 {
     int fd = openat(store->directory, RESERVE_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), rv = 0;

@@ -67,6 +67,11 @@ bool node_store_map_is_damaged(const struct node_store *store);
 
 /* Bytes that are free on the store's disk, for whoever is not root. */
 uint64_t node_store_space(const struct node_store *store);
+/* Inodes of the store's disk. Both figures are UINT64_MAX if the file system has no limit. */
+struct node_store_inodes {
+    uint64_t total, free;
+};
+struct node_store_inodes node_store_inodes(const struct node_store *store);
 /* How many bytes of log a volume may have on a disk of this size. */
 uint64_t node_store_log_size(const struct node_store *store);
 /* How large a reserve fits the disk. */

@@ -71,6 +71,9 @@ struct replica_disk {
     const struct replica_disk_ops *ops;
 };
 
+/* With fewer free inodes, a local file system reports no free bytes. The databases need the last inodes. */
+#define REPLICA_DISK_INODES_MIN 8
+
 /* A directory of the local file system, which is created if it is missing. Its handles are file descriptors. Not pure.
  * Errors: IO, NOSPACE, NOMEM. */
 int replica_disk_posix_open(const char *path, struct replica_disk **ret_disk);

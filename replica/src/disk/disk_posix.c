@@ -181,7 +181,10 @@ static int get_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
     struct statvfs status;
     if (fstatvfs(replica_disk_posix_root(disk), &status) != 0)
         return replica_error_of_errno(errno);
-    *ret_bytes = (uint64_t)status.f_bavail * status.f_frsize;
+    if (status.f_files > 0 && status.f_favail < REPLICA_DISK_INODES_MIN)
+        *ret_bytes = 0;
+    else
+        *ret_bytes = (uint64_t)status.f_bavail * status.f_frsize;
     return 0;
 }
 

@@ -22,9 +22,9 @@ static void tell_evicted(struct cli *cli, const struct cli_result *result)
     contents = cli_result_number(&map, "contents");
     cli_format_size(cli_result_number(&map, "bytes"), size);
     if (contents == 0)
-        cli_say(cli, "nothing was let go of");
+        cli_say(cli, "nothing was evicted");
     else
-        cli_say(cli, "the bytes of %llu %s, %s, were let go of", (unsigned long long)contents,
+        cli_say(cli, "evicted %llu %s and freed %s", (unsigned long long)contents,
                 replica_plural(contents, "file", "files"), size);
     tell_kept(cli, &map, "voted", "stay: this node votes for their volume, and keeps all of it");
     tell_kept(cli, &map, "pinned", "stay: they are pinned; `remora unpin` ends that");

@@ -3,13 +3,16 @@
 #include "cli/output/format.h"
 #include "replica/plural.h"
 
-#define NAME_TEXT 256
+#define NAME_TEXT    256
+#define PROBLEM_TEXT 1024
 
-static void print_pin(const struct cli *cli, const struct replica_pack_reader *pin)
+static void print_pin(struct cli *cli, const struct replica_pack_reader *pin)
 {
     uint64_t files = cli_result_number(pin, "files"), bytes = cli_result_number(pin, "bytes"),
              present = cli_result_number(pin, "present");
     char volume[NAME_TEXT], path[REPLICA_PATH_MAX + 1], all[CLI_SIZE_TEXT], here[CLI_SIZE_TEXT + 8] = "all";
+    char problem[PROBLEM_TEXT];
+    cli_result_text(pin, "problem", problem, sizeof problem);
     cli_result_text(pin, "volume", volume, sizeof volume);
     cli_result_text(pin, "path", path, sizeof path);
     if (cli->terminal)
@@ -19,6 +22,10 @@ static void print_pin(const struct cli *cli, const struct replica_pack_reader *p
         cli_format_size(present, here);
     printf("%10s  %10s here  %8llu %-5s  %s:/%s\n", all, here, (unsigned long long)files,
            replica_plural(files, "file", "files"), volume, path);
+    if (problem[0] == '\0')
+        return;
+    fflush(stdout);
+    cli_say(cli, "the pinned files of %s do not fit: %s", volume, problem);
 }
 
 static int list_pins(struct cli *cli)

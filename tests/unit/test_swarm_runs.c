@@ -175,6 +175,7 @@ static void a_run_of_a_complete_content_is_not_looked_up_chunk_by_chunk(void **s
                      0);
     assert_int_equal(net->nodes[SEED].update.uploads_n, 1);
     assert_in_range(lookups, 0, 1);
+    net->nodes[SEED].contents->ops = real_ops; /* The memory store finds its disk through this pointer. */
     swarm_net_destroy(&net);
 }
 

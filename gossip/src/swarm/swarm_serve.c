@@ -395,6 +395,17 @@ static struct swarm_upload *find_uploading(const struct gossip_swarm *swarm,
     return NULL;
 }
 
+/* Sequential readers wait for each other's chunks, so a receiver that wishes for no more gives up its place before the
+ * chunk has arrived. The arrival is still measured, because slow receivers compare themselves with the holder's pace. */
+static void pass_place_on(struct gossip_swarm *swarm, struct swarm_upload *upload)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &upload->content);
+    if (upload->peer->wishes_n > 0 || fetch == NULL || !swarm_reader_is_in_order(swarm, fetch))
+        return;
+    swarm->giving[upload->far].n--;
+    upload->slow = true;
+}
+
 void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                           struct gossip_update *update)
 {
@@ -403,10 +414,9 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         return;
     if (event->code == 0) {
         swarm->sent_bytes += event->bytes;
-        /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. If the receiver wishes for
-         * no more, its place goes to another at once. */
-        if (upload->turn && upload->following == 0 && upload->peer->wishes_n > 0 && !upload->slow &&
-            !upload->heard) {
+        /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
+        if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
+            pass_place_on(swarm, upload);
             upload->left = true;
             leave_slot(swarm, upload);
             swarm_link_remove(&upload->link);

@@ -128,7 +128,7 @@ class UncommittedFile(unittest.TestCase):
             remora.wait_for("the missing file is noticed", lambda: "content_damaged" in node.tail(1 << 20))
             self.assertEqual(node.stop(), 0)
             node.start()
-            self.assertRegex(node.tail(1 << 20), 'draft_lost.*path="?lost')
+            self.assertRegex(node.tail(1 << 20), 'write_lost.*path="?lost')
             with node.api() as api:
                 view = api.view("v", label="work")
                 self.assertRaisesRegex(remora.ApiError, "NOTFOUND", api.read, view, "lost")

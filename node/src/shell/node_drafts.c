@@ -289,7 +289,7 @@ static void log_lost_write(void *context, struct replica_path path)
 {
     (void)context;
     node_log(
-        NODE_LOG_ERROR, "draft_lost",
+        NODE_LOG_ERROR, "write_lost",
         "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it again\"",
         (int)path.size, path.text);
 }

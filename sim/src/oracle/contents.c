@@ -1,6 +1,7 @@
 /* What a node says that it has of a content, it has verified. */
 #include "oracle/promises.h"
 
+#include "gossip/cache.h"
 #include "swarm/swarm.h"
 
 static bool has_chunk(struct replica_contents *contents, const struct replica_content_id *content,
@@ -51,6 +52,9 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
     struct replica_pack_reader reader;
     size_t fields;
     if (send->type != SWARM_MAP && send->type != SWARM_HAVE)
+        return;
+    /* Messages leave at the end of their step, which may have evicted a chunk after it was announced. */
+    if (gossip_cache_status(world->nodes[node].peer).evicted_bytes != world->nodes[node].evicted_before_step)
         return;
     replica_pack_reader_init(&reader, bytes, send->size);
     replica_pack_read_array(&reader, SWARM_ITEMS_MAX, &fields);

@@ -171,10 +171,11 @@ struct node {
     uint64_t cache_bytes;        /* 0: no limit */
     uint64_t evictions, punches; /* as last seen, for marks */
     bool is_flush_planned;
-    bool failed;   /* a write or sync did: nothing is written any more */
-    bool leaving;  /* its process is about to end */
-    bool renewing; /* it is about to become another store */
-    bool damaged;  /* the log is: it does not start */
+    bool failed;                  /* a write or sync did: nothing is written any more */
+    uint64_t evicted_before_step; /* bytes, since the peer started */
+    bool leaving;                 /* its process is about to end */
+    bool renewing;                /* it is about to become another store */
+    bool damaged;                 /* the log is: it does not start */
     uint64_t last_step_ms, steps_at_once;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */
     struct world_traffic traffic;

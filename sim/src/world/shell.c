@@ -1,6 +1,7 @@
 /* A node: steps, batches, syncs, orders. What gossip/step.h asks of a shell, and nothing cleverer. */
 #include "world/inside.h"
 
+#include "gossip/cache.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -259,6 +260,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     event->batch = node->batch + 1;
     event->synced = node->synced;
     gossip_update_clear(&world->update);
+    node->evicted_before_step = gossip_cache_status(node->peer).evicted_bytes;
     rv = gossip_peer_step(node->peer, event, &world->update);
     world_mix(world, world->now_ms << 24 | (uint64_t)event->kind << 16 | at);
     world->steps++;

@@ -33,7 +33,7 @@ static int hash_file(const struct replica_file_reading *reading, struct replica_
 struct intake {
     struct files *files;
     int from, to;       /* to: of a copy, or -1 */
-    bool shared;        /* from is in use elsewhere, and could not be opened anew */
+    bool shared;        /* from is in use elsewhere, and could not be reopened */
     bool cloned;        /* to is a reflink already */
     bool frozen;        /* ... and as the source was at one instant, whoever writes to that */
     bool twice;         /* only a second reading proves that nobody wrote meanwhile */

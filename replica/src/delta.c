@@ -1,5 +1,6 @@
 /* Delta: array [volume, commit, deps, node, time_ms, op count, byte count, ops (bin) or content, carried
- * (array id, bin …), hlc, dot, proof]; a proposal has no proof, nor has a delta of earlier versions. */
+ * (array id, bin …), hlc, dot, proof, message]. A record without a message ends before it, so that every version
+ * packs it to the same bytes: a proposal then has no proof either, nor has a delta of earlier versions. */
 #include "replica/delta.h"
 
 #include "replica/error.h"
@@ -11,9 +12,11 @@
 
 void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
 {
+    const bool has_message = delta->message_size > 0, has_proof = has_message || delta->dot.seq > 0;
     assert(delta->carried_n <= REPLICA_CARRIED_MAX);
+    assert(delta->message_size <= REPLICA_MESSAGE_MAX);
 
-    replica_pack_array(out, DELTA_ITEMS + (delta->dot.seq > 0));
+    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message));
     replica_pack_id(out, &delta->volume);
     replica_pack_id(out, &delta->commit);
     replica_vector_pack(out, &delta->deps);
@@ -34,8 +37,10 @@ void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *
     }
     replica_pack_uint(out, delta->stamp_hlc);
     replica_pack_dot(out, &delta->dot);
-    if (delta->dot.seq > 0)
+    if (has_proof)
         replica_proof_pack(out, &delta->proof);
+    if (has_message)
+        replica_pack_str(out, delta->message, delta->message_size);
 }
 
 static void read_ops(struct replica_pack_reader *reader, struct replica_delta *delta)
@@ -70,6 +75,19 @@ static void read_carried(struct replica_pack_reader *reader, struct replica_delt
     }
 }
 
+/* An invalid message is ignored. Older nodes skip this item, and all nodes must accept the same records. */
+static void read_message(struct replica_pack_reader *reader, struct replica_delta *delta)
+{
+    struct replica_pack_reader item = *reader;
+    const char *text;
+    size_t n;
+    replica_pack_skip(reader);
+    if (replica_pack_read_str(&item, REPLICA_MESSAGE_MAX, &text, &n) != 0 || memchr(text, '\0', n) != NULL)
+        return;
+    delta->message = text;
+    delta->message_size = n;
+}
+
 int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_delta)
 {
     struct replica_pack_reader reader;
@@ -93,7 +111,9 @@ int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_d
     memset(&ret_delta->proof, 0, sizeof ret_delta->proof);
     if (items > DELTA_ITEMS)
         replica_proof_read(&reader, &ret_delta->proof);
-    for (size_t i = DELTA_ITEMS + 1; i < items && !reader.failed; i++)
+    if (items > DELTA_ITEMS + 1)
+        read_message(&reader, ret_delta);
+    for (size_t i = DELTA_ITEMS + 2; i < items && !reader.failed; i++)
         replica_pack_skip(&reader);
     if (items < DELTA_ITEMS || replica_pack_reader_finish(&reader) != 0 ||
         replica_id_is_zero(&ret_delta->commit))

@@ -271,6 +271,31 @@ static void deltas_that_nobody_may_send(void **state)
     free(big);
 }
 
+/* Proposals and deltas carry a message; one that is too long is ignored, as older nodes ignore all. */
+static void messages_round_trip(void **state)
+{
+    static struct replica_delta delta, read;
+    static char text[REPLICA_MESSAGE_MAX + 1];
+    struct replica_buffer out;
+    (void)state;
+    memset(text, 'm', sizeof text);
+    replica_buffer_init(&out);
+    delta = (struct replica_delta){.commit = support_id(1, 1), .ops = (const uint8_t *)"", .message = text};
+    delta.message_size = REPLICA_MESSAGE_MAX;
+    for (delta.dot.seq = 0; delta.dot.seq < 2; delta.dot.seq++) {
+        replica_buffer_clear(&out);
+        replica_delta_pack(&out, &delta);
+        assert_int_equal(replica_delta_decode(out.data, out.size, &read), 0);
+        assert_int_equal(read.message_size, REPLICA_MESSAGE_MAX);
+        assert_memory_equal(read.message, text, REPLICA_MESSAGE_MAX);
+    }
+    out.size -= REPLICA_MESSAGE_MAX + 3 /* its header */;
+    replica_pack_str(&out, text, REPLICA_MESSAGE_MAX + 1);
+    assert_int_equal(replica_delta_decode(out.data, out.size, &read), 0);
+    assert_int_equal(read.message_size, 0);
+    replica_buffer_close(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -280,6 +305,7 @@ int main(void)
         cmocka_unit_test(the_order_of_an_op_list),
         cmocka_unit_test(lists_are_walked_in_order),
         cmocka_unit_test(deltas_round_trip),
+        cmocka_unit_test(messages_round_trip),
         cmocka_unit_test(an_op_list_elsewhere_has_a_possible_length),
         cmocka_unit_test(deltas_that_nobody_may_send),
     };

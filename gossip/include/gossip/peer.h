@@ -119,6 +119,8 @@ struct gossip_peer_request {
     void *context; /* borrowed until the final answer */
     /* EDIT: the answer waits until what was written is synced, contents that are filled included */
     bool durable;
+    struct replica_message
+        message; /* COMMIT: if several requests share a commit, the first message is kept. */
 };
 
 #define GOSSIP_RELEASE_MAX 50 /* contents that one request names: a few reads each */

@@ -146,6 +146,7 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .mode = request->mode,
                                     .stays = request->stays,
                                     .up_to = request->up_to,
+                                    .commit_message = &request->message,
                                     .at_least = &request->at_least};
     return gossip_quorum_step(&peer->quorum, &e, update);
 }

@@ -197,6 +197,7 @@ struct gossip_quorum_event {
     struct replica_blob blob;
     int code;
     struct replica_content_id content;
+    const struct replica_message *commit_message; /* COMMIT; may be NULL */
 };
 int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update);

@@ -121,6 +121,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
         commit->callers = callers;
         commit->callers_n = commit->later_n;
         commit->later_n = 0;
+        commit->message = commit->later_message;
         replica_buffer_close(&commit->done.lost);
         memset(&commit->done, 0, sizeof commit->done);
     }
@@ -390,6 +391,12 @@ static struct commit_caller caller_of(const struct gossip_quorum *quorum,
                                                                       : quorum->options.deadline_ms};
 }
 
+static void keep_message(struct replica_message *message, const struct gossip_quorum_event *event)
+{
+    if (message->text[0] == '\0' && event->commit_message != NULL)
+        *message = *event->commit_message;
+}
+
 /* A commit begins when its drafts are frozen: who comes while one is under way gets the next. */
 static void wait_for_next(struct gossip_quorum *quorum, struct commit *commit,
                           const struct gossip_quorum_event *event, struct gossip_update *update)
@@ -402,8 +409,12 @@ static void wait_for_next(struct gossip_quorum *quorum, struct commit *commit,
     else if (commit->later_n == CALLERS_MAX)
         quorum_answer_code(update, event->token, REPLICA_E_BUSY,
                            "too many callers wait for this view's commit", false);
-    else
+    else {
+        if (commit->later_n == 0)
+            commit->later_message.text[0] = '\0';
+        keep_message(&commit->later_message, event);
         commit->later[commit->later_n++] = caller_of(quorum, event);
+    }
 }
 
 static int request_commit(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -433,6 +444,7 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         quorum_answer_code(update, event->token, REPLICA_E_BUSY, "too many commits at once", false);
         return 0;
     }
+    keep_message(&commit->message, event);
     commit->callers[commit->callers_n++] = caller_of(quorum, event);
     return begin_commit(quorum, commit, event, update);
 }

@@ -64,8 +64,9 @@ struct commit {
     enum commit_phase phase;
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
-    bool withdrawn; /* its callers do not want it any more */
-    bool again;     /* it has ended: the next step begins the commit that `later` waits for, or frees this */
+    struct replica_message message, later_message; /* of this commit, and of the next one */
+    bool withdrawn;                                /* its callers do not want it any more */
+    bool again; /* it has ended: the next step begins the commit that `later` waits for, or frees this */
     struct replica_dot dot; /* once committed */
     /* APPLYING: the batch of the step that found it applied. The answer is made in a later one, which can
      * read the map records that say whose versions it met; 0: not applied yet */

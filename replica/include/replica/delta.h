@@ -18,6 +18,12 @@
 #define REPLICA_CARRIED_MAX      64 /* contents carried in one record */
 /* An op list: about 300,000 ops; held in memory while applied. */
 #define REPLICA_OPS_SIZE_MAX ((size_t)64 << 20)
+#define REPLICA_MESSAGE_MAX  1024 /* Bytes of a commit message, so that a page of the log stays small. */
+
+/* A commit message by value: NUL-terminated, and empty if there is none. */
+struct replica_message {
+    char text[REPLICA_MESSAGE_MAX + 1];
+};
 
 enum replica_target { REPLICA_TARGET_PATH = 0, REPLICA_TARGET_OBJECT = 1 };
 
@@ -60,6 +66,8 @@ struct replica_delta {
     const uint8_t *ops;  /* the op list, if it lies in the record; else NULL */
     size_t ops_size;
     struct replica_content_id ops_content; /* else the content that holds it */
+    const char *message; /* The writer's message: untrusted text without a NUL, not terminated. */
+    size_t message_size; /* 0: there is none. */
     size_t carried_n;
     struct replica_carried carried[REPLICA_CARRIED_MAX];
     /* of a delta, zero in a proposal */

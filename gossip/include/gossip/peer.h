@@ -91,6 +91,7 @@ struct gossip_peer_request {
     struct replica_view_options view_options; /* its sub-path: borrowed for the step */
     struct replica_id view;
     struct replica_id volume;
+    struct gossip_group_call group; /* COMMIT */
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
     /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies

@@ -27,6 +27,28 @@ struct gossip_snapshot {
 
 enum gossip_reload_mode { GOSSIP_RELOAD_QUORUM, GOSSIP_RELOAD_AT_LEAST, GOSSIP_RELOAD_LOCAL };
 
+#define GOSSIP_GROUP_COMMIT_NAME_MAX 128
+#define GOSSIP_GROUP_COMMIT_SIZE_MAX                                                                         \
+    32768 /* Ranks of one group commit; at most 256 of them may share a view. */
+
+/* One rank's call of a group commit. The views of all ranks are published as one commit.
+ *
+ * The request's timeout limits the wait for the other ranks; once all have arrived, only a lack of progress ends the
+ * commit. The answer is that of any commit, with the totals of the whole group. A progress answer has two more items:
+ * the number of ranks that have arrived, and the size. A rank that is cancelled before all have arrived no longer counts.
+ *
+ * Errors beyond those of any commit, after all of which nothing was published and the changes are kept:
+ *   INVALID      the name, size or rank is out of range, or other ranks have given another size
+ *   EXISTS       the rank has arrived already, or two members have changed one path differently
+ *   REFUSED      the background commit publishes this view, or the volume lacks the feature
+ *   UNAVAILABLE  a rank was missing at the timeout
+ *   TOOBIG       the changes do not fit into one commit */
+struct gossip_group_call {
+    const char *
+        name; /* Borrowed for the step: 1 to 128 printable ASCII characters. NULL: this is no group commit. */
+    uint32_t size, rank;
+};
+
 struct gossip_quorum_options {
     /* Before an unanswered request is repeated, elsewhere if need be; 500, growing to 4000 */
     uint32_t retry_ms;

@@ -71,6 +71,8 @@ struct remora_commit {
     uint64_t paths, bytes;
     size_t lost_n;
     char **lost; /* paths */
+    size_t unseen_n;
+    char **unseen; /* renamed or removed directories that still hold files which the view had not seen */
 };
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */

@@ -5,10 +5,22 @@
  * this node and the voters evict cached data in the background. */
 #include "api/fs.h"
 
+#include "replica/view_unseen.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
 #define SETTLING_TOLD_MS 1000 /* as all progress of what moves no bytes */
+
+static void pack_unseen(struct api_call *call, struct replica_buffer *reply)
+{
+    struct replica_view *view = api_view(call, &call->view_id);
+    api_pack_key(reply, "unseen");
+    if (view != NULL)
+        replica_view_unseen_report(view, reply);
+    else
+        replica_pack_array(reply, 0);
+}
 
 static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
@@ -27,7 +39,7 @@ static void on_committed(struct api_call *call, void *context, int code, const u
     if (!api_call_enter_answer(call, code, result, n, 16, &reader, &items))
         return;
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
+    replica_pack_map(&reply, 6);
     api_pack_key(&reply, "token");
     api_pack_copy(&reply, &reader);
     api_pack_key(&reply, "commit");
@@ -41,6 +53,7 @@ static void on_committed(struct api_call *call, void *context, int code, const u
     api_pack_key(&reply, "lost");
     if (!node_lost_report(api_node(call->api), &call->view_id, &reply)) /* with those of background commits */
         api_pack_copy(&reply, &reader);
+    pack_unseen(call, &reply);
     api_call_reply(call, &reply);
 }
 

@@ -18,6 +18,15 @@ static bool is_nothing(const struct remora_commit *commit)
     return strspn(commit->commit, "0") == strlen(commit->commit);
 }
 
+static void print_paths(struct cli_json *json, const char *key, char *const *paths, size_t n)
+{
+    cli_json_key(json, key);
+    cli_json_begin(json, '[');
+    for (size_t i = 0; i < n; i++)
+        cli_json_text(json, paths[i], strlen(paths[i]));
+    cli_json_end(json, ']');
+}
+
 static void print_commit(const struct remora_commit *commit, const struct cli_count *count)
 {
     struct cli_json json;
@@ -36,11 +45,8 @@ static void print_commit(const struct remora_commit *commit, const struct cli_co
         cli_json_pair_uint(&json, "directories", count->directories);
         cli_json_pair_uint(&json, "excluded", count->excluded);
     }
-    cli_json_key(&json, "lost");
-    cli_json_begin(&json, '[');
-    for (size_t i = 0; i < commit->lost_n; i++)
-        cli_json_text(&json, commit->lost[i], strlen(commit->lost[i]));
-    cli_json_end(&json, ']');
+    print_paths(&json, "lost", commit->lost, commit->lost_n);
+    print_paths(&json, "unseen", commit->unseen, commit->unseen_n);
     cli_json_end(&json, '}');
     cli_json_close(&json);
 }
@@ -92,6 +98,12 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
         print_commit(commit, count);
     say_commit(cli, what, count, commit);
     cli_lost_tell(cli, commit);
+    for (size_t i = 0; i < commit->unseen_n; i++)
+        cli_warn(
+            "%s was renamed or removed, but other writers have committed files in it that this view had not "
+            "seen, and those stay there; run `remora reload` before you rename or remove a shared "
+            "directory, or use a group commit",
+            commit->unseen[i]);
 }
 
 /* `remora commit VOL` takes the only view that there is, and that may be what a failed `remora run` has left: whoever
@@ -120,16 +132,25 @@ int cli_commit(struct cli *cli, const char *what, const struct cli_count *count)
     return 0;
 }
 
+/* Moves the paths of `next` behind those of `all`. False: out of memory. */
+static bool move_paths(char ***all, size_t *all_n, char **next, size_t *next_n)
+{
+    char **paths = realloc(*all, (*all_n + *next_n + 1) * sizeof *paths);
+    if (paths == NULL)
+        return false;
+    *all = paths;
+    if (*next_n > 0)
+        memcpy(paths + *all_n, next, *next_n * sizeof *paths);
+    *all_n += *next_n;
+    *next_n = 0;
+    return true;
+}
+
 int cli_commit_join(struct remora_commit *all, struct remora_commit *next)
 {
-    char **lost = realloc(all->lost, (all->lost_n + next->lost_n + 1) * sizeof *lost);
-    if (lost == NULL)
+    if (!move_paths(&all->lost, &all->lost_n, next->lost, &next->lost_n) ||
+        !move_paths(&all->unseen, &all->unseen_n, next->unseen, &next->unseen_n))
         return cli_no_memory();
-    all->lost = lost;
-    if (next->lost_n > 0)
-        memcpy(lost + all->lost_n, next->lost, next->lost_n * sizeof *lost);
-    all->lost_n += next->lost_n;
-    next->lost_n = 0;
     if (all->token[0] == '\0' || !is_nothing(next)) {
         memcpy(all->token, next->token, sizeof all->token);
         memcpy(all->commit, next->commit, sizeof all->commit);

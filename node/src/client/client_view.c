@@ -173,15 +173,21 @@ int remora_commit(struct remora *remora, const struct remora_view *view, struct 
     if (code == 0 && client_result_find(&result, "lost", &value) &&
         client_result_read_strings(&value, &commit.lost, &commit.lost_n) != 0)
         code = client_result_malformed(remora, "view.commit");
+    if (code == 0 && client_result_find(&result, "unseen", &value) &&
+        client_result_read_strings(&value, &commit.unseen, &commit.unseen_n) != 0)
+        code = client_result_malformed(remora, "view.commit");
     client_result_close(&result);
     if (code == 0)
         *ret_commit = commit;
+    else
+        remora_commit_free(&commit);
     return code;
 }
 
 void remora_commit_free(struct remora_commit *commit)
 {
     client_result_free_strings(&commit->lost, &commit->lost_n);
+    client_result_free_strings(&commit->unseen, &commit->unseen_n);
 }
 
 /* Reload */

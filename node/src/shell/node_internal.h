@@ -505,6 +505,9 @@ void node_uncommitted_close(struct node *node);
 void node_history_look(struct node *node); /* each second */
 void node_history_close(struct node *node);
 
+/* node_unseen.c: to be called when a commit of the view has succeeded. */
+void node_unseen_check(struct node *node, const struct replica_id *view);
+
 /* node_lost.c */
 /* Takes note of the answer of a successful commit of the view (gossip/quorum.h). result is borrowed. */
 void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n);

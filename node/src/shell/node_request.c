@@ -278,6 +278,7 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
         forget(node, at);
         if (has_committed) {
             node_lost_note(node, &view, result, n);
+            node_unseen_check(node, &view);
             node_uncommitted_check(node, &view);
         }
     }

@@ -151,17 +151,27 @@ static struct map_key begin_deeper(const struct replica_map *map, struct replica
     return prefix;
 }
 
-static int has_deeper(const struct replica_map *map, struct replica_kv_cursor *cursor,
-                      struct replica_path path, uint64_t seq, bool *ret_has)
+static int has_live(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path dir,
+                    uint64_t seq, bool *ret_has)
 {
-    struct map_key prefix = begin_deeper(map, path), at = prefix;
-    struct replica_path dir;
     uint64_t count;
-    int rv = 0;
-    while (rv == 0 && !*ret_has && next_deeper(cursor, &prefix, &at, &dir)) {
-        rv = map_apply_children_at(map, cursor, dir, seq, &count);
-        if (rv == 0 && count > 0)
-            rv = check_counted(map, cursor, dir, seq, ret_has);
+    const int rv = map_apply_children_at(map, cursor, dir, seq, &count);
+    *ret_has = false;
+    return rv == 0 && count > 0 ? check_counted(map, cursor, dir, seq, ret_has) : rv;
+}
+
+static int has_below(const struct replica_map *map, struct replica_kv_cursor *cursor,
+                     struct replica_path path, uint64_t seq, size_t *subdirectories_left, bool *ret_has)
+{
+    struct map_key prefix, at;
+    struct replica_path dir;
+    int rv = has_live(map, cursor, path, seq, ret_has);
+    if (rv != 0 || *ret_has)
+        return rv;
+    at = prefix = begin_deeper(map, path);
+    while (rv == 0 && !*ret_has && *subdirectories_left > 0 && next_deeper(cursor, &prefix, &at, &dir)) {
+        --*subdirectories_left;
+        rv = has_live(map, cursor, dir, seq, ret_has);
     }
     return rv;
 }
@@ -169,12 +179,17 @@ static int has_deeper(const struct replica_map *map, struct replica_kv_cursor *c
 int map_below_has(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,
                   uint64_t seq, bool *ret_has)
 {
-    uint64_t count;
-    int rv = map_apply_children_at(map, cursor, path, seq, &count);
-    *ret_has = false;
-    if (rv == 0 && count > 0)
-        rv = check_counted(map, cursor, path, seq, ret_has);
-    return rv != 0 || *ret_has ? rv : has_deeper(map, cursor, path, seq, ret_has);
+    return has_below(map, cursor, path, seq, &(size_t){SIZE_MAX}, ret_has);
+}
+
+int map_below_has_bounded(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                          size_t *subdirectories_left, bool *ret_has)
+{
+    struct replica_kv_cursor *cursor;
+    const int rv = replica_kv_cursor_open(map->kv, &cursor);
+    if (rv != 0)
+        return rv;
+    return replica_kv_cursor_end(&cursor, has_below(map, cursor, path, seq, subdirectories_left, ret_has));
 }
 
 int map_below_count(const struct replica_map *map, struct replica_path path, uint64_t seq, uint64_t max,

@@ -214,6 +214,8 @@ static void free_view(struct replica_view *view)
 {
     view_graft_record_free(view);
     view_ops_free(view);
+    replica_path_set_close(&view->removed);
+    replica_path_set_close(&view->unseen);
     free(view->move);
     free(view->scan);
     free(view);

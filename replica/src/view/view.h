@@ -16,6 +16,7 @@
 #define REPLICA_SRC_VIEW_H
 
 #include "map/map.h"
+#include "replica/path_set.h"
 #include "replica/view.h"
 
 struct view_commit {
@@ -92,6 +93,8 @@ struct replica_view {
     struct view_known fresh;  /* the directory that was asked about last: is it new in this view? */
     enum view_freshness freshness;
     uint64_t undone; /* replica_view_reader_undone */
+    /* replica/view_unseen.h: the directories that the last commit removes, and those that are to be reported */
+    struct replica_path_set removed, unseen;
     bool closing;
 };
 
@@ -295,6 +298,10 @@ int view_ops_grafted(struct replica_view *view, struct replica_buffer *position,
 void view_ops_free(struct replica_view *view);
 /* The directory before which it should be parted if it is too long; of size 0: there is none. */
 struct replica_path view_ops_at(const struct replica_view *view);
+
+/* Remembers the target if the record, which is in the commit in flight, removes a directory. view_unseen.c */
+void view_unseen_note(struct replica_view *view, const struct replica_target_name *name,
+                      const struct view_record *record);
 
 /* What overlay records are found by. view_index.c */
 

@@ -44,6 +44,8 @@ int replica_view_commit_freeze(struct replica_view *view, const struct replica_i
      * bases in one that is not the last any more. */
     if (view->move != NULL && (view->stage <= view->generation || view->move->passed))
         view->move->stale = true;
+    if (view->parts_low == 0)
+        replica_path_set_close(&view->removed);
     memset(&view->frozen, 0, sizeof view->frozen);
     view->frozen.low = view->dirty_low;
     view->frozen.commit = *commit;
@@ -167,6 +169,8 @@ static int flush_op(struct op_builder *builder)
         rv = view_commit_base(builder->view, &name, &builder->record, &builder->base);
         builder->resolved = rv == 0;
     }
+    if (rv == 0)
+        view_unseen_note(builder->view, &name, &builder->record);
     if (rv != 0 || (is_nothing(builder) && !REPLICA_MUTANT(REMOVE_UNSEEN_FILES)))
         return rv;
     memset(&op, 0, sizeof op);

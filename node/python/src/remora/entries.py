@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any
 
@@ -104,12 +104,14 @@ class Pin:
 @dataclass(frozen=True)
 class Commit:
     """The result of a commit. `lost` lists the paths that another writer committed concurrently. The older of the
-    two versions is kept in the volume's history (`remora log VOL PATH`)."""
+    two versions is kept in the volume's history (`remora log VOL PATH`). `unseen` lists the directories that the commit
+    renamed or removed although other writers have committed files in them; those files stay at their old paths."""
 
     id: str
     paths: int
     size: int
     lost: list[str]
+    unseen: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)

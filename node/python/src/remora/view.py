@@ -14,6 +14,7 @@ import weakref
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from .commits import warn_of_unseen
 from .connection import Connection
 from .errors import Gone, Indeterminate, Unavailable
 
@@ -212,6 +213,7 @@ class View:
             self._writes_committed = covered
             raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
         self._writes_committed = max(self._writes_committed, covered)
+        warn_of_unseen(self.options["volume"], result)
         return dict(result)
 
     def commit_if_used(self) -> dict[str, Any] | None:

@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import entries, mounts, streams, writers
+from . import commits, entries, mounts, streams, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .twin import Call, iterator_method, method
@@ -129,15 +129,12 @@ class Volume:
             volume.commit()
         """
         writers.wait_for_dropped_files()
-        commits = [call(self._socket, "view.commit", view=view) for view in self._mounted(writable=True)]
+        answers = [call(self._socket, "view.commit", view=view) for view in self._mounted(writable=True)]
+        for answer in answers:
+            commits.warn_of_unseen(self.name, answer)
         if own := self._view.commit_if_used():
-            commits.append(own)
-        return entries.Commit(
-            id=next((commit["commit"] for commit in reversed(commits) if commit["commit"]), ""),
-            paths=sum(commit["paths"] for commit in commits),
-            size=sum(commit["bytes"] for commit in commits),
-            lost=[path for commit in commits for path in commit["lost"]],
-        )
+            answers.append(own)
+        return commits.combine(answers)
 
     def _mounted(self, writable: bool = False) -> list[bytes]:
         return mounts.views_seen(self._socket, self.name, writable)

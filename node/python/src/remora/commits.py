@@ -1,0 +1,33 @@
+"""The results of commits."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from typing import Any
+
+from . import entries
+
+_log = logging.getLogger("remora")
+
+
+def warn_of_unseen(volume: str, answer: dict[str, Any]) -> None:
+    """`answer` is the result of view.commit. Older nodes do not send `unseen`."""
+    for directory in answer.get("unseen", ()):
+        _log.warning(
+            "remora://%s/%s was renamed or removed, but other writers have committed files in it that this view had "
+            "not seen, and those stay there; reload before you rename or remove a shared directory, or use a group "
+            "commit",
+            *(volume, directory),
+        )
+
+
+def combine(answers: Sequence[dict[str, Any]]) -> entries.Commit:
+    """Adds up the results of several views' commits."""
+    return entries.Commit(
+        id=next((answer["commit"] for answer in reversed(answers) if answer["commit"]), ""),
+        paths=sum(answer["paths"] for answer in answers),
+        size=sum(answer["bytes"] for answer in answers),
+        lost=[path for answer in answers for path in answer["lost"]],
+        unseen=[path for answer in answers for path in answer.get("unseen", ())],
+    )

@@ -1,0 +1,41 @@
+"""A commit warns when it renames or removes a directory in which other writers have files that its view has not seen."""
+import json
+import unittest
+
+import remora
+
+
+class UnseenFiles(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        self.node.cli("volume", "create", "v")
+        self.api = self.node.api()
+        self.addCleanup(self.api.close)
+
+    def rename_over_a_shard(self, view):
+        self.node.cli("put", "v", "-", "/step.tmp/shard1", input=b"of another rank")
+        self.api.write(view, "step.tmp/shard0", b"of this rank")
+        self.api.call("fs.rename", view=view, **{"from": "step.tmp", "to": "step"})
+
+    def test_the_command_names_the_directory(self):
+        view = self.api.view("v", label="job")
+        self.rename_over_a_shard(view)
+        result = self.node.cli("commit", "v", "--json")
+        self.assertEqual(json.loads(result.stdout)["unseen"], ["step.tmp"])
+        self.assertRegex(result.stderr.decode(), "warning: step.tmp was renamed or removed.*reload.*group commit")
+        # After a reload the view has seen the shard, and removes it with the directory.
+        self.api.reload(view)
+        self.api.call("fs.remove", view=view, path="step.tmp", recursive=True)
+        self.assertEqual(self.api.commit(view)["unseen"], [])
+
+    def test_a_background_commit_logs_it_and_the_next_commit_reports_it_once(self):
+        view = self.api.view("v", label="job", auto=True)
+        self.api.call("view.hold", view=view, hold=True)
+        self.rename_over_a_shard(view)
+        self.api.call("view.hold", view=view, hold=False)
+        remora.wait_for("nothing is logged", lambda: 'unseen_files volume=v path="step.tmp"' in self.node.tail())
+        self.assertEqual([self.api.commit(view)["unseen"] for _ in range(2)], [["step.tmp"], []])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -3,6 +3,7 @@
 #include "replica/resolve.h"
 
 #include "replica/error.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -56,6 +57,15 @@ static void abbreviate(struct replica_path path, char ret_text[SHOWN_TEXT])
     snprintf(ret_text, SHOWN_TEXT, "%.*s%s", (int)n, path.text, n < path.size ? "..." : "");
 }
 
+/* Paths in a tag are shown relative to its tree. */
+static void abbreviate_resolved(const struct resolver *resolver, char ret_text[SHOWN_TEXT])
+{
+    const struct replica_path path = resolver->resolved->path;
+    struct replica_path below;
+    struct replica_id tree;
+    abbreviate(replica_tag_of_tree(path, &tree, &below) ? below : path, ret_text);
+}
+
 static int blame_link(const struct resolver *resolver, int code, const char *problem)
 {
     snprintf(resolver->resolved->reason, sizeof resolver->resolved->reason,
@@ -66,7 +76,7 @@ static int blame_link(const struct resolver *resolver, int code, const char *pro
 static int blame_dangling(const struct resolver *resolver, int code)
 {
     char path[SHOWN_TEXT], problem[SHOWN_TEXT + 64];
-    abbreviate(resolver->resolved->path, path);
+    abbreviate_resolved(resolver, path);
     snprintf(problem, sizeof problem, "is dangling: /%s %s", path,
              code == REPLICA_E_NOTDIR ? "is not a directory" : "does not exist");
     return blame_link(resolver, code, problem);
@@ -74,7 +84,8 @@ static int blame_dangling(const struct resolver *resolver, int code)
 
 static int blame_escape(const struct resolver *resolver, bool is_absolute)
 {
-    if (!is_absolute && resolver->view != NULL && replica_view_info(resolver->view)->options.sub.size > 0)
+    if (!is_absolute && resolver->view != NULL &&
+        replica_view_sub_shown(&replica_view_info(resolver->view)->options).size > 0)
         return blame_link(resolver, REPLICA_E_INVALID,
                           "leads out of the sub-path; use a sub-path that also contains the target");
     return blame_link(resolver, REPLICA_E_INVALID,
@@ -146,7 +157,7 @@ static int follow(struct resolver *resolver, bool is_written)
 {
     const struct replica_entry *entry = &resolver->version->entry;
     assert(entry->target_size > 0);
-    abbreviate(resolver->resolved->path, resolver->last_link.path);
+    abbreviate_resolved(resolver, resolver->last_link.path);
     abbreviate((struct replica_path){entry->target, entry->target_size}, resolver->last_link.target);
     if (is_written)
         resolver->link = resolver->last_link;
@@ -177,13 +188,21 @@ static int enter(struct resolver *resolver, struct replica_path name, bool is_wr
     if (rv != 0)
         return blame_link(resolver, rv, "leads to a path that is too long");
     /* A target is arbitrary bytes, but only canonical paths may be looked up. */
-    rv = replica_path_is_canonical(name.text, name.size) ? look_up(resolver, resolved->path)
-                                                         : REPLICA_E_NOTFOUND;
+    rv = replica_path_is_canonical(name.text, name.size) && (is_written || !replica_tag_is_reserved(name))
+             ? look_up(resolver, resolved->path)
+             : REPLICA_E_NOTFOUND;
     if (rv == 0 && resolver->version->entry.kind == REPLICA_KIND_SYMLINK)
         return follow(resolver, is_written);
     if (rv == 0 && resolver->version->entry.kind != REPLICA_KIND_DIRECTORY && resolver->pending_n > 0)
         rv = REPLICA_E_NOTDIR;
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? stop_at(resolver, rv, is_written) : rv;
+}
+
+static bool is_root(struct replica_path path)
+{
+    struct replica_path below;
+    struct replica_id tree;
+    return path.size == 0 || (replica_tag_of_tree(path, &tree, &below) && below.size == 0);
 }
 
 static int resolve_next(struct resolver *resolver)
@@ -196,7 +215,7 @@ static int resolve_next(struct resolver *resolver)
         return 0;
     if (name.size != 2 || memcmp(name.text, "..", 2) != 0)
         return enter(resolver, name, is_written);
-    if (resolver->resolved->path.size == 0)
+    if (is_root(resolver->resolved->path))
         return blame_escape(resolver, false);
     if (resolver->is_confined && resolver->resolved->path.size <= resolver->floor)
         return blame_redirection(resolver);

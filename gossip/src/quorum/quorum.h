@@ -91,7 +91,8 @@ struct reload {
     bool joined, asked_again;      /* asked_again: the voters were told to bring the join to a majority */
     bool stays, has_target;        /* gossip_peer_request */
     struct gossip_snapshot target;
-    bool moved; /* the snapshot has begun to move from `before` */
+    bool moved;      /* the snapshot has begun to move from `before` */
+    bool root_moved; /* The tag of the view has moved, so any path may have changed. */
     uint64_t before;
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */

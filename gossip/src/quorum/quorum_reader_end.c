@@ -7,6 +7,7 @@
 #include "replica/view_sub.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,7 +44,7 @@ static int collect_changed(void *context, const struct replica_op *op)
 {
     struct changed_context *c = context;
     struct replica_path path = op->path;
-    if (op->target != REPLICA_TARGET_PATH)
+    if (op->target != REPLICA_TARGET_PATH || replica_tag_is_reserved(path))
         return 0;
     if (c->sub.size > 0) {
         if (!replica_path_is_below(path, c->sub))
@@ -76,12 +77,13 @@ static void pack_changed(struct gossip_quorum *quorum, const struct attached_vol
 {
     const uint64_t before = reload->before;
     struct replica_buffer paths, record, ops;
-    struct changed_context context = {.paths = &paths, .sub = view->sub};
+    struct changed_context context = {.paths = &paths, .sub = view->sub, .more = reload->root_moved};
     uint64_t bytes = 0;
     replica_buffer_init(&paths);
     replica_buffer_init(&record);
     replica_buffer_init(&ops);
-    for (uint64_t seq = before + 1; seq <= view->snapshot && !context.more; seq++) {
+    for (uint64_t seq = before + 1;
+         seq <= view->snapshot && !context.more && view->version.kind != REPLICA_VIEW_TAG; seq++) {
         struct replica_delta delta;
         struct replica_dot dot;
         const uint8_t *list;
@@ -132,19 +134,46 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
     return true;
 }
 
-/* Finds the root of the new view: the path that the symbolic links in the sub-path lead to. The view keeps that root if a
- * link moves later. Errors: those of replica_resolve_sub; the reload has then failed. */
-static int resolve_sub(struct gossip_quorum *quorum, struct reload *reload,
-                       const struct attached_volume *attached, struct gossip_update *update,
-                       struct replica_resolved *ret_root)
+/* Finds the root of a new view of a tag: its sub-path within the tag's tree. */
+static int resolve_tag(const struct gossip_quorum *quorum, const struct replica_view_options *options,
+                       const struct replica_map *map, struct replica_resolved *ret_root)
 {
-    int rv = replica_resolve_sub(replica_volume_map(attached->volume), reload->options.snapshot,
-                                 reload->options.sub, ret_root);
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &options->volume);
+    const char *name = volume != NULL ? volume->name : "";
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_tag_path root;
+    struct replica_path sub;
+    struct replica_id tree;
+    int rv = replica_tag_find(map, options->snapshot, options->version.text, &tree);
+    if (rv == REPLICA_E_NOTFOUND)
+        snprintf(ret_root->reason, sizeof ret_root->reason,
+                 "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", name,
+                 options->version.text, name);
     if (rv != 0)
-        quorum_reader_end_fail(quorum, reload, rv,
-                               ret_root->reason[0] != '\0' ? ret_root->reason : replica_error_text(rv),
-                               update);
-    return rv;
+        return rv;
+    root = replica_tag_tree_path(&tree);
+    rv = replica_path_join(replica_tag_path_of(&root), options->sub, text, &sub);
+    return rv != 0 ? rv : replica_resolve_sub(map, options->snapshot, sub, ret_root);
+}
+
+/* Finds the root of the new view: the path that the symbolic links in the sub-path lead to. The view keeps that root if a
+ * link moves later. Errors: those of replica_resolve_sub and replica_tag_find, perhaps with ret_root->reason. */
+static int resolve_version(const struct gossip_quorum *quorum, const struct replica_view_options *options,
+                           const struct replica_map *map, struct replica_resolved *ret_root)
+{
+    switch (options->version.kind) {
+    case REPLICA_VIEW_LATEST:
+        if (replica_tag_is_reserved(options->sub))
+            return REPLICA_E_NOTFOUND;
+        return options->sub.size > 0 ? replica_resolve_sub(map, options->snapshot, options->sub, ret_root)
+                                     : 0;
+    case REPLICA_VIEW_TAG:
+        return resolve_tag(quorum, options, map, ret_root);
+    case REPLICA_VIEW_COMMIT:
+    case REPLICA_VIEW_TIME:
+        break;
+    }
+    return REPLICA_E_INVALID;
 }
 
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
@@ -160,14 +189,17 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
     assert(reload->open);
     reload->options.snapshot = state->applied_seq;
     reload->options.vector = state->applied;
-    if (reload->options.sub.size > 0 &&
+    if ((reload->options.sub.size > 0 || reload->options.version.kind != REPLICA_VIEW_LATEST) &&
         update->map.count > 0) { /* Lookups do not see what this step writes. */
         update->again = true;
         return 0;
     }
-    rv = reload->options.sub.size > 0 ? resolve_sub(quorum, reload, attached, update, &root) : 0;
-    if (rv != 0)
+    rv = resolve_version(quorum, &reload->options, replica_volume_map(attached->volume), &root);
+    if (rv != 0) {
+        quorum_reader_end_fail(quorum, reload, rv,
+                               root.reason[0] != '\0' ? root.reason : replica_error_text(rv), update);
         return rv == REPLICA_E_NOMEM ? rv : 0;
+    }
     options = reload->options;
     options.sub = root.path;
     rv = replica_view_open(quorum->views, &options, &update->log, &view);
@@ -201,6 +233,23 @@ static void choose_target(const struct reload *reload, const struct replica_volu
         *ret_target = (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};
 }
 
+/* Errors: those of replica_view_sub_follow_tag; the reload has then failed. */
+static int follow_tag(struct gossip_quorum *quorum, struct reload *reload, struct replica_view *view,
+                      uint64_t snapshot, struct gossip_update *update)
+{
+    char reason[REPLICA_TAG_NAME_MAX + 96];
+    bool moved;
+    const int rv = replica_view_sub_follow_tag(view, snapshot, &moved);
+    reload->root_moved = reload->root_moved || moved;
+    if (rv == 0)
+        return 0;
+    snprintf(reason, sizeof reason, "the tag \"%s\" was deleted; the view still shows the files that it had",
+             replica_view_info(view)->options.version.text);
+    quorum_reader_end_fail(quorum, reload, rv, rv == REPLICA_E_NOTFOUND ? reason : replica_error_text(rv),
+                           update);
+    return rv;
+}
+
 int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload,
                              const struct attached_volume *attached, struct gossip_update *update)
 {
@@ -224,6 +273,13 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     }
     info = replica_view_info(view);
     choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
+    if (info->options.version.kind == REPLICA_VIEW_TAG && update->map.count > 0) {
+        update->again = true; /* Lookups do not see what this step writes. */
+        return 0;
+    }
+    rv = follow_tag(quorum, reload, view, target.apply_seq, update);
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? rv : 0;
     if (!reload->moved) {
         reload->before = info->options.snapshot;
         reload->moved = true;

@@ -12,6 +12,7 @@
 #include "api/api.h"
 #include "api/connection.h"
 #include "config/policy.h"
+#include "config/version_word.h"
 #include "gossip/peer.h"
 #include "mount/mount.h"
 #include "process/guess.h"
@@ -233,6 +234,9 @@ struct replica_view *api_view(const struct api_call *call,
  * control log: then the log is asked, and the method runs again from its beginning; so this is the first
  * thing that a method does. */
 int api_params_get_volume(struct api_call *call, const char *key, const struct gossip_volume **ret_volume);
+/* The same for a parameter that may also name a version, as VOL@X. */
+int api_params_get_version(struct api_call *call, const char *key, const struct gossip_volume **ret_volume,
+                           struct replica_view_version *ret_version);
 /* A member by its name, or by its store's id in hex; of several with one name, the one that is alive. */
 int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store);
 /* Of the volumes that the caller may read, the one whose name was probably meant. Empty: none is like it. */

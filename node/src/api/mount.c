@@ -2,6 +2,7 @@
 #include "api/methods.h"
 
 #include "mount/mount.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -169,7 +170,8 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
         return;
     options.view = of->id;
     options.client = (uintptr_t)call->session;
-    options.sub = of->sub;
+    options.sub = replica_view_sub_shown(of);
+    options.version = of->version;
     options.volume = of->volume;
     options.no_links = of->flags & REPLICA_VIEW_NO_LINKS;
     options.manual = true;
@@ -177,16 +179,21 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
 }
 
 static void create_for_volume(struct api_call *call, struct mounting *mounting,
-                              const struct gossip_volume *volume)
+                              const struct gossip_volume *volume, const struct replica_view_version *version)
 {
-    struct node_mount_options options = {
-        .user = call->uid, .fd = -1, .volume = volume->id, .no_links = volume->version == 1};
+    struct node_mount_options options = {.user = call->uid,
+                                         .fd = -1,
+                                         .volume = volume->id,
+                                         .version = *version,
+                                         .no_links = volume->version == 1};
     struct replica_pack_reader given;
     if (get_path(call, mounting->path) != 0 || api_params_get_path(call, "sub", false, &mounting->sub) != 0 ||
         api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owner(call, "uid", &options.uid) != 0 ||
-        get_owner(call, "gid", &options.gid) != 0 ||
-        (!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
+        get_owner(call, "gid", &options.gid) != 0)
+        return;
+    options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
+    if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
         (!api_params_find(call, "fd", &given) && check_path_right(call) != 0) ||
         take_fd(call, false, &options.fd) != 0)
         return;
@@ -197,10 +204,11 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
 void api_mount_create(struct api_call *call)
 {
     const struct gossip_volume *volume = NULL;
+    struct replica_view_version version;
     struct replica_pack_reader given;
     struct mounting *mounting;
     bool has_view = api_params_find(call, "view", &given);
-    if (!has_view && api_params_get_volume(call, "volume", &volume) != 0)
+    if (!has_view && api_params_get_version(call, "volume", &volume, &version) != 0)
         return;
     mounting = new_mounting(call);
     if (mounting == NULL)
@@ -208,7 +216,7 @@ void api_mount_create(struct api_call *call)
     if (has_view)
         create_for_view(call, mounting);
     else
-        create_for_volume(call, mounting, volume);
+        create_for_volume(call, mounting, volume, &version);
 }
 
 static void reply_unmounted(void *context, int code, const char *message)
@@ -246,11 +254,13 @@ void api_mount_remove(struct api_call *call)
 static void pack_mount(struct replica_buffer *out, const struct node_mount_info *mount,
                        const struct gossip_volume *volume, const struct replica_view_info *view)
 {
-    replica_pack_map(out, 8);
+    const struct replica_path sub = replica_view_sub_shown(&view->options);
+    replica_pack_map(out, 9);
     api_pack_cstr(out, "path", mount->path);
     api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
     api_pack_key(out, "sub");
-    replica_pack_str(out, view->options.sub.text, view->options.sub.size);
+    replica_pack_str(out, sub.text, sub.size);
+    api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
     api_pack_cstr(out, "commit", mount->manual ? "manual" : "auto");
     api_pack_id(out, "view", &mount->view);

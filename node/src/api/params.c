@@ -113,7 +113,12 @@ int api_params_parse_path(struct api_call *call, const char *text, size_t n, str
         return REPLICA_E_INVALID;
     }
     ret_path->path = (struct replica_path){ret_path->text, size};
-    return 0;
+    if (!replica_tag_has_reserved_name(ret_path->path))
+        return 0;
+    code = call->method->effect == API_READS ? REPLICA_E_NOTFOUND : REPLICA_E_INVALID;
+    api_call_fail(call, code, "%.200s: the name " REPLICA_TAG_HOME " is reserved, and no file can have it",
+                  ret_path->text);
+    return code;
 }
 
 int api_params_get_path(struct api_call *call, const char *key, bool required, struct api_path *ret_path)
@@ -160,6 +165,20 @@ int api_need_map(struct api_call *call, const struct replica_id *volume)
     return REPLICA_E_UNAVAILABLE;
 }
 
+/* A commit is allowed, because it finds nothing to publish, as in any read-only view. */
+static int refuse_write_to_version(struct api_call *call, const char *volume,
+                                   const struct replica_view_version *version)
+{
+    char word[VERSION_WORD_MAX + 1];
+    if (version->kind == REPLICA_VIEW_LATEST || call->method->needs != NODE_RIGHT_WRITE ||
+        strncmp(call->method->name, "view.", strlen("view.")) == 0)
+        return 0;
+    api_call_fail(call, REPLICA_E_READONLY,
+                  "%s is a version, and versions are read-only; write to %s instead",
+                  version_word_format(volume, version, word), volume);
+    return REPLICA_E_READONLY;
+}
+
 /* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
  * still use its views. */
 static int need_of_view(struct api_call *call, struct replica_view *view, struct replica_view **ret_view)
@@ -167,6 +186,9 @@ static int need_of_view(struct api_call *call, struct replica_view *view, struct
     const struct gossip_volume *volume =
         gossip_control_volume(gossip_peer_control(api_peer(call)), &replica_view_info(view)->options.volume);
     int code = api_need(call, volume == NULL ? "" : volume->name, call->method->needs);
+    if (code == 0)
+        code = refuse_write_to_version(call, volume == NULL ? "" : volume->name,
+                                       &replica_view_info(view)->options.version);
     if (code == 0)
         code = api_need_map(call, &replica_view_info(view)->options.volume);
     if (code == 0)
@@ -268,13 +290,11 @@ static void fail_no_volume(struct api_call *call, const char *name)
             name, name);
 }
 
-int api_params_get_volume(struct api_call *call, const char *key, const struct gossip_volume **ret_volume)
+static int find_volume(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MAX + 1],
+                       const struct gossip_volume **ret_volume)
 {
-    char name[GOSSIP_VOLUME_NAME_MAX + 1];
     const struct gossip_volume *volume;
-    int code = api_params_get_name(call, key, true, name, sizeof name);
-    if (code == 0)
-        code = api_need(call, name, call->method->needs);
+    const int code = api_need(call, name, call->method->needs);
     if (code != 0)
         return code;
     volume = gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), name);
@@ -290,6 +310,45 @@ int api_params_get_volume(struct api_call *call, const char *key, const struct g
     }
     *ret_volume = volume;
     return 0;
+}
+
+int api_params_get_volume(struct api_call *call, const char *key, const struct gossip_volume **ret_volume)
+{
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    const char *text = "";
+    size_t n = 0;
+    int code = api_params_get_text(call, key, true, &text, &n);
+    if (code == 0 && memchr(text, '@', n) != NULL && version_word_is_valid(text, n)) {
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "%.*s is a version, but %s works on a whole volume; omit the \"@\" part", (int)n, text,
+                      call->method->name);
+        return REPLICA_E_INVALID;
+    }
+    if (code == 0)
+        code = api_params_get_name(call, key, true, name, sizeof name);
+    return code != 0 ? code : find_volume(call, name, ret_volume);
+}
+
+int api_params_get_version(struct api_call *call, const char *key, const struct gossip_volume **ret_volume,
+                           struct replica_view_version *ret_version)
+{
+    char message[VERSION_WORD_MESSAGE_MAX];
+    struct version_word word;
+    const char *text = "";
+    size_t n = 0;
+    const int code = api_params_get_text(call, key, true, &text, &n);
+    if (code != 0)
+        return code;
+    if (memchr(text, '@', n) == NULL) {
+        *ret_version = (struct replica_view_version){.kind = REPLICA_VIEW_LATEST};
+        return api_params_get_volume(call, key, ret_volume);
+    }
+    if (version_word_parse(text, n, &word, message) != 0) {
+        api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+        return REPLICA_E_INVALID;
+    }
+    *ret_version = word.version;
+    return find_volume(call, word.volume, ret_volume);
 }
 
 int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store)

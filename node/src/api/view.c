@@ -7,6 +7,7 @@
 
 #include "replica/contents_draft.h"
 #include "replica/view_settled.h"
+#include "replica/view_sub.h"
 
 #include <string.h>
 
@@ -108,13 +109,15 @@ static void pack_view(struct replica_buffer *out, const struct gossip_control *c
                       size_t more_keys)
 {
     const struct gossip_volume *volume = gossip_control_volume(control, &info->options.volume);
-    replica_pack_map(out, 11 + more_keys);
+    const struct replica_path sub = replica_view_sub_shown(&info->options);
+    replica_pack_map(out, 12 + more_keys);
     api_pack_id(out, "view", &info->options.id);
     api_pack_cstr(out, "volume", rescue != NULL ? rescue->label : volume != NULL ? volume->name : "");
     api_pack_bool(out, "rescued", rescue != NULL);
     api_pack_cstr(out, "label", info->options.label);
     api_pack_key(out, "sub");
-    replica_pack_str(out, info->options.sub.text, info->options.sub.size);
+    replica_pack_str(out, sub.text, sub.size);
+    api_pack_cstr(out, "at", info->options.version.text);
     api_pack_uint(out, "dirty", info->dirty);
     api_pack_uint(out, "snapshot", info->options.snapshot);
     api_pack_bool(out, "auto", info->options.flags & REPLICA_VIEW_AUTO);

@@ -15,6 +15,7 @@ struct opening {
     struct api_path sub;
     struct replica_id view, volume;
     uint32_t version;
+    struct replica_view_version at;
     bool private, attached, local;
     char label[REPLICA_VIEW_LABEL_MAX + 1];
 };
@@ -84,7 +85,9 @@ static int check_attached(struct api_call *call, const struct replica_view *view
                       opening->label, (unsigned)options->uid);
         return REPLICA_E_DENIED;
     }
-    if (!replica_view_sub_matches(view, opening->sub.path))
+    if (strcmp(options->version.text, opening->at.text) != 0)
+        other = "for another version";
+    else if (!replica_view_sub_matches(view, opening->sub.path))
         other = "with another `sub`";
     else if ((options->flags ^ flags) & REPLICA_VIEW_READ_ONLY)
         other = "with another `read_only`";
@@ -131,6 +134,7 @@ static int read_opening(struct api_call *call, struct opening *opening, uint32_t
         code = api_params_get_bool(call, "local", &opening->local);
     if (code == 0)
         code = api_params_get_bool(call, "owns_volume", &owns);
+    read_only = read_only || opening->at.kind != REPLICA_VIEW_LATEST;
     opening->private = opening->label[0] == '\0';
     if (code == 0 && owns)
         code = check_owning(call, opening);
@@ -164,13 +168,14 @@ void api_view_open(struct api_call *call)
         api_rescue_open(call, rescue);
         return;
     }
-    if (api_params_get_volume(call, "volume", &volume) != 0)
+    if (api_params_get_version(call, "volume", &volume, &request.view_options.version) != 0)
         return;
     opening = api_call_new_state(call, sizeof *opening, free);
     if (opening == NULL)
         return;
     opening->volume = volume->id;
     opening->version = volume->version;
+    opening->at = request.view_options.version;
     if (read_opening(call, opening, &request.view_options.flags) != 0)
         return;
     if (!opening->private)

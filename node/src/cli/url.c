@@ -1,7 +1,7 @@
 #include "cli/url.h"
 
 #include "config/mount_words.h"
-#include "gossip/control.h"
+#include "config/version_word.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,7 +33,7 @@ static int parse_url(const struct rewriter *rewriter, const char *word, struct u
 {
     const char *volume = word + strlen(MOUNT_WORDS_SCHEME);
     const size_t n = strcspn(volume, "/");
-    if (!gossip_volume_name_valid(volume, n)) {
+    if (!version_word_is_valid(volume, n)) {
         snprintf(rewriter->message, CLI_MESSAGE_MAX,
                  "\"%.200s\" has no valid volume name; write " MOUNT_WORDS_SCHEME "VOLUME/PATH", word);
         return -1;
@@ -96,7 +96,7 @@ static int rewrite_later(struct rewriter *rewriter, size_t at)
     struct url url;
     if (parse_url(rewriter, args->words[at], &url) != 0)
         return -1;
-    if (!gossip_volume_name_valid(first, first_n) || (args->words_n == 2 && args->verb->words_min > 2)) {
+    if (!version_word_is_valid(first, first_n) || (args->words_n == 2 && args->verb->words_min > 2)) {
         args->words[at] = format_word(rewriter, &url, true); /* The first word is a path, too. */
         return 0;
     }

@@ -9,6 +9,8 @@
 
 #define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]"
 
+_Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
+
 static int refuse(char *message, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 static int refuse(char *message, const char *format, ...)
@@ -39,6 +41,8 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         return 0;
     }
     if (n == 2 && memcmp(word, "rw", n) == 0) {
+        if (words->version.kind != REPLICA_VIEW_LATEST)
+            return refuse(message, "\"rw\": %s is a version, and versions are read-only", words->volume);
         words->read_only = false;
         return 0;
     }
@@ -70,6 +74,7 @@ static const char *read_volume(const char *text, struct mount_words *words)
     const size_t n = strcspn(volume, is_url ? "/:" : ":");
     size_t sub_n;
     if (colon == NULL || n == 0 || n >= sizeof words->volume ||
+        strcspn(volume, "@/:") >= sizeof words->name ||
         replica_path_canonicalize(volume + n, (size_t)(colon - volume) - n, words->sub, &sub_n) != 0)
         return NULL;
     memcpy(words->volume, volume, n);
@@ -80,11 +85,17 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
                       char ret_message[MOUNT_WORDS_MESSAGE_MAX])
 {
     struct mount_words words = {0};
+    struct version_word word;
     char directory[PATH_MAX];
     size_t directory_n;
     const char *at = read_volume(text, &words);
     if (at == NULL)
         return refuse(ret_message, "\"%.200s\": expected " FORM, text);
+    if (version_word_parse(words.volume, strlen(words.volume), &word, ret_message) != 0)
+        return REPLICA_E_INVALID;
+    memcpy(words.name, word.volume, sizeof words.name);
+    words.version = word.version;
+    words.read_only = word.version.kind != REPLICA_VIEW_LATEST;
     at++;
     directory_n = strcspn(at, ":");
     if (directory_n == 0 || directory_n >= sizeof directory)

@@ -1,20 +1,21 @@
-/* mount_words: the words that say what is mounted where: VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual].
+/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:commit=auto|manual].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
 #ifndef NODE_MOUNT_WORDS_H
 #define NODE_MOUNT_WORDS_H
 
-#include "replica/path.h"
+#include "config/version_word.h"
 
 #include <limits.h>
 #include <stdbool.h>
 
-#define MOUNT_WORDS_VOLUME_MAX  64
 #define MOUNT_WORDS_SCHEME      "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
 #define MOUNT_WORDS_MESSAGE_MAX 512
 
 struct mount_words {
-    char volume[MOUNT_WORDS_VOLUME_MAX + 1];
+    char volume[VERSION_WORD_MAX + 1];     /* "VOL" or "VOL@X" … */
+    char name[GOSSIP_VOLUME_NAME_MAX + 1]; /* … and its two parts */
+    struct replica_view_version version;
     char directory[PATH_MAX];       /* as it was written, but for a "~" that the shell has left there */
     char sub[REPLICA_PATH_MAX + 1]; /* canonical; "" is the whole volume */
     bool read_only;

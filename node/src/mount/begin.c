@@ -10,6 +10,7 @@
 #include "mount/shown.h"
 
 #include "config/config.h"
+#include "config/version_word.h"
 #include "process/log.h"
 #include "replica/error.h"
 #include "replica/view_sub.h"
@@ -114,12 +115,13 @@ static void run_begin(struct node_job *job)
 static void tell_missing_sub(struct node_mount *mount)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    char word[VERSION_WORD_MAX + 1];
     mount->message[0] = '\0';
     if (view != NULL && replica_view_lookup_sub(view) == REPLICA_E_NOTFOUND)
         snprintf(mount->message, sizeof mount->message,
                  "%s: volume %s has no \"%.*s\" yet, so nothing is there until somebody writes to it",
-                 mount->path, mount->volume_name, (int)replica_view_info(view)->options.sub.size,
-                 replica_view_info(view)->options.sub.text);
+                 mount->path, version_word_format(mount->volume_name, &mount->options.version, word),
+                 (int)mount->options.sub.size, mount->options.sub.text);
 }
 
 static void begun(struct node_job *job)
@@ -157,12 +159,14 @@ static void take_former(struct node_mount *mount)
 static int check_sub(struct node_mount *mount, struct replica_view *view)
 {
     int rv = view == NULL ? REPLICA_E_NOTFOUND : replica_view_lookup_sub(view);
-    if (rv == REPLICA_E_NOTFOUND)
+    char word[VERSION_WORD_MAX + 1];
+    struct replica_path sub;
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
         return 0;
-    if (rv != 0)
-        snprintf(mount->message, sizeof mount->message, "%s:%.*s: %s", mount->volume_name,
-                 (int)replica_view_info(view)->options.sub.size, replica_view_info(view)->options.sub.text,
-                 rv == REPLICA_E_NOTDIR ? strerror(ENOTDIR) : replica_error_text(rv));
+    sub = replica_view_sub_shown(&replica_view_info(view)->options);
+    snprintf(mount->message, sizeof mount->message, "%s:%.*s: %s",
+             version_word_format(mount->volume_name, &mount->options.version, word), (int)sub.size, sub.text,
+             rv == REPLICA_E_NOTDIR ? strerror(ENOTDIR) : replica_error_text(rv));
     return rv;
 }
 
@@ -184,7 +188,7 @@ static void begin_session(struct node_mount *mount)
         fail(mount, rv);
         return;
     }
-    take_sub(mount, replica_view_info(view)->options.sub);
+    take_sub(mount, replica_view_sub_shown(&replica_view_info(view)->options));
     rv = mount_picture_publish(mount);
     if (rv != 0) {
         mounts_take_reason(mount, rv, NULL, 0);
@@ -230,6 +234,7 @@ static void open_view(struct node_mount *mount)
     request.volume = options->volume = mount->origin.volume;
     options->id = mount->origin.view;
     options->sub = mount->options.sub;
+    options->version = mount->options.version;
     options->uid = mount->options.user;
     options->flags = flags_of(&mount->options);
     write_label(mount, options->label);
@@ -348,6 +353,7 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                    options->fd < 0 && replica_id_equal(&mount->origin.volume, &own.volume) &&
                    flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
                    mount->options.gid == own.gid && mount->options.user == own.user &&
+                   strcmp(mount->options.version.text, own.version.text) == 0 &&
                    replica_view_sub_matches(view, own.sub)
                ? mount
                : NULL;
@@ -422,7 +428,8 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
 {
     struct node_mount_options options = {.path = path,
                                          .volume = info->options.volume,
-                                         .sub = info->options.sub,
+                                         .sub = replica_view_sub_shown(&info->options),
+                                         .version = info->options.version,
                                          .read_only = info->options.flags & REPLICA_VIEW_READ_ONLY,
                                          .manual = !(info->options.flags & REPLICA_VIEW_AUTO),
                                          .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,

@@ -56,7 +56,8 @@ struct node_mount_options {
     struct replica_id volume;
     struct replica_id view; /* of somebody who needs a mount for it, has opened it, and commits and closes it:
                              * then fd is given, and path is for people only. Zero: the mount has its own */
-    struct replica_path sub; /* canonical */
+    struct replica_path sub;             /* canonical */
+    struct replica_view_version version; /* A version requires read_only. */
     bool read_only;
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool no_links;     /* of a volume of version 1 */

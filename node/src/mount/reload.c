@@ -53,7 +53,7 @@ static int add_op(void *context, const struct replica_op *op)
     if (op->target == REPLICA_TARGET_OBJECT || op->entry.kind == REPLICA_KIND_LINK)
         mount_inodes_cached_object(
             &mount->inodes, mount_attributes_hash_object(&mount->origin.volume, object), &reload->numbers);
-    if (op->target == REPLICA_TARGET_OBJECT)
+    if (op->target == REPLICA_TARGET_OBJECT || replica_tag_is_reserved(op->path))
         return 0;
     if (replica_path_is_below(op->path, sub))
         below = (struct replica_path){op->path.text + skipped, op->path.size - skipped};
@@ -90,10 +90,25 @@ static int add_commit(struct mount_reload *reload, const struct replica_volume *
     return rv;
 }
 
+/* Commits do not change the tree of a tag. Once the tag has moved, any path may differ. */
+static bool has_tag_moved(const struct mount_reload *reload, const struct replica_volume *volume)
+{
+    const struct replica_map *map = replica_volume_map(volume);
+    const char *name = reload->mount->options.version.text;
+    struct replica_id before, after;
+    return replica_tag_find(map, reload->mount->snapshot, name, &before) != 0 ||
+           replica_tag_find(map, reload->target.apply_seq, name, &after) != 0 ||
+           !replica_id_equal(&before, &after);
+}
+
 static void find_changes(struct mount_reload *reload, const struct replica_volume *volume)
 {
     const uint64_t before = reload->mount->snapshot, after = reload->target.apply_seq;
     uint64_t ops_left = OPS_MAX;
+    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG) {
+        reload->is_everything = has_tag_moved(reload, volume);
+        return;
+    }
     if (after < before || after - before > COMMITS_MAX ||
         (after > before && before < replica_volume_state(volume)->base_seq))
         reload->is_everything = true;

@@ -116,7 +116,7 @@ static struct wanted *of_job(struct node_job *job)
 static const struct gossip_volume *find_volume(const struct wanted *wanted)
 {
     const struct gossip_peer *peer = node_get_peer(wanted->of->mounts->node);
-    return gossip_control_volume_by_name(gossip_peer_control(peer), wanted->words->volume);
+    return gossip_control_volume_by_name(gossip_peer_control(peer), wanted->words->name);
 }
 
 /* The directory is made for a volume that is there: its name may be mistyped. */
@@ -142,6 +142,7 @@ static void directory_found(struct node_job *job)
     const struct gossip_volume *volume = wanted->has_volume ? find_volume(wanted) : NULL;
     struct node_mount_options options = {.path = wanted->path,
                                          .sub = {words->sub, strlen(words->sub)},
+                                         .version = words->version,
                                          .read_only = words->read_only,
                                          .manual = words->says_commit && !words->automatic,
                                          .uid = NODE_MOUNT_OWNER_ANY,
@@ -155,7 +156,7 @@ static void directory_found(struct node_job *job)
         return;
     }
     if (volume == NULL) {
-        snprintf(text, sizeof text, "there is no volume %s yet", words->volume);
+        snprintf(text, sizeof text, "there is no volume %s yet", words->name);
         put_off(wanted, text);
         return;
     }

@@ -2,7 +2,8 @@
  *
  * The rules are those of path_resolution(7) with RESOLVE_BENEATH of openat2(2): ".." is the parent of the directory
  * that was really reached, and resolution never leaves its root, not even to come back. An absolute target refers to
- * the file system of some machine, so it always leads out. The root is that of the volume, or a view's sub-path. Pure. */
+ * the file system of some machine, so it always leads out. The root is that of the volume, a view's sub-path,
+ * or the tree of a tag. No link of a user leads into the reserved part of a volume (replica/tag.h). Pure. */
 #ifndef REPLICA_RESOLVE_H
 #define REPLICA_RESOLVE_H
 

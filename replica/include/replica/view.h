@@ -16,6 +16,7 @@
 
 #include "replica/contents.h"
 #include "replica/map.h"
+#include "replica/tag.h"
 
 #define REPLICA_VIEWS_MAX      4096 /* per store; each holds memory and pins history */
 #define REPLICA_VIEW_LABEL_MAX 255
@@ -50,6 +51,20 @@ void replica_view_table_destroy(struct replica_views **views);
  * that a write makes by itself get it. */
 void replica_view_table_set_time(struct replica_views *views, uint64_t wall_ms);
 
+enum replica_view_version_kind {
+    REPLICA_VIEW_LATEST,
+    REPLICA_VIEW_TAG,
+    REPLICA_VIEW_COMMIT,
+    REPLICA_VIEW_TIME
+};
+
+/* The X of VOL@X: the version of its volume that a view shows. A view of any kind but LATEST is read-only. */
+struct replica_view_version {
+    enum replica_view_version_kind kind;
+    char text[REPLICA_TAG_NAME_MAX + 1]; /* X as it was written; a commit id, or its prefix, in lower case */
+    uint64_t time_ms;                    /* of TIME, while the view is being opened */
+};
+
 struct replica_view_options {
     struct replica_id id; /* chosen by the caller, random */
     struct replica_id volume;
@@ -59,7 +74,8 @@ struct replica_view_options {
     uint64_t snapshot;            /* apply_seq */
     struct replica_vector vector; /* what the snapshot stands for */
     char label[REPLICA_VIEW_LABEL_MAX +
-               1]; /* for people and to attach again: "" or a name unique per volume */
+               1];                       /* for people and to attach again: "" or a name unique per volume */
+    struct replica_view_version version; /* With a TAG, `sub` lies in the tag's tree (replica/view_sub.h). */
 };
 /* Errors: INVALID (sub, label), EXISTS (id or label), NOSPACE (too many), NOMEM. */
 int replica_view_open(struct replica_views *views, const struct replica_view_options *options,

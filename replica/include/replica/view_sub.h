@@ -1,5 +1,7 @@
 /* view_sub: the sub-path that a view was requested with. It differs from the view's root (options.sub) if it led through
- * symbolic links. It is stored with the view, because the links may have moved when the view is attached again. Pure. */
+ * symbolic links. It is stored with the view, because the links may have moved when the view is attached again.
+ * The root of a tag's view lies in the tag's tree (replica/tag.h), and changes when a reload finds that the tag has moved.
+ * Pure. */
 #ifndef REPLICA_VIEW_SUB_H
 #define REPLICA_VIEW_SUB_H
 
@@ -10,5 +12,13 @@ void replica_view_sub_set_requested(struct replica_view *view, struct replica_pa
                                     struct replica_kv_batch *log);
 /* Whether sub is the requested sub-path, or the root that it led to. */
 bool replica_view_sub_matches(const struct replica_view *view, struct replica_path sub);
+
+/* The view's root as users know it: within the tag, for the view of a tag. Borrowed from options. */
+struct replica_path replica_view_sub_shown(const struct replica_view_options *options);
+
+/* Moves the root of a tag's view into the tree that the tag names at `snapshot`; other views stay as they are. The caller
+ * must call replica_view_reload with that snapshot in the same step, which stores both. Errors: NOTFOUND (the tag was
+ * deleted, and the view is unchanged), CORRUPT, IO, NOMEM. */
+int replica_view_sub_follow_tag(struct replica_view *view, uint64_t snapshot, bool *ret_moved);
 
 #endif

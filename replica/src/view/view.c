@@ -8,19 +8,42 @@
 #include <string.h>
 
 #define VIEW_ITEMS          (12 + 2 * VIEW_COMMIT_ITEMS + 4)
-#define VIEW_ITEMS_FORMAT_2 (VIEW_ITEMS - 2) /* a store of format 2 says nothing of parts */
-#define VIEW_ITEMS_LINKED   (VIEW_ITEMS + 1) /* with a requested sub-path that led through links */
-#define PARTS_UNKNOWN       UINT64_MAX       /* until all of such a view is loaded */
+#define VIEW_ITEMS_FORMAT_2 (VIEW_ITEMS - 2)        /* a store of format 2 says nothing of parts */
+#define VIEW_ITEMS_LINKED   (VIEW_ITEMS + 1)        /* with a requested sub-path that led through links */
+#define VIEW_ITEMS_VERSION  (VIEW_ITEMS_LINKED + 2) /* of a tag, a commit or a time */
+#define PARTS_UNKNOWN       UINT64_MAX              /* until all of such a view is loaded */
+
+static void pack_version(struct replica_buffer *out, const struct replica_view_version *version)
+{
+    replica_pack_uint(out, version->kind);
+    replica_pack_cstr(out, version->text);
+}
+
+static void read_version(struct replica_pack_reader *reader, struct replica_view_options *options)
+{
+    struct replica_view_version *version = &options->version;
+    struct replica_path text;
+    uint64_t kind;
+    replica_pack_read_uint(reader, REPLICA_VIEW_TIME, &kind);
+    replica_pack_read_str(reader, REPLICA_TAG_NAME_MAX, &text.text, &text.size);
+    if (reader->failed)
+        return;
+    version->kind = (enum replica_view_version_kind)kind;
+    memcpy(version->text, text.text, text.size);
+}
 
 void view_save(const struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct replica_view_options *options = &view->info.options;
+    const bool is_version = options->version.kind != REPLICA_VIEW_LATEST;
     uint8_t key[1 + REPLICA_ID_SIZE] = {'w'};
     struct replica_buffer value;
     assert(view->now == NULL);
     memcpy(key + 1, options->id.bytes, REPLICA_ID_SIZE);
     replica_buffer_init(&value);
-    replica_pack_array(&value, view->requested_sub_n > 0 ? VIEW_ITEMS_LINKED : VIEW_ITEMS);
+    replica_pack_array(&value, is_version                  ? VIEW_ITEMS_VERSION
+                               : view->requested_sub_n > 0 ? VIEW_ITEMS_LINKED
+                                                           : VIEW_ITEMS);
     replica_pack_id(&value, &options->volume);
     replica_pack_str(&value, options->sub.text, options->sub.size);
     replica_pack_uint(&value, options->flags);
@@ -39,8 +62,10 @@ void view_save(const struct replica_view *view, struct replica_kv_batch *log)
     replica_pack_uint(&value, view->stage);
     replica_pack_bool(&value, view->info.parted);
     replica_pack_uint(&value, view->parts_low);
-    if (view->requested_sub_n > 0)
+    if (view->requested_sub_n > 0 || is_version)
         replica_pack_str(&value, view->requested_sub, view->requested_sub_n);
+    if (is_version)
+        pack_version(&value, &options->version);
     replica_kv_batch_put(log, key, sizeof key, value.data, value.size);
     if (value.failed)
         log->failed = true;
@@ -81,7 +106,8 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
     view_own_read(&reader, &view->last);
     replica_pack_read_array(&reader, VIEW_OWN_MAX * VIEW_COMMIT_ITEMS, &own);
     if (reader.failed ||
-        (items != VIEW_ITEMS && items != VIEW_ITEMS_LINKED && items != VIEW_ITEMS_FORMAT_2) ||
+        (items != VIEW_ITEMS && items != VIEW_ITEMS_LINKED && items != VIEW_ITEMS_VERSION &&
+         items != VIEW_ITEMS_FORMAT_2) ||
         own % VIEW_COMMIT_ITEMS != 0)
         return REPLICA_E_CORRUPT;
     for (view->own_n = 0; view->own_n < own / VIEW_COMMIT_ITEMS; view->own_n++)
@@ -92,8 +118,10 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
         replica_pack_read_bool(&reader, &view->info.parted);
         replica_pack_read_uint(&reader, UINT64_MAX, &view->parts_low);
     }
-    if (items == VIEW_ITEMS_LINKED)
+    if (items >= VIEW_ITEMS_LINKED)
         replica_pack_read_str(&reader, REPLICA_PATH_MAX, &requested, &requested_n);
+    if (items >= VIEW_ITEMS_VERSION)
+        read_version(&reader, options);
     if (replica_pack_reader_finish(&reader) != 0 || !replica_path_is_canonical(sub, sub_n) ||
         !replica_path_is_canonical(requested, requested_n))
         return REPLICA_E_CORRUPT;

@@ -154,7 +154,7 @@ static inline struct replica_target_name view_name_of(struct replica_path full)
     return (struct replica_target_name){.target = REPLICA_TARGET_PATH, .path = full};
 }
 
-/* Whole paths: the view's sub-path before the caller's. Errors: TOOBIG. */
+/* Whole paths: the view's sub-path before the caller's. Errors: TOOBIG; NOTFOUND for a reserved path (replica/tag.h). */
 int view_full_path(const struct replica_view *view, struct replica_path path,
                    char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full);
 
@@ -352,6 +352,9 @@ void view_lookup_forget_all(struct replica_view *view);
 void view_lookup_forget_directory(struct replica_view *view, struct replica_path full);
 /* What a write to a path asks for. view_write.c */
 int view_write_check(const struct replica_view *view);
+/* As view_full_path, for a name that may be created. Errors: also INVALID for a reserved name. */
+int view_write_full_path(const struct replica_view *view, struct replica_path path,
+                         char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full);
 int view_write_check_parent(struct replica_view *view, struct replica_path full,
                             struct replica_kv_batch *log);
 int view_write_refuse_alias(struct replica_view *view, struct replica_path full);

@@ -3,6 +3,7 @@
 #include "replica/view_reader.h"
 
 #include "replica/error.h"
+#include "replica/view_sub.h"
 #include "view/view.h"
 
 #include <assert.h>
@@ -74,6 +75,18 @@ void replica_view_picture_destroy(struct replica_view_picture **picture)
     *picture = NULL;
 }
 
+/* An advanced picture of a tag shows the tree that the tag names by then. If the tag is gone, the reload is going to fail,
+ * so the picture shows the view as it is. */
+static int set_snapshot(struct replica_view *view, uint64_t snapshot)
+{
+    bool moved;
+    const int rv =
+        snapshot == view->info.options.snapshot ? 0 : replica_view_sub_follow_tag(view, snapshot, &moved);
+    if (rv == 0)
+        view->info.options.snapshot = snapshot;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int load(const struct replica_view_picture *picture, struct replica_view *view)
 {
     uint8_t key[1 + REPLICA_ID_SIZE] = {'w'};
@@ -84,7 +97,8 @@ static int load(const struct replica_view_picture *picture, struct replica_view 
     rv = replica_kv_get(picture->log, key, sizeof key, &value);
     if (rv == 0)
         rv = view_read(view, value.data, value.size);
-    view->info.options.snapshot = picture->snapshot;
+    if (rv == 0)
+        rv = set_snapshot(view, picture->snapshot);
     view->floor = picture->floor;
     view->own_n = picture->own_n;
     memcpy(view->own, picture->own, picture->own_n * sizeof picture->own[0]);

@@ -58,6 +58,8 @@ void view_record_pack(struct replica_buffer *out, const struct view_record *reco
 int view_full_path(const struct replica_view *view, struct replica_path path,
                    char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full)
 {
+    if (view->info.options.sub.size == 0 && replica_tag_is_reserved(path))
+        return REPLICA_E_NOTFOUND;
     return replica_path_join(view->info.options.sub, path, ret_text, ret_full);
 }
 

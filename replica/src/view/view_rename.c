@@ -132,7 +132,7 @@ int replica_view_rename(struct replica_view *view, struct replica_path from, str
     if (rv == 0)
         rv = view_full_path(view, from, from_text, &from_full);
     if (rv == 0)
-        rv = view_full_path(view, to, to_text, &to_full);
+        rv = view_write_full_path(view, to, to_text, &to_full);
     if (rv != 0)
         return rv;
     if (view->stage != 0)

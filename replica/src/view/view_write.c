@@ -87,6 +87,13 @@ int view_write_check(const struct replica_view *view)
     return view->info.options.flags & REPLICA_VIEW_READ_ONLY ? REPLICA_E_READONLY : 0;
 }
 
+int view_write_full_path(const struct replica_view *view, struct replica_path path,
+                         char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full)
+{
+    return replica_tag_has_reserved_name(path) ? REPLICA_E_INVALID
+                                               : view_full_path(view, path, ret_text, ret_full);
+}
+
 /* The name becomes an entry of its own: a file that had it keeps its others. */
 static int replace(struct replica_view *view, struct replica_path full,
                    const struct replica_version *existing, const struct replica_entry *entry,
@@ -131,7 +138,7 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     if (rv == 0 && path.size == 0 && entry->kind != REPLICA_KIND_DIRECTORY)
         rv = REPLICA_E_ISDIR;
     if (rv == 0)
-        rv = view_full_path(view, path, text, &full);
+        rv = view_write_full_path(view, path, text, &full);
     if (rv == 0)
         rv = view_write_refuse_alias(view, full);
     if (rv == 0 && path.size > 0)
@@ -178,7 +185,7 @@ int replica_view_put_back(struct replica_view *view, struct replica_path path,
         return replica_view_put(view, path, &version->entry, log);
     rv = view_write_check(view);
     if (rv == 0)
-        rv = view_full_path(view, path, text, &full);
+        rv = view_write_full_path(view, path, text, &full);
     if (rv == 0)
         rv = view_write_check_parent(view, full, log);
     if (rv != 0)
@@ -225,7 +232,7 @@ int replica_view_write_parents(struct replica_view *view, struct replica_path pa
     bool made = false;
     int rv = view_write_check(view);
     if (rv == 0)
-        rv = view_full_path(view, path, text, &full);
+        rv = view_write_full_path(view, path, text, &full);
     if (rv != 0)
         return rv;
     known = view_lookup_known_prefix(&view->parent, full);
@@ -362,7 +369,7 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
     if (rv == 0)
         rv = view_full_path(view, from, from_text, &from_full);
     if (rv == 0)
-        rv = view_full_path(view, to, to_text, &to_full);
+        rv = view_write_full_path(view, to, to_text, &to_full);
     if (rv != 0)
         return rv;
     replica_version_init(&version);

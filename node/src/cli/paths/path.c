@@ -1,7 +1,7 @@
 #include "cli/paths/path.h"
 
 #include "cli/cli.h"
-#include "gossip/control.h"
+#include "config/version_word.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -107,7 +107,7 @@ int cli_path_check_target(const char *verb, const char *text, const char *direct
     size_t n = cli_path_after_volume(text, &path);
     if (memchr(text, '/', strcspn(text, ":")) == NULL) /* the name of a volume has none */
         return 0;
-    if (gossip_volume_name_valid(directory, strlen(directory)) && (n == 0 || stat(text, &status) == 0))
+    if (version_word_is_valid(directory, strlen(directory)) && (n == 0 || stat(text, &status) == 0))
         return cli_fail(CLI_FAILED, "%s is no volume: the volume comes first, `remora %s %s %s`", text, verb,
                         directory, text);
     if (n == 0)
@@ -120,7 +120,7 @@ size_t cli_path_after_volume(const char *word, const char **ret_path)
 {
     size_t n = strcspn(word, ":/");
     const char *path = word[n] == ':' ? word + n + 1 : word + n;
-    if (word[n] == '\0' || !gossip_volume_name_valid(word, n))
+    if (word[n] == '\0' || !version_word_is_valid(word, n))
         return 0;
     *ret_path = path[0] != '\0' ? path : "/";
     return n;

@@ -1,7 +1,7 @@
 #include "cli/put/put_words.h"
 
 #include "cli/put/put.h"
-#include "gossip/control.h"
+#include "config/version_word.h"
 
 #include <errno.h>
 #include <string.h>
@@ -17,7 +17,7 @@ static bool is_missing(const char *local)
 static size_t find_volume(const char *word, const char **ret_path)
 {
     size_t n = strlen(word);
-    return gossip_volume_name_valid(word, n) ? n : cli_path_after_volume(word, ret_path);
+    return version_word_is_valid(word, n) ? n : cli_path_after_volume(word, ret_path);
 }
 
 int cli_put_check_words(const struct cli *cli)

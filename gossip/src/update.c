@@ -180,6 +180,14 @@ void gossip_update_note_piece(struct gossip_update *update, const struct replica
         update->notes[update->notes_n - 1].bytes = bytes;
 }
 
+void gossip_update_decide(struct gossip_update *update, const struct replica_id *attempt, uint64_t base,
+                          uint64_t verdict)
+{
+    if (RESERVE(update, notes))
+        update->notes[update->notes_n++] = (struct gossip_note){
+            .kind = GOSSIP_NOTE_DECIDE, .attempt = *attempt, .base = base, .verdict = verdict};
+}
+
 void gossip_update_blame(struct gossip_update *update, const struct replica_id *store, int code,
                          const char *text)
 {

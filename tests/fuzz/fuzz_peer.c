@@ -233,6 +233,7 @@ static int make_peer(struct world *world)
     options.self.store = world->principals[0].store;
     options.self.generation = ++world->lives;
     options.self.roles = GOSSIP_MEMBER_VOTE;
+    options.self.features = GOSSIP_FEATURES;
     options.self.endpoint = "tcp://127.0.0.1:1000";
     options.directory = world->directory;
     options.seed = 1;

@@ -39,6 +39,7 @@ struct control_node *control_net_add(struct control_net *net, enum gossip_begin 
     node->options.begin = begin;
     node->record.store = control_net_store(i);
     node->record.roles = GOSSIP_MEMBER_VOTE;
+    node->record.features = GOSSIP_FEATURES;
     node->record.capacity_free = 1000;
     snprintf(node->name, sizeof node->name, "node%zu", i);
     snprintf(node->endpoint, sizeof node->endpoint, "tcp://10.0.0.%zu:7000", i);

@@ -226,7 +226,7 @@ static void pack_claim(struct replica_buffer *out, const struct gossip_member_re
 {
     struct replica_buffer about;
     replica_buffer_init(&about);
-    replica_pack_array(&about, extra ? 9 : 8);
+    replica_pack_array(&about, extra ? 10 : 9);
     replica_pack_uint(&about, record->generation);
     replica_pack_uint(&about, record->roles);
     replica_pack_cstr(&about, record->name);
@@ -235,6 +235,7 @@ static void pack_claim(struct replica_buffer *out, const struct gossip_member_re
     replica_pack_cstr(&about, record->version == NULL ? "" : record->version);
     replica_pack_cstr(&about, record->group == NULL ? "" : record->group);
     replica_pack_uint(&about, record->weight >> 20);
+    replica_pack_uint(&about, record->features);
     if (extra)
         replica_pack_cstr(&about, "of a newer version");
     replica_pack_array(out, extra ? 7 : 6);

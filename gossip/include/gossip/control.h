@@ -1,8 +1,14 @@
 /* control: the cluster's small Raft log (Ongaro's dissertation: pre-vote, check-quorum, snapshots), how a
- * cluster begins, and the registry of volumes that the log holds. Commit and reload never touch it.
+ * cluster begins, and the registry of volumes that the log holds. Plain commits and reloads never touch it.
  *
  * Up to five stores vote: first the founders, then, as candidates join, die and leave, whoever the leader has
- * taken in. Every other node keeps a copy of what was committed, pulled from them. */
+ * taken in. Every other node keeps a copy of what was committed, pulled from them.
+ *
+ * The upgrade rule: a feature (GOSSIP_FEATURE_*) is enabled for a volume only if all of its seats and all
+ * members of the log support it. From then on, a node without that feature gets neither a seat in the volume
+ * nor a place in the log. A feature is never disabled.
+ *
+ * The log is also a register of verdicts, which decide whether an attempt at a group commit takes effect. */
 #ifndef GOSSIP_CONTROL_H
 #define GOSSIP_CONTROL_H
 
@@ -17,6 +23,8 @@
 #define GOSSIP_VERSION1_INODES_MAX   500000 /* of a version 1 volume */
 #define GOSSIP_VERSION2_CHILDREN_MAX 262144 /* entries in one directory of a version 2 volume */
 #define GOSSIP_DELETED_KEPT_MS       (24ull * 3600 * 1000) /* a deleted volume can be undeleted for a day */
+#define GOSSIP_HISTORY_DEFAULT       UINT64_MAX /* as history_ms: each node's own setting applies */
+#define GOSSIP_HISTORY_MS_MAX        (36500ull * 24 * 3600 * 1000) /* 100 years, well within the range of an hlc */
 
 struct gossip_volume {
     struct replica_id id;
@@ -28,7 +36,17 @@ struct gossip_volume {
     uint64_t deleted_ms;
     uint32_t voters_wanted;
     struct gossip_configuration configuration;
-    uint64_t index; /* of the log entry that last changed it */
+    uint64_t index;      /* of the log entry that last changed it */
+    uint32_t features;   /* GOSSIP_FEATURE_* that are enabled */
+    uint64_t history_ms; /* retention of superseded versions, or GOSSIP_HISTORY_DEFAULT */
+    bool frees_history;  /* A full voter frees the oldest history before it refuses a commit. */
+};
+
+/* A change of a volume's settings. A value counts only if its `has_` flag is set. */
+struct gossip_settings {
+    bool has_history, has_frees_history;
+    uint64_t history_ms; /* at most GOSSIP_HISTORY_MS_MAX, or GOSSIP_HISTORY_DEFAULT */
+    bool frees_history;
 };
 
 /* Whether text, of n bytes, can name a volume: 1–64 of [A-Za-z0-9-_.], but neither "." nor "..", because
@@ -93,6 +111,13 @@ enum gossip_control_request_kind {
      * waited for, whether that is somebody who is not here]; with "" it has none any more, and is to be
      * stopped */
     GOSSIP_CONTROL_LEAVE,
+    /* Enables `features` for a volume and changes its `settings`. Any setting enables GOSSIP_FEATURE_VERSIONS.
+     * REFUSED with a reason that names the node, if the upgrade rule forbids it. */
+    GOSSIP_CONTROL_SET,
+    /* Proposes `verdict` for `attempt`. The first verdict in the log wins. The answer is empty, and
+     * gossip_control_verdict then returns the winner. INDETERMINATE also if `base` has expired. With token 0
+     * there is no answer. */
+    GOSSIP_CONTROL_DECIDE,
 };
 struct gossip_control_request {
     enum gossip_control_request_kind kind;
@@ -105,6 +130,13 @@ struct gossip_control_request {
     size_t voters_n;        /* VOTERS: an odd number of different stores, as many as are wanted from now on */
     struct replica_id voters[GOSSIP_VOTERS_MAX];
     uint32_t timeout_ms; /* without an answer from the log; 0: options.request_ms */
+    /* SET, and CREATE if it makes a new volume. There, frees_history needs no feature and is off unless set. */
+    uint32_t features;
+    struct gossip_settings settings;
+    /* DECIDE */
+    struct replica_id attempt; /* random, not zero */
+    uint64_t base;             /* a gossip_control_index at which the attempt was known to be undecided */
+    uint64_t verdict;          /* 0: abort; otherwise the hlc of the commit */
 };
 
 enum gossip_control_event_kind {
@@ -144,6 +176,16 @@ const struct gossip_volume *gossip_control_volume_by_name(const struct gossip_co
                                                           const char *name);
 size_t gossip_control_volumes(const struct gossip_control *control);
 const struct gossip_volume *gossip_control_volume_at(const struct gossip_control *control, size_t index);
+
+/* The log index up to which this node's copy holds all verdicts that the log remembers. */
+uint64_t gossip_control_index(const struct gossip_control *control);
+/* Looks up the verdict for an attempt in this node's copy. The attempt was undecided at index `base`.
+ * Members of the log and the proposers of a verdict learn it at once, and other nodes with their next periodic
+ * pull. A node that must not wait proposes a verdict itself.
+ * Errors: NOTFOUND: the attempt is undecided as of gossip_control_index, which may serve as its next base.
+ * EXPIRED: the log remembers only its last 1024 outcomes, and may have forgotten this one. */
+int gossip_control_verdict(const struct gossip_control *control, const struct replica_id *attempt,
+                           uint64_t base, uint64_t *ret_verdict);
 
 /* Whether store has a part in the volume now: it votes, or will. */
 bool gossip_control_has_seat(const struct gossip_control *control, const struct replica_id *volume,

@@ -31,6 +31,12 @@ enum gossip_member_state {
 
 #define GOSSIP_MEMBER_VOTE (1u << 0) /* role bits: a candidate for voting */
 
+/* Features that older nodes would mishandle. A member announces the features that it supports, and a volume
+ * records the features that are enabled for it (gossip/control.h). A new feature takes the next bit, and a
+ * name in node/src/api/feature.c. */
+#define GOSSIP_FEATURE_VERSIONS (1u << 0) /* tags, group commits, commit messages, retention per volume */
+#define GOSSIP_FEATURES         GOSSIP_FEATURE_VERSIONS /* all that this version supports */
+
 /* What is known of a member. The texts are borrowed until the next step; NULL is taken for an empty one. */
 struct gossip_member_record {
     struct replica_id store;
@@ -45,6 +51,7 @@ struct gossip_member_record {
     const char *version;  /* of the software */
     const char *group;    /* its cache group (gossip/group.h); empty: none */
     uint64_t weight;      /* in a group: the bytes of its cache, rounded down to MiB and at least one */
+    uint32_t features;    /* GOSSIP_FEATURE_* that its software supports */
 };
 
 /* Descriptions of members: what does not change while one lives (all of a record but incarnation, state and

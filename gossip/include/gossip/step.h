@@ -134,6 +134,8 @@ enum gossip_note_kind {
     GOSSIP_NOTE_APPLIED,     /* replication: the applied vector of `volume` rose */
     GOSSIP_NOTE_REWOUND,     /* replication: `volume` has given up its history for that of the voters */
     GOSSIP_NOTE_VOLUME_LOST, /* control: `volume` has left the registry without having been deleted */
+    GOSSIP_NOTE_DECIDE,      /* quorum: propose `verdict` for `attempt` (gossip_update_decide) */
+    GOSSIP_NOTE_VERDICT,     /* control: gossip_control_verdict may have a new result for any attempt */
 };
 
 struct gossip_note {
@@ -142,6 +144,8 @@ struct gossip_note {
     struct replica_id store;
     struct replica_content_id content;
     uint64_t bytes;
+    struct replica_id attempt;
+    uint64_t base, verdict;
 };
 
 /* Filled by steps, emptied by the shell. Reused between steps: _init once, _clear before each. */
@@ -195,6 +199,11 @@ void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind
                         const struct replica_content_id *content);
 void gossip_update_note_piece(struct gossip_update *update, const struct replica_content_id *content,
                               uint64_t bytes);
+/* Makes control propose a verdict, as GOSSIP_CONTROL_DECIDE does, but without a caller. Control retries for
+ * its request_ms and then gives up silently, so repeat the call until the verdict is known. A repetition, or
+ * another verdict for the same attempt, is harmless. */
+void gossip_update_decide(struct gossip_update *update, const struct replica_id *attempt, uint64_t base,
+                          uint64_t verdict);
 void gossip_update_blame(struct gossip_update *update, const struct replica_id *store, int code,
                          const char *text);
 void gossip_update_wake(struct gossip_update *update, uint64_t at_ms); /* keeps the earliest */

@@ -20,6 +20,8 @@
  *   control_audit.c      whether a copy has the same history as the members
  *   control_change.c     changes of volumes' voters: what each step does, what seats report
  *   control_drive.c      the leader takes them from phase to phase, and begins them
+ *   control_feature.c    the upgrade rule: which nodes must support a feature
+ *   control_verdict.c    verdicts, and the outcomes that copies receive
  *   control_watch.c      who has been here, or gone, for how long
  *   control_leave.c      a node that leaves for good
  *   control_request.c    proposals on their way to the leader, and their outcomes on the way back
@@ -40,14 +42,14 @@
 #define CONTROL_UNCOMMITTED_MAX 1024         /* entries; a proposal beyond waits at its proposer */
 #define CONTROL_PIECE_MAX       (128 * 1024) /* bytes of entries, volumes or snapshot in one message */
 #define CONTROL_ENTRIES_MAX     1024         /* in one message */
-#define CONTROL_SNAPSHOT_MAX    (8u << 20) /* 4096 volumes of 1,700 bytes and 1024 outcomes of 60, and more */
+#define CONTROL_SNAPSHOT_MAX    (8u << 20) /* 4096 volumes of 1,700 bytes and 1024 outcomes of 70, and more */
 #define CONTROL_MARKS_MAX       64         /* unsynced batches with entries; beyond, the newest two merge */
 #define CONTROL_FRESH_MAX       16         /* nodes remembered that wait for the same beginning */
 #define CONTROL_INIT_ASKED_MAX  64         /* nodes whose consent an init asks for, as many as --join names */
 #define CONTROL_APPLY_MAX       256        /* entries applied in one step */
 #define CONTROL_WAITING_MAX     256
 #define CONTROL_PEERS_MAX       (3 * GOSSIP_CONTROL_MEMBERS_MAX) /* members, next ones, and as many guests */
-#define CONTROL_REASON_MAX      (128 + GOSSIP_NAME_MAX)          /* bytes of why not, for people */
+#define CONTROL_REASON_MAX      (256 + GOSSIP_NAME_MAX)          /* bytes of why not, for people */
 #define CONTROL_COURSES_MAX     64 /* volumes whose voters change at once, by hand included; 25 KB each */
 
 enum control_message {
@@ -84,6 +86,7 @@ struct control_entry {
     uint64_t term;
     enum control_kind kind;
     struct replica_id id; /* of the proposal */
+    uint32_t features;    /* that the proposal enables */
     uint8_t *bytes;
     size_t size;
 };
@@ -179,6 +182,8 @@ struct control_copy {
     /* the pull began at 0: volumes that it does not bring were removed */
     bool whole;
     bool replaces; /* the members have another history: what the pull brings counts, whatever its index */
+    bool skips;    /* The pull began above registry.complete, so it cannot complete the copy. */
+    struct replica_id next_source; /* is asked as soon as this pull has ended; zero: nobody */
     struct gossip_volume *staged;
     size_t staged_n, staged_capacity;
 };
@@ -208,6 +213,7 @@ struct control_pending {
     uint64_t index; /* of the entry that decided; the caller is answered once this node has it */
     struct replica_id volume;
     struct replica_id decider;
+    struct replica_id older; /* the node because of which the upgrade rule refused it; zero: none */
 };
 
 /* Changing voters, on the leader */
@@ -473,8 +479,44 @@ void control_place(const struct gossip_control *control, struct control_proposal
  * as wanted, and those that are gone until there are as many as before, but for whoever leaves. An odd
  * number, perhaps of fewer. */
 size_t control_place_next(const struct gossip_control *control, const struct replica_id *subject,
-                          const struct replica_id *members, size_t n, size_t wanted,
+                          uint32_t features, const struct replica_id *members, size_t n, size_t wanted,
                           struct replica_id ret_next[GOSSIP_VOTERS_MAX]);
+
+/* control_feature.c */
+/* Whether the store is known to support all of these features. */
+bool control_feature_is_supported(const struct gossip_control *control, const struct replica_id *store,
+                                  uint32_t features);
+/* Whether the store is known to lack one of them. Neither holds for a store of unknown version. */
+bool control_feature_is_lacking(const struct gossip_control *control, const struct replica_id *store,
+                                uint32_t features);
+/* The features that members of the log need: those of all volumes, and of entries that are not applied yet. */
+uint32_t control_feature_of_log(const struct gossip_control *control);
+/* Whether an entry that is not applied yet enables a feature. */
+bool control_feature_is_pending(const struct gossip_control *control);
+/* Checks a proposal against the upgrade rule. Only the leader's check is final.
+ * Errors: REFUSED, because of *ret_older; BUSY: the leader must apply more of its log first. */
+int control_feature_check(const struct gossip_control *control, const struct control_proposal *proposal,
+                          struct replica_id *ret_older);
+void control_feature_explain(const struct gossip_control *control, const struct control_proposal *proposal,
+                             const struct replica_id *older, char ret_reason[CONTROL_REASON_MAX]);
+
+/* control_verdict.c */
+#define CONTROL_OUTCOMES_FIELDS 3
+#define CONTROL_SINCE_NONE      CONTROL_NUMBER_MAX /* No outcomes were asked for, or sent. */
+/* The outcomes in a STATE message: all that the sender remembers after index `since`. */
+struct control_outcomes {
+    uint64_t since, forgotten;
+    size_t n;
+    struct replica_pack_reader reader; /* at the first outcome */
+};
+void control_verdict_announce(struct gossip_update *update); /* leaves the note VERDICT */
+void control_verdict_pack(const struct control_registry *registry, uint64_t since,
+                          struct replica_buffer *out);
+/* Reads the outcomes of a registry at `index`, if the message has any. A bad field fails the reader. */
+void control_verdict_read(struct control_input *input, uint64_t index, struct control_outcomes *ret_outcomes);
+/* Adds the outcomes to a copy. Returns how many of the new ones are verdicts. */
+size_t control_verdict_copy(struct gossip_control *control, const struct control_outcomes *outcomes,
+                            struct gossip_update *update);
 
 /* control_serve.c */
 #define CONTROL_STATE_FIELDS 8
@@ -509,6 +551,9 @@ const char *control_audit_lost_name(const struct gossip_control *control, const 
 void control_copy_timer(struct gossip_control *control, struct gossip_update *update);
 void control_copy_from(struct gossip_control *control, const struct replica_id *source,
                        struct gossip_update *update);
+/* Like control_copy_from, but a pull that is under way is followed by this one without a delay. */
+void control_copy_urgently(struct gossip_control *control, const struct replica_id *source,
+                           struct gossip_update *update);
 int control_copy_message(struct gossip_control *control, const struct gossip_message *message,
                          struct gossip_update *update);
 void control_copy_news(struct gossip_control *control, struct gossip_update *update);

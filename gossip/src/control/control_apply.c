@@ -21,6 +21,15 @@ static void write_change(struct gossip_control *control, const struct gossip_vol
     gossip_update_note(update, GOSSIP_NOTE_VOLUME, &volume->id, NULL, NULL);
 }
 
+static void apply_settings(const struct control_proposal *proposal, struct gossip_volume *volume)
+{
+    volume->features |= proposal->features;
+    if (proposal->settings.has_history)
+        volume->history_ms = proposal->settings.history_ms;
+    if (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)
+        volume->frees_history = proposal->settings.frees_history;
+}
+
 static struct effect create(struct gossip_control *control, uint64_t index,
                             const struct control_proposal *proposal, struct gossip_update *update)
 {
@@ -31,6 +40,8 @@ static struct effect create(struct gossip_control *control, uint64_t index,
                                    .creator = proposal->creator,
                                    .voters_wanted = proposal->voters_wanted,
                                    .index = index,
+                                   .history_ms = GOSSIP_HISTORY_DEFAULT,
+                                   .frees_history = control_record_frees_history(&proposal->volume),
                                    .configuration = {.epoch = 1, .phase = GOSSIP_PHASE_FINAL, .minting = 1}};
     if (existing != NULL && !proposal->if_missing)
         return (struct effect){REPLICA_E_EXISTS, existing->id};
@@ -45,6 +56,7 @@ static struct effect create(struct gossip_control *control, uint64_t index,
     memcpy(volume.name, proposal->name, sizeof volume.name);
     volume.configuration.voters_n = proposal->voters_n;
     memcpy(volume.configuration.voters, proposal->voters, sizeof volume.configuration.voters);
+    apply_settings(proposal, &volume);
     write_change(control, &volume, update);
     return (struct effect){0, volume.id};
 }
@@ -122,6 +134,21 @@ static struct effect change_voters(struct gossip_control *control, uint64_t inde
     return (struct effect){0, volume.id};
 }
 
+static struct effect set_volume(struct gossip_control *control, uint64_t index,
+                                const struct control_proposal *proposal, struct gossip_update *update)
+{
+    const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
+    struct gossip_volume volume;
+    if (existing == NULL || !replica_id_equal(&existing->id, &proposal->volume))
+        return (struct effect){.code = REPLICA_E_NOTFOUND};
+    volume = *existing;
+    apply_settings(proposal, &volume);
+    volume.index = index;
+    write_change(control, &volume, update);
+    control_copy_tell(control, &volume.configuration, update);
+    return (struct effect){0, volume.id};
+}
+
 static struct effect look_up(const struct gossip_control *control, const struct control_proposal *proposal)
 {
     const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
@@ -172,6 +199,9 @@ static struct effect change(struct gossip_control *control, uint64_t index,
         return look_up(control, proposal);
     case CONTROL_CHANGE:
         return change_voters(control, index, proposal, update);
+    case CONTROL_SET:
+        return set_volume(control, index, proposal, update);
+    case CONTROL_DECIDE:
     case CONTROL_NOOP:
     case CONTROL_EXPIRE:
     case CONTROL_MEMBERS:
@@ -181,19 +211,42 @@ static struct effect change(struct gossip_control *control, uint64_t index,
     return (struct effect){.code = 0};
 }
 
+static struct control_outcome apply_once(struct gossip_control *control, uint64_t index,
+                                         const struct control_proposal *proposal,
+                                         struct gossip_update *update)
+{
+    const struct control_outcome *known = control_registry_outcome(&control->registry, &proposal->id);
+    struct control_outcome outcome = {.id = proposal->id, .index = index};
+    struct effect effect;
+    size_t slot;
+    if (known != NULL)
+        return *known; /* the same proposal came into the log twice: applied once, answered alike */
+    effect = change(control, index, proposal, update);
+    outcome.code = effect.code;
+    outcome.volume = effect.volume;
+    if (proposal->kind == CONTROL_DECIDE) {
+        control_verdict_announce(update);
+        if (outcome.code != 0)
+            return outcome; /* not remembered: a proposer with a newer base may still decide the attempt */
+        outcome.verdict = proposal->verdict;
+    }
+    if (control_registry_remember(&control->registry, &outcome, &slot) == 0)
+        control_registry_write_outcome(&control->registry, slot, update);
+    else
+        update->failed = true;
+    return outcome;
+}
+
 void control_apply(struct gossip_control *control, uint64_t index, uint64_t term,
                    const struct control_proposal *proposal, struct gossip_update *update)
 {
     struct control_registry *registry = &control->registry;
-    const struct control_outcome *known = control_registry_outcome(registry, &proposal->id);
-    struct control_outcome outcome = {.id = proposal->id, .index = index};
-    struct effect effect;
-    size_t slot;
+    struct control_outcome outcome;
     /* The leader's own proposals: nobody waits for their outcomes. */
     bool leaders = proposal->kind == CONTROL_NOOP || proposal->kind == CONTROL_EXPIRE ||
                    proposal->kind == CONTROL_MEMBERS;
     assert(index == registry->index + 1);
-    registry->index = index;
+    registry->index = registry->complete = index;
     registry->term = term;
     if (proposal->kind == CONTROL_EXPIRE)
         expire(control, proposal->time_ms, update);
@@ -201,19 +254,8 @@ void control_apply(struct gossip_control *control, uint64_t index, uint64_t term
         (void)control_members_next(&registry->members, proposal, &registry->members);
         control_members_refresh(control);
     }
-    if (!leaders) {
-        if (known != NULL)
-            outcome = *known; /* the same proposal came into the log twice: applied once, answered alike */
-        else {
-            effect = change(control, index, proposal, update);
-            outcome.code = effect.code;
-            outcome.volume = effect.volume;
-            if (control_registry_remember(registry, &outcome, &slot) == 0)
-                control_registry_write_outcome(registry, slot, update);
-            else
-                update->failed = true;
-        }
-    }
+    if (!leaders)
+        outcome = apply_once(control, index, proposal, update);
     control_registry_write_state(registry, update);
     if (!leaders)
         control_request_outcome(control, &outcome, update);

@@ -8,7 +8,11 @@
  * that walking to the end of that order has met the newest state of each, whatever changed meanwhile. What
  * comes is staged and taken over as a whole. A count of volumes that differs afterwards means that some have
  * expired: then everything is pulled anew. A rumour (NEWS) makes this quick, the pull at intervals makes it
- * certain. */
+ * certain.
+ *
+ * The last piece of a pull also brings the recent outcomes, which hold the verdicts. An older version drops them, and
+ * the fields of volumes that it does not know. A copy therefore pulls from registry.complete, not from its index,
+ * whenever the source can supply what is missing. */
 #include "control/control.h"
 
 #include <assert.h>
@@ -28,6 +32,7 @@ void control_copy_drop(struct control_copy *copy)
     copy->staged_capacity = 0;
     copy->high = 0;
     copy->replaces = false;
+    copy->skips = false;
     memset(&copy->source, 0, sizeof copy->source);
 }
 
@@ -37,12 +42,13 @@ static void pull(struct gossip_control *control, struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
     struct replica_buffer payload;
-    control_message_begin(control, &payload, 3);
+    control_message_begin(control, &payload, 4);
     replica_pack_uint(&payload, copy->cursor);
     replica_pack_uint(&payload, control->visible || control->options.begin != GOSSIP_BEGIN_EXPECT
                                     ? 0
                                     : control->options.expect);
     replica_pack_id(&payload, &control->promised);
+    replica_pack_uint(&payload, copy->whole ? 0 : control->registry.complete);
     control_send(&copy->source, CONTROL_PULL, &payload, false, update);
     copy->next_ms = control->now_ms + control->options.copy_ms;
     gossip_update_wake(update, copy->next_ms);
@@ -55,7 +61,11 @@ static void begin_pull(struct gossip_control *control, const struct replica_id *
     control_copy_drop(copy);
     copy->source = *source;
     copy->whole = whole;
-    copy->cursor = whole ? 0 : control->registry.index;
+    copy->cursor = whole ? 0 : control->registry.complete;
+    if (!whole && !control_feature_is_supported(control, source, GOSSIP_FEATURE_VERSIONS))
+        copy->cursor = control->registry.index;
+    copy->skips = copy->cursor > control->registry.complete;
+    memset(&copy->next_source, 0, sizeof copy->next_source);
     copy->began_ms = control->now_ms;
     copy->news = false;
     pull(control, update);
@@ -120,6 +130,9 @@ void control_copy_timer(struct gossip_control *control, struct gossip_update *up
     struct replica_id source;
     if (!control->visible || control_fetch_is_fed(control))
         return;
+    source = control->copy.next_source;
+    if (!replica_id_is_zero(&source) && replica_id_is_zero(&control->copy.source))
+        begin_pull(control, &source, false, update);
     if (control->now_ms >= control->copy.next_ms) {
         control->copy.next_ms = control->now_ms + control->options.copy_ms;
         if (pick_source(control, &source))
@@ -140,6 +153,15 @@ void control_copy_from(struct gossip_control *control, const struct replica_id *
         control->copy.news = true;
 }
 
+void control_copy_urgently(struct gossip_control *control, const struct replica_id *source,
+                           struct gossip_update *update)
+{
+    if (control_fetch_is_fed(control))
+        return;
+    control->copy.next_source = *source; /* A pull that begins now clears it. */
+    control_copy_from(control, source, update);
+}
+
 /* Taking over */
 
 struct state {
@@ -148,6 +170,7 @@ struct state {
     uint64_t term, index, count, cursor, next;
     uint64_t fingerprint; /* of the registry, if index equals cursor; 0: none */
     size_t volumes_n;
+    struct control_outcomes outcomes;
 };
 
 /* ret_volumes: a reader at the first volume. Reads through all of it first. */
@@ -181,6 +204,7 @@ static int read_state(const struct gossip_message *message, struct control_input
         replica_pack_read_uint(reader, UINT64_MAX, &state.fingerprint);
         ret_input->rest--;
     }
+    control_verdict_read(ret_input, state.index, &state.outcomes);
     if (control_close(ret_input) != 0 || replica_id_is_zero(&ret_input->cluster) ||
         (state.index > state.cursor && (state.next > state.index || state.next <= state.cursor)))
         return REPLICA_E_MALFORMED;
@@ -225,12 +249,28 @@ static size_t count_after(const struct gossip_control *control)
     return n;
 }
 
+/* Returns how many verdicts are new. */
+static size_t take_outcomes(struct gossip_control *control, const struct state *state,
+                            struct gossip_update *update)
+{
+    struct control_registry *registry = &control->registry;
+    if (control->copy.replaces) { /* they belong to another history */
+        registry->outcomes_n = registry->outcomes_next = 0;
+        registry->forgotten = registry->complete = 0;
+    }
+    if (control->copy.skips || state->outcomes.since > registry->complete)
+        return 0;
+    registry->complete = state->index;
+    return control_verdict_copy(control, &state->outcomes, update);
+}
+
 static void take_over(struct gossip_control *control, const struct state *state, struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
     struct control_registry *registry = &control->registry;
+    bool is_news;
     assert(!control->keeps_log); /* a member's registry comes from its log alone */
-    assert(state->index > control->registry.index || copy->replaces);
+    assert(state->index >= control->registry.index || copy->replaces);
     control->audit.lost_n = 0;
     for (size_t i = copy->whole ? registry->n : 0; i > 0; i--) {
         struct replica_id id = registry->by_id[i - 1]->id;
@@ -242,13 +282,15 @@ static void take_over(struct gossip_control *control, const struct state *state,
     }
     for (size_t i = 0; i < copy->staged_n; i++) {
         const struct gossip_volume *known = control_registry_find(registry, &copy->staged[i].id);
-        if (known != NULL && known->index == copy->staged[i].index && !copy->replaces)
+        if (known != NULL && known->index == copy->staged[i].index && known->index <= registry->complete &&
+            !copy->replaces)
             continue;
         if (control_registry_put(registry, &copy->staged[i]) != 0)
             update->failed = true;
         control_registry_write_volume(&copy->staged[i], update);
         gossip_update_note(update, GOSSIP_NOTE_VOLUME, &copy->staged[i].id, NULL, NULL);
     }
+    is_news = registry->index + take_outcomes(control, state, update) < state->index || copy->replaces;
     registry->index = state->index;
     if (copy->replaces) { /* the members and the term may have gone back, too */
         registry->members = state->members;
@@ -257,7 +299,8 @@ static void take_over(struct gossip_control *control, const struct state *state,
     }
     control_audit_taken_over(control, update);
     control_registry_write_state(registry, update);
-    control_copy_news(control, update);
+    if (is_news)
+        control_copy_news(control, update);
 }
 
 static void finish_copy(struct gossip_control *control, const struct state *state,
@@ -315,6 +358,16 @@ static int take_volumes(struct gossip_control *control, const struct state *stat
     return 0;
 }
 
+/* Whether the source is ahead of this copy, or is level with it and supplies what the copy has dropped. */
+static bool has_more(const struct gossip_control *control, const struct state *state)
+{
+    const struct control_registry *registry = &control->registry;
+    if (state->index <= state->cursor)
+        return false;
+    return control->copy.replaces || state->index > registry->index ||
+           (state->index == registry->index && registry->complete < registry->index);
+}
+
 /* A state that a member of the log sent. */
 static int take_state(struct gossip_control *control, const struct replica_id *from,
                       const struct state *state, struct replica_pack_reader *volumes,
@@ -336,14 +389,14 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
     follow_hint(control, state);
     if (!replica_id_equal(&copy->source, from) || state->cursor != copy->cursor)
         return 0;
-    if (!copy->whole && state->cursor == control->registry.index &&
+    if (!copy->whole &&
+        (state->cursor == control->registry.index || state->index < control->registry.index) &&
         control_audit_hear(control, from, &claim, update)) {
         begin_pull(control, from, true, update);
         copy->replaces = true;
         return 0;
     }
-    if (state->index <= (copy->replaces ? state->cursor : control->registry.index) ||
-        state->index < copy->high) { /* it is not ahead of this copy, or it was set up anew */
+    if (!has_more(control, state) || state->index < copy->high) { /* the latter: it was set up anew */
         end_pull(control);
         return 0;
     }

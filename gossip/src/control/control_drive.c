@@ -208,6 +208,7 @@ static void propose(struct gossip_control *control, struct control_course *cours
 {
     assert(course->proposed <= control->registry.index); /* one step of a volume at a time */
     step->kind = CONTROL_CHANGE;
+    step->base = control->registry.index;
     step->volume = volume->id;
     step->epoch = volume->configuration.epoch;
     step->phase = volume->configuration.phase;
@@ -280,8 +281,8 @@ static bool wants_change(const struct gossip_control *control, const struct goss
     size_t wanted =
         volume->deleted || volume->voters_wanted < now->voters_n ? now->voters_n : volume->voters_wanted;
     size_t same = 0;
-    ret_step->voters_n =
-        control_place_next(control, &volume->id, now->voters, now->voters_n, wanted, ret_step->voters);
+    ret_step->voters_n = control_place_next(control, &volume->id, volume->features, now->voters,
+                                            now->voters_n, wanted, ret_step->voters);
     for (size_t i = 0; i < ret_step->voters_n; i++)
         same += gossip_configuration_is_voter(now, &ret_step->voters[i]);
     return ret_step->voters_n >= now->voters_n && same < ret_step->voters_n;
@@ -290,6 +291,8 @@ static bool wants_change(const struct gossip_control *control, const struct goss
 static void begin_changes(struct gossip_control *control, struct gossip_update *update)
 {
     size_t changing = 0;
+    if (control_feature_is_pending(control))
+        return;
     for (size_t i = 0; i < control->registry.n; i++)
         changing += control->registry.by_id[i]->configuration.phase != GOSSIP_PHASE_FINAL;
     for (size_t i = 0; i < control->registry.n && changing < control->options.changes; i++) {

@@ -60,6 +60,7 @@ static int push(struct control_log *log, uint64_t term, const struct control_pro
     entry->term = term;
     entry->id = proposal->id;
     entry->kind = proposal->kind;
+    entry->features = proposal->features;
     log->n++;
     return 0;
 }

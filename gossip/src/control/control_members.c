@@ -119,7 +119,9 @@ static void invite(struct gossip_control *control, const struct replica_id *stor
 static void see_guests_off(struct gossip_control *control)
 {
     for (size_t i = control->peers_n; i > control->seats.n; i--)
-        if (control->now_ms >= control->peers[i - 1].guest_until_ms)
+        if (control->now_ms >= control->peers[i - 1].guest_until_ms ||
+            control_feature_is_lacking(control, &control->peers[i - 1].store,
+                                       control_feature_of_log(control)))
             control->peers[i - 1] = control->peers[--control->peers_n];
 }
 
@@ -161,8 +163,8 @@ static bool choose_next(const struct gossip_control *control, struct control_pro
     const struct gossip_configuration *now = &control->members;
     bool leaves = false;
     size_t same = 0;
-    step->voters_n = control_place_next(control, &control->cluster, now->voters, now->voters_n,
-                                        GOSSIP_CONTROL_MEMBERS_MAX, step->voters);
+    step->voters_n = control_place_next(control, &control->cluster, control_feature_of_log(control),
+                                        now->voters, now->voters_n, GOSSIP_CONTROL_MEMBERS_MAX, step->voters);
     for (size_t i = 0; i < now->voters_n; i++)
         leaves = leaves || may_leave(control, &now->voters[i]);
     for (size_t i = 0; i < step->voters_n; i++)

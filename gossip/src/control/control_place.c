@@ -59,20 +59,23 @@ static bool is_well(const struct gossip_member_record *record)
     return record->state == GOSSIP_MEMBER_ALIVE;
 }
 
-static size_t collect(const struct gossip_control *control, struct candidate *candidates)
+/* Only nodes that support the features are candidates. */
+static size_t collect(const struct gossip_control *control, uint32_t features, struct candidate *candidates)
 {
     struct gossip_member_record record;
     size_t n = 0, cursor = 0;
     for (size_t i = 0; i < control->seats.n; i++) {
         const struct replica_id *store = &control->seats.stores[i];
         bool known = gossip_member_find(control->member, store, &record);
+        if (!control_feature_is_supported(control, store, features))
+            continue;
         if (!known)
             record = (struct gossip_member_record){.zone = ""};
         add_candidate(candidates, &n, store, &record, heard(control, i) && (!known || is_well(&record)));
     }
     while (gossip_member_next(control->member, &cursor, &record))
         if ((record.roles & GOSSIP_MEMBER_VOTE) != 0 && control_member_index(control, &record.store) < 0 &&
-            is_well(&record))
+            is_well(&record) && (features & ~record.features) == 0)
             add_candidate(candidates, &n, &record.store, &record, true);
     return n;
 }
@@ -127,7 +130,7 @@ static bool choose(struct candidate *candidate, struct replica_id *stores, size_
 void control_place(const struct gossip_control *control, struct control_proposal *proposal)
 {
     struct candidate candidates[CANDIDATES_MAX];
-    size_t n = collect(control, candidates);
+    size_t n = collect(control, proposal->features, candidates);
     weigh(&proposal->volume, candidates, n);
     proposal->voters_n = 0;
     while (proposal->voters_n < proposal->voters_wanted &&
@@ -141,9 +144,9 @@ void control_place(const struct gossip_control *control, struct control_proposal
 }
 
 /* Those that stay are chosen already, and count in their zones. Others count as alive only if they have been
- * so for a while. */
-static size_t keep(const struct gossip_control *control, const struct replica_id *members, size_t members_n,
-                   struct candidate *candidates, size_t *n, struct replica_id *ret_next)
+ * so for a while. A member that was downgraded is replaced like one that is gone. */
+static size_t keep(const struct gossip_control *control, uint32_t features, const struct replica_id *members,
+                   size_t members_n, struct candidate *candidates, size_t *n, struct replica_id *ret_next)
 {
     size_t next_n = 0;
     assert(members_n <= GOSSIP_VOTERS_MAX);
@@ -158,7 +161,8 @@ static size_t keep(const struct gossip_control *control, const struct replica_id
             (void)gossip_member_find(control->member, &members[i], &record);
             add_candidate(candidates, n, &members[i], &record, false);
         }
-        if (control_watch_is_gone(control, &members[i]))
+        if (control_watch_is_gone(control, &members[i]) ||
+            control_feature_is_lacking(control, &members[i], features))
             continue;
         ret_next[next_n++] = members[i];
         if (at < *n)
@@ -183,12 +187,12 @@ static size_t fill_up(const struct gossip_control *control, const struct replica
 }
 
 size_t control_place_next(const struct gossip_control *control, const struct replica_id *subject,
-                          const struct replica_id *members, size_t n, size_t wanted,
+                          uint32_t features, const struct replica_id *members, size_t n, size_t wanted,
                           struct replica_id ret_next[GOSSIP_VOTERS_MAX])
 {
     struct candidate candidates[CANDIDATES_MAX];
-    size_t candidates_n = collect(control, candidates);
-    size_t next_n = keep(control, members, n, candidates, &candidates_n, ret_next);
+    size_t candidates_n = collect(control, features, candidates);
+    size_t next_n = keep(control, features, members, n, candidates, &candidates_n, ret_next);
     weigh(subject, candidates, candidates_n);
     while (next_n < wanted && choose(best(candidates, candidates_n, true), ret_next, &next_n))
         ;

@@ -4,11 +4,15 @@
 #include <assert.h>
 #include <string.h>
 
-#define VOLUME_FIELDS   16
-#define PROPOSAL_FIELDS 17
-#define OUTCOME_FIELDS  4
-#define FIELDS_MAX      32 /* that we step over in the records of a newer version */
-#define NAME_LETTERS    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
+#define VOLUME_FIELDS   19
+#define PROPOSAL_FIELDS 23
+#define OUTCOME_FIELDS  5
+/* The records of versions without features end after so many fields. */
+#define VOLUME_FIELDS_MIN   16
+#define PROPOSAL_FIELDS_MIN 17
+#define OUTCOME_FIELDS_MIN  4
+#define FIELDS_MAX          32 /* that we step over in the records of a newer version */
+#define NAME_LETTERS        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 
 bool control_record_name_valid(const char *text, size_t n)
 {
@@ -37,6 +41,35 @@ bool control_record_code_valid(int code)
     default:
         return false;
     }
+}
+
+/* The last bytes of a marked id. A random id has them with a probability of 2^-32. */
+static const uint8_t FREES_HISTORY_MARK[] = {0xf4, 0xee, 0x5b, 0x1d};
+#define MARK_OFFSET (REPLICA_ID_SIZE - sizeof FREES_HISTORY_MARK)
+
+void control_record_mark_frees_history(struct replica_id *volume)
+{
+    memcpy(volume->bytes + MARK_OFFSET, FREES_HISTORY_MARK, sizeof FREES_HISTORY_MARK);
+}
+
+bool control_record_frees_history(const struct replica_id *volume)
+{
+    return memcmp(volume->bytes + MARK_OFFSET, FREES_HISTORY_MARK, sizeof FREES_HISTORY_MARK) == 0;
+}
+
+static bool history_valid(uint64_t history_ms)
+{
+    return history_ms <= GOSSIP_HISTORY_MS_MAX || history_ms == GOSSIP_HISTORY_DEFAULT;
+}
+
+bool control_record_settings_valid(const struct gossip_settings *settings)
+{
+    return !settings->has_history || history_valid(settings->history_ms);
+}
+
+bool control_record_is_verdict(const struct control_outcome *outcome)
+{
+    return outcome->code == 0 && replica_id_is_zero(&outcome->volume);
 }
 
 void control_record_skip(struct replica_pack_reader *reader, size_t n, size_t known)
@@ -144,6 +177,24 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
     pack_voters(out, volume->configuration.next, volume->configuration.next_n);
     replica_vector_pack(out, &volume->configuration.cut);
     replica_pack_uint(out, volume->configuration.floor);
+    replica_pack_uint(out, volume->features);
+    replica_pack_uint(out, volume->history_ms);
+    replica_pack_bool(out, volume->frees_history);
+}
+
+/* Reads the rest of a volume record of n fields. */
+static void read_volume_settings(struct replica_pack_reader *reader, size_t n, struct gossip_volume *volume)
+{
+    volume->history_ms = GOSSIP_HISTORY_DEFAULT;
+    volume->frees_history = control_record_frees_history(&volume->id);
+    if (n >= VOLUME_FIELDS) {
+        volume->features = read_u32(reader, UINT32_MAX);
+        replica_pack_read_uint(reader, UINT64_MAX, &volume->history_ms);
+        replica_pack_read_bool(reader, &volume->frees_history);
+    }
+    control_record_skip(reader, n, n >= VOLUME_FIELDS ? VOLUME_FIELDS : VOLUME_FIELDS_MIN);
+    if (!history_valid(volume->history_ms))
+        reader->failed = true;
 }
 
 int control_record_read_volume(struct replica_pack_reader *reader, struct gossip_volume *ret_volume)
@@ -167,10 +218,10 @@ int control_record_read_volume(struct replica_pack_reader *reader, struct gossip
     read_voters(reader, volume.configuration.next, &volume.configuration.next_n);
     replica_vector_read(reader, &volume.configuration.cut);
     replica_pack_read_uint(reader, UINT64_MAX, &volume.configuration.floor);
-    if (reader->failed || n < VOLUME_FIELDS || replica_id_is_zero(&volume.id) || volume.name[0] == '\0' ||
+    if (reader->failed || n < VOLUME_FIELDS_MIN || replica_id_is_zero(&volume.id) || volume.name[0] == '\0' ||
         volume.version == 0 || volume.index == 0 || !configuration_valid(&volume.configuration))
         return REPLICA_E_MALFORMED;
-    control_record_skip(reader, n, VOLUME_FIELDS);
+    read_volume_settings(reader, n, &volume);
     *ret_volume = volume;
     return reader->failed ? REPLICA_E_MALFORMED : 0;
 }
@@ -195,6 +246,38 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
     replica_pack_uint(out, proposal->phase);
     replica_vector_pack(out, &proposal->cut);
     replica_pack_uint(out, proposal->floor);
+    replica_pack_uint(out, proposal->features);
+    replica_pack_bool(out, proposal->settings.has_history);
+    replica_pack_uint(out, proposal->settings.history_ms);
+    replica_pack_bool(out, proposal->settings.has_frees_history);
+    replica_pack_bool(out, proposal->settings.frees_history);
+    replica_pack_uint(out, proposal->verdict);
+}
+
+/* Reads the rest of a proposal of n fields. */
+static void read_proposal_settings(struct replica_pack_reader *reader, size_t n,
+                                   struct control_proposal *proposal)
+{
+    if (n >= PROPOSAL_FIELDS) {
+        proposal->features = read_u32(reader, UINT32_MAX);
+        replica_pack_read_bool(reader, &proposal->settings.has_history);
+        replica_pack_read_uint(reader, UINT64_MAX, &proposal->settings.history_ms);
+        replica_pack_read_bool(reader, &proposal->settings.has_frees_history);
+        replica_pack_read_bool(reader, &proposal->settings.frees_history);
+        replica_pack_read_uint(reader, UINT64_MAX, &proposal->verdict);
+    }
+    control_record_skip(reader, n, n >= PROPOSAL_FIELDS ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN);
+}
+
+/* A setting without its feature would bypass the upgrade rule. */
+static bool settings_allowed(const struct control_proposal *proposal)
+{
+    if (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_SET)
+        return proposal->features == 0;
+    return control_record_settings_valid(&proposal->settings) &&
+           ((proposal->features & GOSSIP_FEATURE_VERSIONS) != 0 ||
+            !(proposal->settings.has_history ||
+              (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)));
 }
 
 /* Whether a proposal names what its kind needs. */
@@ -216,6 +299,9 @@ static bool proposal_complete(const struct control_proposal *proposal)
     case CONTROL_MEMBERS:
         return proposal->voters_n <= GOSSIP_CONTROL_MEMBERS_MAX &&
                (proposal->voters_n > 0) == (proposal->change == CONTROL_CHANGE_JOIN);
+    case CONTROL_SET:
+        return proposal->name[0] != '\0' && !replica_id_is_zero(&proposal->volume) && proposal->features != 0;
+    case CONTROL_DECIDE:
     case CONTROL_NOOP:
     case CONTROL_EXPIRE:
     case CONTROL_KINDS:
@@ -250,11 +336,9 @@ int control_record_decode_proposal(const uint8_t *data, size_t n, struct control
     proposal.phase = (enum gossip_phase)read_u32(&reader, GOSSIP_PHASE_FINAL);
     replica_vector_read(&reader, &proposal.cut);
     replica_pack_read_uint(&reader, UINT64_MAX, &proposal.floor);
-    if (reader.failed || fields < PROPOSAL_FIELDS || replica_id_is_zero(&proposal.id) ||
-        !proposal_complete(&proposal))
-        return REPLICA_E_MALFORMED;
-    control_record_skip(&reader, fields, PROPOSAL_FIELDS);
-    if (replica_pack_reader_finish(&reader) != 0)
+    read_proposal_settings(&reader, fields, &proposal);
+    if (replica_pack_reader_finish(&reader) != 0 || fields < PROPOSAL_FIELDS_MIN ||
+        replica_id_is_zero(&proposal.id) || !proposal_complete(&proposal) || !settings_allowed(&proposal))
         return REPLICA_E_MALFORMED;
     *ret_proposal = proposal;
     return 0;
@@ -267,6 +351,7 @@ void control_record_pack_outcome(struct replica_buffer *out, const struct contro
     replica_pack_uint(out, outcome->index);
     replica_pack_int(out, outcome->code);
     replica_pack_id(out, &outcome->volume);
+    replica_pack_uint(out, outcome->verdict);
 }
 
 int control_record_read_outcome(struct replica_pack_reader *reader, struct control_outcome *ret_outcome)
@@ -279,7 +364,9 @@ int control_record_read_outcome(struct replica_pack_reader *reader, struct contr
     replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &outcome.index);
     replica_pack_read_int(reader, &code);
     replica_pack_read_id(reader, &outcome.volume);
-    if (reader->failed || n < OUTCOME_FIELDS || code < INT32_MIN || code > 0)
+    if (n >= OUTCOME_FIELDS)
+        replica_pack_read_uint(reader, UINT64_MAX, &outcome.verdict);
+    if (reader->failed || n < OUTCOME_FIELDS_MIN || code < INT32_MIN || code > 0)
         return REPLICA_E_MALFORMED;
     outcome.code = (int)code;
     control_record_skip(reader, n, OUTCOME_FIELDS);

@@ -1,7 +1,7 @@
 /* The registry: volumes by id and by name, the outcomes of recent proposals, and both on disk.
  *
  * Keys: 'V' 's' → index, term, forgotten, the ring's two counters, and the log's members; 'V' 'v' id → a
- * volume; 'V' 'o' slot → an outcome. */
+ * volume; 'V' 'o' slot → an outcome; 'V' 'c' → the features of the version that wrote it, and `complete`. */
 #include "control/control_registry.h"
 #include "replica/mutant.h"
 
@@ -9,7 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STATE_FIELDS 6
+#define STATE_FIELDS    6
+#define COMPLETE_FIELDS 2
 
 void control_registry_close(struct control_registry *registry)
 {
@@ -160,6 +161,13 @@ const struct control_outcome *control_registry_outcome(const struct control_regi
     return NULL;
 }
 
+const struct control_outcome *control_registry_outcome_at(const struct control_registry *registry,
+                                                          size_t position)
+{
+    assert(position < registry->outcomes_n);
+    return &registry->outcomes[(registry->outcomes_next + position) % registry->outcomes_n];
+}
+
 int control_registry_reserve(struct control_registry *registry, size_t n)
 {
     int rv = 0;
@@ -234,6 +242,11 @@ void control_registry_write_state(const struct control_registry *registry, struc
     replica_pack_uint(&value, registry->outcomes_next);
     control_record_pack_members(&value, &registry->members);
     put(update, "Vs", 2, &value);
+    replica_buffer_init(&value); /* a key of its own, because older versions refuse a longer state */
+    replica_pack_array(&value, COMPLETE_FIELDS);
+    replica_pack_uint(&value, GOSSIP_FEATURES);
+    replica_pack_uint(&value, registry->complete);
+    put(update, "Vc", 2, &value);
 }
 
 void control_registry_write_outcome(const struct control_registry *registry, size_t slot,
@@ -273,6 +286,28 @@ static int load_state(struct control_registry *registry, struct replica_kv *log)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* A version with fewer features has dropped fields from what it copied, so nothing counts as complete. */
+static int load_complete(struct control_registry *registry, struct replica_kv *log)
+{
+    struct replica_pack_reader reader;
+    struct replica_buffer value;
+    uint64_t features, complete;
+    size_t fields;
+    int rv;
+    replica_buffer_init(&value);
+    rv = replica_kv_get(log, "Vc", 2, &value);
+    if (rv == 0) {
+        replica_pack_reader_init(&reader, value.data, value.size);
+        replica_pack_read_array(&reader, COMPLETE_FIELDS, &fields);
+        replica_pack_read_uint(&reader, UINT32_MAX, &features);
+        replica_pack_read_uint(&reader, registry->index, &complete);
+        if (replica_pack_reader_finish(&reader) == 0 && (GOSSIP_FEATURES & ~features) == 0)
+            registry->complete = complete;
+    }
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int load_outcomes(struct control_registry *registry, struct replica_kv *log)
 {
     struct replica_buffer value;
@@ -307,6 +342,8 @@ int control_registry_load(struct control_registry *registry, struct replica_kv *
 {
     struct replica_kv_cursor *cursor;
     int rv = load_state(registry, log);
+    if (rv == 0)
+        rv = load_complete(registry, log);
     if (rv == 0)
         rv = load_outcomes(registry, log);
     if (rv == 0)

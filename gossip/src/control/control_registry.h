@@ -22,6 +22,9 @@ enum control_kind {
     CONTROL_EXPIRE,  /* volumes deleted a day before time_ms go for good */
     CONTROL_CHANGE,  /* a step in a change of a volume's voters */
     CONTROL_MEMBERS, /* … of the log's own members */
+    /* Older nodes cannot read the following kinds. control_feature.c keeps them out of a log with such a member. */
+    CONTROL_SET,    /* a volume's features and settings */
+    CONTROL_DECIDE, /* a verdict; the id of the proposal is the attempt */
     CONTROL_KINDS
 };
 
@@ -57,6 +60,10 @@ struct control_proposal {
     enum gossip_phase phase; /* … so that no epoch is decided twice */
     struct replica_vector cut; /* to finish, as is … */
     uint64_t floor;
+    /* CREATE, SET */
+    uint32_t features;
+    struct gossip_settings settings;
+    uint64_t verdict; /* DECIDE */
 };
 
 struct control_outcome {
@@ -64,7 +71,16 @@ struct control_outcome {
     uint64_t index; /* of the entry */
     int code;
     struct replica_id volume;
+    uint64_t verdict;
 };
+
+/* The id of a volume says whether the volume was created with frees_history. Older members of the log drop
+ * fields that they do not know, but they keep the id, so this default needs no feature. */
+void control_record_mark_frees_history(struct replica_id *volume);
+bool control_record_frees_history(const struct replica_id *volume);
+bool control_record_settings_valid(const struct gossip_settings *settings);
+/* Every other successful outcome names a volume. */
+bool control_record_is_verdict(const struct control_outcome *outcome);
 
 /* What a record may hold: also "." and "..", which nobody may give any more (gossip_volume_name_valid). */
 bool control_record_name_valid(const char *text, size_t n);
@@ -95,6 +111,9 @@ struct control_registry {
     /* Index of the newest outcome that the ring lost. A proposal whose base is older may have been applied
      * already, and is refused; one whose base is not older and that is not in the ring never was. */
     uint64_t forgotten;
+    /* Up to this index, volumes have all their fields and the ring has all outcomes. It is below `index` only
+     * in a copy that an older version has written or served. */
+    uint64_t complete;
 };
 
 void control_registry_close(struct control_registry *registry);
@@ -112,6 +131,9 @@ const struct control_outcome *control_registry_outcome(const struct control_regi
 /* Into *ret_slot of the ring. Errors: NOMEM. */
 int control_registry_remember(struct control_registry *registry, const struct control_outcome *outcome,
                               size_t *ret_slot);
+/* The outcomes in the order of their entries; position < outcomes_n. */
+const struct control_outcome *control_registry_outcome_at(const struct control_registry *registry,
+                                                          size_t position);
 /* Makes the list large enough for n outcomes. Errors: NOMEM. */
 int control_registry_reserve(struct control_registry *registry, size_t n);
 

@@ -169,6 +169,7 @@ void control_replicate_apply(struct gossip_control *control, struct gossip_updat
 {
     struct control_registry *registry = &control->registry;
     uint64_t before = registry->index;
+    bool is_news = false; /* Verdicts are frequent, and concern only a few nodes. */
     assert(control->keeps_log);
     for (size_t i = 0; i < CONTROL_APPLY_MAX && registry->index < control->commit && !update->failed; i++) {
         const struct control_entry *entry = control_log_at(&control->log, registry->index + 1);
@@ -178,13 +179,15 @@ void control_replicate_apply(struct gossip_control *control, struct gossip_updat
             return;
         }
         control_apply(control, registry->index + 1, entry->term, &proposal, update);
+        is_news = is_news || proposal.kind != CONTROL_DECIDE;
     }
     if (registry->index < control->commit)
         update->again = true;
     if (registry->index == before)
         return;
     compact(control, update);
-    control_copy_news(control, update);
+    if (is_news)
+        control_copy_news(control, update);
 }
 
 /* Following */

@@ -49,7 +49,8 @@ static int make_proposal(const struct gossip_control *control, const struct goss
     static const enum control_kind KINDS[] = {
         [GOSSIP_CONTROL_CREATE] = CONTROL_CREATE, [GOSSIP_CONTROL_RENAME] = CONTROL_RENAME,
         [GOSSIP_CONTROL_DELETE] = CONTROL_DELETE, [GOSSIP_CONTROL_UNDELETE] = CONTROL_UNDELETE,
-        [GOSSIP_CONTROL_LOOKUP] = CONTROL_LOOKUP, [GOSSIP_CONTROL_VOTERS] = CONTROL_CHANGE};
+        [GOSSIP_CONTROL_LOOKUP] = CONTROL_LOOKUP, [GOSSIP_CONTROL_VOTERS] = CONTROL_CHANGE,
+        [GOSSIP_CONTROL_SET] = CONTROL_SET};
     struct control_proposal proposal = {.kind = KINDS[request->kind],
                                         .base = control->registry.index,
                                         .version = request->version,
@@ -74,6 +75,58 @@ static int make_proposal(const struct gossip_control *control, const struct goss
     return 0;
 }
 
+/* Completes a CREATE or SET. Errors: INVALID, NOTFOUND. */
+static int add_settings(const struct gossip_control *control, const struct gossip_control_request *request,
+                        struct control_proposal *proposal)
+{
+    const struct gossip_volume *volume = control_registry_find_name(&control->registry, proposal->name);
+    const bool is_set = proposal->kind == CONTROL_SET;
+    proposal->settings = request->settings;
+    proposal->features = request->features;
+    if (request->settings.has_history || (is_set && request->settings.has_frees_history))
+        proposal->features |= GOSSIP_FEATURE_VERSIONS;
+    if (!control_record_settings_valid(&request->settings) || (is_set && proposal->features == 0))
+        return REPLICA_E_INVALID;
+    if (is_set && volume == NULL)
+        return REPLICA_E_NOTFOUND;
+    if (is_set)
+        proposal->volume = volume->id;
+    return 0;
+}
+
+static int make_verdict(const struct gossip_control *control, const struct gossip_control_request *request,
+                        struct control_proposal *ret_proposal)
+{
+    if (replica_id_is_zero(&request->attempt) || request->base > CONTROL_NUMBER_MAX)
+        return REPLICA_E_INVALID;
+    *ret_proposal = (struct control_proposal){.kind = CONTROL_DECIDE,
+                                              .id = request->attempt,
+                                              .base = request->base,
+                                              .creator = control->self,
+                                              .verdict = request->verdict};
+    return 0;
+}
+
+/* A verdict that the quorum module proposes has no caller. */
+static bool has_caller(enum control_kind kind, uint64_t token)
+{
+    return kind != CONTROL_DECIDE || token != 0;
+}
+
+/* True: the verdict needs no proposal, and its caller has been answered. */
+static bool skip_verdict(const struct gossip_control *control, const struct gossip_control_request *request,
+                         struct gossip_update *update)
+{
+    uint64_t verdict;
+    const int rv = gossip_control_verdict(control, &request->attempt, request->base, &verdict);
+    if (rv != REPLICA_E_NOTFOUND && request->token != 0)
+        gossip_update_answer(update, request->token, rv == 0 ? 0 : REPLICA_E_INDETERMINATE, NULL, true);
+    for (size_t i = 0; request->token == 0 && i < control->pending_n; i++)
+        if (replica_id_equal(&control->pending[i].proposal.id, &request->attempt))
+            return true;
+    return rv != REPLICA_E_NOTFOUND;
+}
+
 static struct control_pending *add_pending(struct gossip_control *control)
 {
     assert(control->pending_n < CONTROL_PENDING_MAX);
@@ -86,6 +139,7 @@ static struct control_pending *add_pending(struct gossip_control *control)
 void control_request_new(struct gossip_control *control, const struct gossip_control_request *request,
                          struct gossip_update *update)
 {
+    const bool is_verdict = request->kind == GOSSIP_CONTROL_DECIDE;
     struct control_proposal proposal;
     struct control_pending *pending;
     char reason[CONTROL_REASON_MAX];
@@ -98,7 +152,11 @@ void control_request_new(struct gossip_control *control, const struct gossip_con
         control_leave_request(control, request->token, update);
         return;
     }
-    rv = make_proposal(control, request, &proposal);
+    if (is_verdict && skip_verdict(control, request, update))
+        return;
+    rv = is_verdict ? make_verdict(control, request, &proposal) : make_proposal(control, request, &proposal);
+    if (rv == 0 && (request->kind == GOSSIP_CONTROL_CREATE || request->kind == GOSSIP_CONTROL_SET))
+        rv = add_settings(control, request, &proposal);
     if (rv == 0 && request->kind == GOSSIP_CONTROL_VOTERS) {
         rv = control_change_request(control, request, &proposal, reason);
         if (rv == REPLICA_E_REFUSED) {
@@ -109,7 +167,8 @@ void control_request_new(struct gossip_control *control, const struct gossip_con
     if (rv == 0 && control->pending_n == CONTROL_PENDING_MAX)
         rv = REPLICA_E_BUSY;
     if (rv != 0) {
-        gossip_update_answer(update, request->token, rv, NULL, false);
+        if (!is_verdict || request->token != 0)
+            gossip_update_answer(update, request->token, rv, NULL, false);
         return;
     }
     pending = add_pending(control);
@@ -117,7 +176,8 @@ void control_request_new(struct gossip_control *control, const struct gossip_con
         update->failed = true;
         return;
     }
-    gossip_random_id(&control->random, &proposal.id);
+    if (!is_verdict)
+        gossip_random_id(&control->random, &proposal.id);
     pending->proposal = proposal;
     pending->token = request->token;
     pending->deadline_ms =
@@ -127,12 +187,16 @@ void control_request_new(struct gossip_control *control, const struct gossip_con
 
 /* The leader's side */
 
+/* older: the node because of which the upgrade rule refuses the proposal, or NULL. */
 static void send_outcome(const struct gossip_control *control, const struct replica_id *to,
-                         const struct control_outcome *outcome, struct gossip_update *update)
+                         const struct control_outcome *outcome, const struct replica_id *older,
+                         struct gossip_update *update)
 {
+    static const struct replica_id NONE;
     struct replica_buffer payload;
-    control_message_begin(control, &payload, 1);
+    control_message_begin(control, &payload, 2);
     control_record_pack_outcome(&payload, outcome);
+    replica_pack_id(&payload, older != NULL ? older : &NONE);
     control_send(to, CONTROL_OUTCOME, &payload, true, update);
 }
 
@@ -162,24 +226,30 @@ static bool in_log(const struct gossip_control *control, const struct replica_id
     return false;
 }
 
-/* Appends the proposal to this leader's own log. False: too much is uncommitted, and it is tried again. The
- * caller is told when the entry is applied */
-static bool propose(struct gossip_control *control, const struct control_proposal *given,
-                    struct gossip_update *update)
+/* Appends the proposal to this leader's own log. The caller is told when the entry is applied.
+ * Errors: BUSY: it is tried again; REFUSED by the upgrade rule, because of *ret_older. */
+static int propose(struct gossip_control *control, const struct control_proposal *given,
+                   struct gossip_update *update, struct replica_id *ret_older)
 {
     struct control_proposal proposal = *given;
+    int rv;
     if (in_log(control, &given->id))
-        return true;
+        return 0;
     if (control_log_last(&control->log) - control->registry.index >= CONTROL_UNCOMMITTED_MAX)
-        return false;
+        return REPLICA_E_BUSY;
     if (proposal.kind == CONTROL_CHANGE && control->courses_n == CONTROL_COURSES_MAX)
-        return false;
+        return REPLICA_E_BUSY;
+    rv = control_feature_check(control, &proposal, ret_older);
+    if (rv != 0)
+        return rv;
     if (proposal.kind == CONTROL_CREATE) {
         gossip_random_id(&control->random, &proposal.volume);
+        if (proposal.settings.has_frees_history && proposal.settings.frees_history)
+            control_record_mark_frees_history(&proposal.volume);
         control_place(control, &proposal);
     }
     control_replicate_append(control, &proposal, update);
-    return true;
+    return 0;
 }
 
 /* An outcome became known: by applying the entry, or from the leader. */
@@ -199,7 +269,7 @@ void control_request_outcome(struct gossip_control *control, const struct contro
     }
     for (size_t i = 0; i < control->waiters_n; i++) {
         if (replica_id_equal(&control->waiters[i].proposal, &outcome->id))
-            send_outcome(control, &control->waiters[i].store, outcome, update);
+            send_outcome(control, &control->waiters[i].store, outcome, NULL, update);
         else
             control->waiters[kept++] = control->waiters[i];
     }
@@ -234,12 +304,17 @@ static void try_pending(struct gossip_control *control, struct control_pending *
     bool member = control_is_member(control);
     const struct replica_id *leader = member ? &control->leader : &control->hint;
     if (control->role == CONTROL_LEADING && member) {
-        if (pending->appended_term != control->term && propose(control, &pending->proposal, update)) {
+        if (pending->appended_term != control->term &&
+            propose(control, &pending->proposal, update, &pending->older) == 0) {
             pending->appended_term = control->term;
             pending->sent = true;
         }
         return;
     }
+    /* An older leader cannot apply the upgrade rule, so the proposer checks what it can. */
+    if (!pending->sent &&
+        control_feature_check(control, &pending->proposal, &pending->older) == REPLICA_E_REFUSED)
+        return;
     if (!replica_id_is_zero(leader) && !replica_id_equal(leader, &control->self))
         send_proposal(control, pending, leader, update);
     if (!member && (replica_id_is_zero(leader) || pending->sent) && !*ret_asked) {
@@ -254,6 +329,8 @@ static void answer_request(struct gossip_control *control, const struct control_
     const struct gossip_volume *volume = control_registry_find(&control->registry, &pending->volume);
     struct replica_buffer payload;
     assert(pending->decided);
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
     if (pending->code != 0 || volume == NULL) {
         gossip_update_answer(update, pending->token, pending->code, NULL, true);
         return;
@@ -267,6 +344,8 @@ static void answer_request(struct gossip_control *control, const struct control_
 static void expire(struct gossip_control *control, const struct control_pending *pending,
                    struct gossip_update *update)
 {
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
     if (pending->sent)
         control_request_reason(update, pending->token, REPLICA_E_INDETERMINATE,
                                "the cluster's log did not answer in time; the change may still happen");
@@ -277,11 +356,33 @@ static void expire(struct gossip_control *control, const struct control_pending 
         control_request_reason(update, pending->token, REPLICA_E_UNAVAILABLE, control->waiting);
 }
 
+static void refuse_for_older(const struct gossip_control *control, const struct control_pending *pending,
+                             struct gossip_update *update)
+{
+    char reason[CONTROL_REASON_MAX];
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
+    control_feature_explain(control, &pending->proposal, &pending->older, reason);
+    control_request_reason(update, pending->token, REPLICA_E_REFUSED, reason);
+}
+
+static void pull_outcome(struct gossip_control *control, const struct control_pending *pending,
+                         struct gossip_update *update)
+{
+    if (pending->proposal.kind == CONTROL_DECIDE || pending->proposal.kind == CONTROL_SET)
+        control_copy_urgently(control, &pending->decider, update); /* a commit waits for it */
+    else
+        control_copy_from(control, &pending->decider, update);
+}
+
 /* One request; true: it was answered. */
 static bool drive(struct gossip_control *control, struct control_pending *pending, bool *ret_asked,
                   struct gossip_update *update)
 {
-    if (pending->decided && (control->registry.index >= pending->index)) {
+    const uint64_t index = pending->proposal.kind == CONTROL_DECIDE || pending->proposal.features != 0
+                               ? control->registry.complete
+                               : control->registry.index;
+    if (pending->decided && index >= pending->index) {
         answer_request(control, pending, update);
         return true;
     }
@@ -291,10 +392,14 @@ static bool drive(struct gossip_control *control, struct control_pending *pendin
     }
     if (control->now_ms >= pending->try_ms && control->visible) {
         pending->try_ms = retry_ms(control);
-        if (!pending->decided)
+        if (!pending->decided && replica_id_is_zero(&pending->older))
             try_pending(control, pending, ret_asked, update);
         else if (!replica_id_is_zero(&pending->decider))
-            control_copy_from(control, &pending->decider, update);
+            pull_outcome(control, pending, update);
+    }
+    if (!pending->decided && !replica_id_is_zero(&pending->older)) {
+        refuse_for_older(control, pending, update);
+        return true;
     }
     gossip_update_wake(update, pending->deadline_ms);
     if (control->visible)
@@ -350,8 +455,18 @@ static int on_who(struct gossip_control *control, const struct gossip_message *m
     return 0;
 }
 
+static bool may_write_any(const struct gossip_principal *from)
+{
+    for (size_t i = 0; i < from->volumes_n; i++)
+        if (!from->volumes[i].read_only)
+            return true;
+    return from->every_volume;
+}
+
 static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
 {
+    if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
+        return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
 }
@@ -395,18 +510,22 @@ static int on_propose(struct gossip_control *control, const struct gossip_messag
         return 0;
     if (!may_propose(message->from, &proposal)) {
         denied.id = proposal.id;
-        send_outcome(control, from, &denied, update);
+        send_outcome(control, from, &denied, NULL, update);
         return REPLICA_E_DENIED;
     }
     known = control_registry_outcome(&control->registry, &proposal.id);
     if (known != NULL)
-        send_outcome(control, from, known, update);
+        send_outcome(control, from, known, NULL, update);
     else if (control->role != CONTROL_LEADING)
         send_leader(control, from, update);
     else {
+        const struct control_outcome refused = {.id = proposal.id, .code = REPLICA_E_REFUSED};
+        struct replica_id older;
         proposal.creator = *from;
-        add_waiter(control, &proposal.id, from);
-        propose(control, &proposal, update);
+        if (propose(control, &proposal, update, &older) == REPLICA_E_REFUSED)
+            send_outcome(control, from, &refused, &older, update);
+        else
+            add_waiter(control, &proposal.id, from);
     }
     return 0;
 }
@@ -416,15 +535,24 @@ static int on_outcome(struct gossip_control *control, const struct gossip_messag
 {
     struct control_outcome outcome;
     struct control_input input;
-    if (control_open(message, 1, &input) != 0)
+    struct replica_id older = {{0}};
+    if (control_open(message, 1, &input) != 0 || control_record_read_outcome(&input.reader, &outcome) != 0)
         return REPLICA_E_MALFORMED;
-    if (control_record_read_outcome(&input.reader, &outcome) != 0 || control_close(&input) != 0 ||
+    if (input.rest > 0 &&
+        replica_pack_peek(&input.reader) == REPLICA_PACK_BIN) { /* earlier versions end before it */
+        replica_pack_read_id(&input.reader, &older);
+        input.rest--;
+    }
+    if (control_close(&input) != 0 ||
         !(control_record_code_valid(outcome.code) || outcome.code == REPLICA_E_DENIED))
         return REPLICA_E_MALFORMED;
     for (size_t i = 0; i < control->pending_n; i++)
-        if (replica_id_equal(&control->pending[i].proposal.id, &outcome.id) && control->pending[i].sent)
+        if (replica_id_equal(&control->pending[i].proposal.id, &outcome.id) && control->pending[i].sent) {
             control->pending[i].decider = message->from->store;
-    control_request_outcome(control, &outcome, update);
+            control->pending[i].older = older;
+        }
+    if (replica_id_is_zero(&older))
+        control_request_outcome(control, &outcome, update);
     return 0;
 }
 

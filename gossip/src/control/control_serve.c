@@ -47,7 +47,7 @@ static int pack_changed(const struct control_registry *registry, uint64_t cursor
 /* Who is no member of the log names those that are, for one who begins or has lost sight of them, and no
  * volumes. */
 static void serve(struct gossip_control *control, const struct replica_id *to, uint64_t cursor,
-                  struct gossip_update *update)
+                  uint64_t since, struct gossip_update *update)
 {
     struct replica_buffer payload, items;
     bool member = control_is_member(control) && control->keeps_log;
@@ -58,7 +58,7 @@ static void serve(struct gossip_control *control, const struct replica_id *to, u
     if (member && cursor < control->registry.index &&
         pack_changed(&control->registry, cursor, &items, &n, &next) != 0)
         update->failed = true;
-    control_message_begin(control, &payload, CONTROL_STATE_FIELDS + 1);
+    control_message_begin(control, &payload, CONTROL_STATE_FIELDS + 1 + CONTROL_OUTCOMES_FIELDS);
     control_record_pack_members(&payload, &control->registry.members);
     replica_pack_id(&payload, member ? &control->leader : &control->hint);
     replica_pack_uint(&payload, member ? control->term : control->hint_term);
@@ -71,6 +71,8 @@ static void serve(struct gossip_control *control, const struct replica_id *to, u
     replica_pack_uint(&payload, member && cursor == control->registry.index
                                     ? control_audit_fingerprint(&control->registry)
                                     : 0);
+    control_verdict_pack(&control->registry,
+                         member && next == control->registry.index ? since : CONTROL_SINCE_NONE, &payload);
     replica_buffer_close(&items);
     control_send(to, CONTROL_STATE, &payload, true, update);
 }
@@ -78,7 +80,7 @@ static void serve(struct gossip_control *control, const struct replica_id *to, u
 void control_serve_all(struct gossip_control *control, const struct replica_id *to,
                        struct gossip_update *update)
 {
-    serve(control, to, 0, update);
+    serve(control, to, 0, 0, update);
 }
 
 int control_serve_message(struct gossip_control *control, const struct gossip_message *message,
@@ -86,18 +88,23 @@ int control_serve_message(struct gossip_control *control, const struct gossip_me
 {
     struct control_input input;
     struct replica_id promised;
-    uint64_t cursor, expect;
+    uint64_t cursor, expect, since = CONTROL_SINCE_NONE;
     if (control_open(message, 3, &input) != 0)
         return REPLICA_E_MALFORMED;
     replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &cursor);
     replica_pack_read_uint(&input.reader, GOSSIP_CONTROL_MEMBERS_MAX, &expect);
     replica_pack_read_id(&input.reader, &promised);
+    if (input.rest > 0 &&
+        replica_pack_peek(&input.reader) == REPLICA_PACK_INT) { /* earlier versions end before it */
+        replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &since);
+        input.rest--;
+    }
     if (control_close(&input) != 0)
         return REPLICA_E_MALFORMED;
     if (!replica_id_is_zero(&input.cluster) && !replica_id_equal(&input.cluster, &control->cluster))
         return control->visible ? REPLICA_E_DENIED : 0; /* others may know our cluster before we do */
     if (control->visible)
-        serve(control, &message->from->store, cursor, update);
+        serve(control, &message->from->store, cursor, since, update);
     else if (expect > 0)
         control_begin_heard(control, message, (uint32_t)expect, &promised, true, update);
     return 0;

@@ -36,7 +36,7 @@ static void pack(const struct control_registry *registry, struct replica_buffer 
 static void prepare(struct gossip_control *control, struct gossip_update *update)
 {
     struct control_snapshot *out = &control->out;
-    assert(control->keeps_log); /* a copy does not know which proposals were decided */
+    assert(control->keeps_log); /* a copy does not know the term of its index */
     if (out->index != 0 && out->index >= control->log.base_index)
         return;
     control_snapshot_drop(out);
@@ -211,14 +211,16 @@ static void replace(struct gossip_control *control, struct control_registry *reg
     for (size_t i = 0; i < registry->n; i++) {
         const struct gossip_volume *volume = registry->by_id[i],
                                    *known = control_registry_find(old, &volume->id);
-        if (known != NULL && known->index == volume->index)
+        if (known != NULL && known->index == volume->index && volume->index <= old->complete)
             continue;
         control_registry_write_volume(volume, update);
         gossip_update_note(update, GOSSIP_NOTE_VOLUME, &volume->id, NULL, NULL);
     }
     for (size_t i = 0; i < registry->outcomes_n; i++)
         control_registry_write_outcome(registry, i, update);
+    registry->complete = registry->index;
     control_registry_write_state(registry, update);
+    control_verdict_announce(update);
     control_registry_close(old);
     *old = *registry;
 }

@@ -9,7 +9,8 @@
 #include <string.h>
 
 #define DESCRIPTION_ITEMS 6 /* of older versions */
-#define GROUP_ITEMS       2 /* follow these; a newer version may append more */
+#define GROUP_ITEMS       2 /* follow these */
+#define FEATURE_ITEMS     1 /* follows the group; a newer version may append more */
 #define ITEMS_MAX         32
 #define TEXTS_MAX                                                                                            \
     (GOSSIP_NAME_MAX + GOSSIP_ZONE_MAX + GOSSIP_ENDPOINT_MAX + GOSSIP_VERSION_MAX + GOSSIP_GROUP_MAX + 5)
@@ -31,7 +32,7 @@ struct gossip_directory {
 /* What a description says; the texts, ended by NUL, are in `texts`. */
 struct parsed {
     uint64_t generation;
-    uint32_t roles, weight_mib;
+    uint32_t roles, weight_mib, features;
     size_t name, zone, endpoint, version, group, texts_n;
     char texts[TEXTS_MAX];
 };
@@ -157,6 +158,16 @@ static void read_group(struct replica_pack_reader reader, struct parsed *parsed)
     parsed->weight_mib = (uint32_t)weight_mib;
 }
 
+/* Older nodes relay this field unchecked, too. An invalid value means that the member supports no feature. */
+static uint32_t read_features(struct replica_pack_reader reader)
+{
+    uint64_t features = 0;
+    for (size_t i = 0; i < GROUP_ITEMS; i++)
+        replica_pack_skip(&reader);
+    replica_pack_read_uint(&reader, UINT32_MAX, &features);
+    return reader.failed ? 0 : (uint32_t)features;
+}
+
 static int parse(const struct replica_id *store, const uint8_t *bytes, size_t size, struct parsed *ret_parsed)
 {
     struct parsed *parsed = ret_parsed;
@@ -177,6 +188,7 @@ static int parse(const struct replica_id *store, const uint8_t *bytes, size_t si
     parsed->weight_mib = 0;
     if (n >= DESCRIPTION_ITEMS + GROUP_ITEMS)
         read_group(reader, parsed);
+    parsed->features = n >= DESCRIPTION_ITEMS + GROUP_ITEMS + FEATURE_ITEMS ? read_features(reader) : 0;
     for (size_t i = DESCRIPTION_ITEMS; i < n; i++)
         replica_pack_skip(&reader);
     if (n < DESCRIPTION_ITEMS || replica_pack_reader_finish(&reader) != 0 || size > DESCRIPTION_SIZE_MAX ||
@@ -223,6 +235,7 @@ static struct description *new_description(const struct replica_id *store, const
                                  .hash = hash_of(store, parsed->generation + 1),
                                  .roles = parsed->roles,
                                  .weight_mib = parsed->weight_mib,
+                                 .features = parsed->features,
                                  .size = (uint32_t)size};
     memcpy(made->bytes, bytes, size);
     texts = (char *)made->bytes + size;
@@ -300,7 +313,7 @@ int directory_describe(struct gossip_directory *directory, const struct gossip_m
     struct replica_buffer bytes;
     int rv;
     replica_buffer_init(&bytes);
-    replica_pack_array(&bytes, DESCRIPTION_ITEMS + GROUP_ITEMS);
+    replica_pack_array(&bytes, DESCRIPTION_ITEMS + GROUP_ITEMS + FEATURE_ITEMS);
     replica_pack_uint(&bytes, record->generation);
     replica_pack_uint(&bytes, record->roles);
     pack_text(&bytes, record->name);
@@ -309,6 +322,7 @@ int directory_describe(struct gossip_directory *directory, const struct gossip_m
     pack_text(&bytes, record->version);
     pack_text(&bytes, record->group);
     replica_pack_uint(&bytes, weight_mib_of(record));
+    replica_pack_uint(&bytes, record->features);
     rv = bytes.failed ? REPLICA_E_NOMEM
                       : directory_take(directory, &record->store, bytes.data, bytes.size, ret_description);
     replica_buffer_close(&bytes);

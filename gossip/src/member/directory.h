@@ -6,7 +6,7 @@
 #include "gossip/member.h"
 
 #define DIRECTORY_NONE UINT32_MAX
-/* Bytes of a description: five texts and three numbers are at most 504. */
+/* Bytes of a description: five texts and four numbers are at most 509. */
 #define DESCRIPTION_SIZE_MAX 512
 #define GENERATION_MAX       ((uint64_t)1 << 62) /* none ever wraps */
 
@@ -21,6 +21,7 @@ struct description {
     uint32_t references;
     uint32_t roles;
     uint32_t weight_mib; /* at least 1 in a group */
+    uint32_t features;
     uint32_t size;
     const char *name, *zone, *endpoint, *version, *group;
     uint8_t bytes[];

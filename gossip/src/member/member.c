@@ -274,7 +274,8 @@ static void describe_member(const struct member_entry *entry, struct gossip_memb
                                                 .endpoint = about->endpoint,
                                                 .version = about->version,
                                                 .group = about->group,
-                                                .weight = (uint64_t)about->weight_mib << 20};
+                                                .weight = (uint64_t)about->weight_mib << 20,
+                                                .features = about->features};
 }
 
 bool gossip_member_find(const struct gossip_member *member, const struct replica_id *store,

@@ -135,6 +135,16 @@ static int rescue_lost(struct gossip_peer *peer, const struct replica_id *volume
                        &view);
 }
 
+static int decide(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                  const struct gossip_note *note, struct gossip_update *update)
+{
+    const struct gossip_control_request request = {.kind = GOSSIP_CONTROL_DECIDE,
+                                                   .attempt = note->attempt,
+                                                   .base = note->base,
+                                                   .verdict = note->verdict};
+    return to_control(peer, GOSSIP_CONTROL_EVENT_REQUEST, event, &request, NULL, update);
+}
+
 static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *event,
                    const struct gossip_note *note, struct gossip_update *update)
 {
@@ -182,6 +192,10 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_REWOUND, event, note, update);
     case GOSSIP_NOTE_VOLUME_LOST:
         return rescue_lost(peer, &note->volume, update);
+    case GOSSIP_NOTE_DECIDE:
+        return decide(peer, event, note, update);
+    case GOSSIP_NOTE_VERDICT:
+        return to_quorum(peer, GOSSIP_QUORUM_EVENT_VERDICT, event, NULL, update);
     }
     return 0;
 }

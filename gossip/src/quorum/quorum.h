@@ -177,6 +177,7 @@ enum gossip_quorum_event_kind {
     GOSSIP_QUORUM_EVENT_COMMITTED,
     GOSSIP_QUORUM_EVENT_APPLIED,
     GOSSIP_QUORUM_EVENT_REWOUND, /* volume: it has given up its history for that of the voters */
+    GOSSIP_QUORUM_EVENT_VERDICT, /* gossip_control_verdict may have a new result for any attempt */
     GOSSIP_QUORUM_EVENT_SYNCED,  /* after replication's own */
     GOSSIP_QUORUM_EVENT_FAILED,
 };

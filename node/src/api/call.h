@@ -109,6 +109,9 @@ struct api_call {
     struct replica_content_id complete_content;
     uint64_t complete_from_ms;
     void (*complete_done)(struct api_call *call, int code);
+    /* feature.c: while a feature is being enabled for the volume of this name */
+    char feature_volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    void (*feature_done)(struct api_call *call);
 };
 
 /* api.c */

@@ -107,6 +107,7 @@ static int make_peer(struct node *node, char **ret_message)
     self->weight = node_config_group_weight(node->config);
     self->endpoint = node->endpoint;
     self->version = REMORA_VERSION;
+    self->features = GOSSIP_FEATURES;
     rv = gossip_directory_new(&node->directory);
     options.directory = node->directory;
     if (rv == 0)

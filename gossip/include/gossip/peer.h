@@ -92,6 +92,11 @@ struct gossip_peer_request {
     struct replica_id view;
     struct replica_id volume;
     struct gossip_group_call group; /* COMMIT */
+    /* COMMIT: if not NULL, this finished list is committed (borrowed for the step). The view must have no uncommitted
+     * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
+     * being deleted, for example with an open view that shows it */
+    const struct replica_op_list *ops;
+    bool is_atomic; /* COMMIT: changes that exceed one commit are refused (TOOBIG) instead of being split */
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
     /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies

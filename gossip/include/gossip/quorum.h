@@ -3,6 +3,7 @@
 #define GOSSIP_QUORUM_H
 
 #include "gossip/control.h"
+#include "replica/op_list.h"
 #include "replica/view.h"
 #include "replica/volume.h"
 
@@ -61,6 +62,11 @@ struct gossip_quorum_options {
     uint64_t learn_bytes_per_s;
 };
 void gossip_quorum_options_default(struct gossip_quorum_options *options);
+
+/* The reason with which an atomic commit is refused (TOOBIG). */
+#define GOSSIP_COMMIT_TOO_LARGE                                                                              \
+    "the changes exceed the limit of one commit (64 MiB of metadata, about 300,000 files), so nothing was "  \
+    "committed; work on one directory at a time"
 
 /* Answer of a COMMIT: array [token text, commit id, ops, bytes, lost paths array]; nothing dirty: ops = 0. On
  * failure: a code, and the reason as [text]. Codes: UNAVAILABLE, NOSPACE, REFUSED, DELETED, DENIED, BUSY

@@ -200,6 +200,8 @@ struct gossip_quorum_event {
     int code;
     struct replica_content_id content;
     const struct replica_message *commit_message; /* COMMIT; may be NULL */
+    const struct replica_op_list *ops;            /* COMMIT; may be NULL */
+    bool is_atomic;                               /* COMMIT */
 };
 int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update);

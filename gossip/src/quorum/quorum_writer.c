@@ -112,6 +112,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
 {
     struct commit_caller *callers = commit->later;
     assert(commit->again);
+    quorum_writer_given_end(commit, update);
     if (commit->callers_n == 0) {
         if (commit->later_n == 0) {
             remove_commit(quorum, commit);
@@ -171,7 +172,8 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->again = commit->withdrawn = false;
     gossip_random_id(&quorum->random, &id);
     commit->time_ms = event->time.wall_ms;
-    rv = replica_view_commit_freeze(view, &id, commit->time_ms, &update->log);
+    rv = event->ops != NULL ? quorum_writer_given_freeze(commit, view, &id, event->ops, update)
+                            : replica_view_commit_freeze(view, &id, commit->time_ms, &update->log);
     if (rv == REPLICA_E_NOTFOUND) {
         quorum_writer_end_answer(quorum, commit, update);
         remove_commit(quorum, commit);
@@ -387,6 +389,7 @@ static struct commit_caller caller_of(const struct gossip_quorum *quorum,
 {
     return (struct commit_caller){.token = event->token,
                                   .came_ms = event->time.now_ms,
+                                  .is_atomic = event->is_atomic,
                                   .timeout_ms = event->timeout_ms > 0 ? event->timeout_ms
                                                                       : quorum->options.deadline_ms};
 }
@@ -432,7 +435,8 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         quorum_answer_code(update, event->token, REPLICA_E_READONLY, "the view is read-only", false);
         return 0;
     }
-    if (!quorum_may(quorum, &info->options.volume, true, event->token, update))
+    if (!quorum_may(quorum, &info->options.volume, true, event->token, update) ||
+        quorum_writer_given_refuses(quorum, event, info, update))
         return 0;
     commit = quorum_writer_find(quorum, &event->view);
     if (commit != NULL) {

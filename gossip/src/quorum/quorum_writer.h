@@ -1,6 +1,7 @@
 /* A commit as its writer drives it, and what the writer's parts share. quorum_writer.c draws the phases, and
  * routes to:
  *   quorum_writer_build.c     drafts become contents, the overlay an op list, both a proposal
+ *   quorum_writer_given.c     op lists that the caller supplies, and atomic commits
  *   quorum_writer_store.c     a long op list becomes a content
  *   quorum_writer_prepare.c   voters are asked to hold the closure
  *   quorum_writer_gone.c      files whose bytes nobody has any more
@@ -41,6 +42,7 @@ struct commit_caller {
     uint64_t token; /* 0: it has gone */
     uint64_t came_ms;
     uint32_t timeout_ms; /* without progress */
+    bool is_atomic;
 };
 
 /* What earlier commits have published of changes that were too many for one: the answer adds it all up. */
@@ -82,6 +84,7 @@ struct commit {
     struct replica_buffer ops;
     struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
     bool listed;                                 /* ops has all */
+    bool is_given;                               /* The caller supplied the ops. */
     struct replica_hash *chunks;                 /* of a long list, while it becomes a content */
     uint32_t hashed, stored;                     /* of its chunks */
     uint64_t op_count, byte_count;
@@ -116,6 +119,16 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
                                 struct gossip_update *update);
 int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                         const struct gossip_quorum_event *event, struct gossip_update *update);
+
+/* quorum_writer_given.c. Returns true if the request has an op list that cannot be committed, and was answered. */
+bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                 const struct replica_view_info *view, struct gossip_update *update);
+/* Copies the ops and freezes the view. Errors: NOTFOUND (the list is empty), NOMEM. */
+int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view, const struct replica_id *id,
+                               const struct replica_op_list *ops, struct gossip_update *update);
+/* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */
+void quorum_writer_given_end(struct commit *commit, struct gossip_update *update);
+bool quorum_writer_given_is_atomic(const struct commit *commit);
 
 /* quorum_writer_store.c: makes the list a content, ops_content; AGAIN until 0. Errors: as of
  * replica_contents_ingest. */

@@ -77,6 +77,8 @@ void api_view_hold(struct api_call *call);
 
 /* view_commit.c */
 void api_view_commit(struct api_call *call);
+/* Answers the call with the peer's answer to a commit of call->view_id, in the format of view.commit. */
+void api_view_commit_reply(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
 void api_view_cancel(struct api_call *call);
 
 /* view_limits.c */

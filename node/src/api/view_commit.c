@@ -22,7 +22,7 @@ static void pack_unseen(struct api_call *call, struct replica_buffer *reply)
         replica_pack_array(reply, 0);
 }
 
-static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_view_commit_reply(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     struct replica_pack_reader reader;
     struct replica_buffer reply;
@@ -63,7 +63,7 @@ static void on_commit_ended(struct api_call *call, void *context, int code, cons
 {
     assert(call->state != NULL); /* what this call has seen of the free space */
     if (code != REPLICA_E_NOSPACE || !api_call_wait_for_space(call, call->state, code, commit))
-        on_committed(call, context, code, result, n);
+        api_view_commit_reply(call, context, code, result, n);
 }
 
 /* Before the voters are asked, drafts are hashed, which the core hears of at its end only: the client's

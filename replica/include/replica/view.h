@@ -256,6 +256,10 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
  * dirty). */
 int replica_view_commit_freeze(struct replica_view *view, const struct replica_id *commit, uint64_t time_ms,
                                struct replica_kv_batch *log);
+/* Begins a commit whose ops do not come from the overlay. The view has no dirty records and no commit in flight.
+ * It shows the ops only after a reload. */
+void replica_view_commit_freeze_empty(struct replica_view *view, const struct replica_id *commit,
+                                      uint64_t time_ms, struct replica_kv_batch *log);
 /* The commit in flight has more changes than one op list can hold: it is thawed, and the next freezes take
  * only the first of them, in the order in which they were written, until all is committed. Errors: TOOBIG:
  * they cannot be parted. */

@@ -27,19 +27,10 @@ static void freeze_part(struct replica_view *view, uint64_t high)
         view->move->stale = true;
 }
 
-int replica_view_commit_freeze(struct replica_view *view, const struct replica_id *commit, uint64_t time_ms,
-                               struct replica_kv_batch *log)
+/* Freezes the dirty generations up to `high`. */
+static void freeze(struct replica_view *view, uint64_t high, const struct replica_id *commit,
+                   uint64_t time_ms, struct replica_kv_batch *log)
 {
-    uint64_t high;
-    int rv;
-    if (view->info.commit != REPLICA_COMMIT_NONE)
-        return REPLICA_E_BUSY;
-    if (view->info.dirty == 0)
-        return REPLICA_E_NOTFOUND;
-    assert(!view->closing); /* then nothing is dirty */
-    rv = view_part_find_high(view, &high);
-    if (rv != 0)
-        return rv;
     /* The second commit that passes it: what is staged would not be newer than all that is frozen, or has
      * bases in one that is not the last any more. */
     if (view->move != NULL && (view->stage <= view->generation || view->move->passed))
@@ -64,7 +55,30 @@ int replica_view_commit_freeze(struct replica_view *view, const struct replica_i
     view->info.commit = REPLICA_COMMIT_FROZEN;
     view_refresh_own(view);
     view_save(view, log);
-    return 0;
+}
+
+int replica_view_commit_freeze(struct replica_view *view, const struct replica_id *commit, uint64_t time_ms,
+                               struct replica_kv_batch *log)
+{
+    uint64_t high;
+    int rv;
+    if (view->info.commit != REPLICA_COMMIT_NONE)
+        return REPLICA_E_BUSY;
+    if (view->info.dirty == 0)
+        return REPLICA_E_NOTFOUND;
+    assert(!view->closing); /* then nothing is dirty */
+    rv = view_part_find_high(view, &high);
+    if (rv == 0)
+        freeze(view, high, commit, time_ms, log);
+    return rv;
+}
+
+void replica_view_commit_freeze_empty(struct replica_view *view, const struct replica_id *commit,
+                                      uint64_t time_ms, struct replica_kv_batch *log)
+{
+    assert(view->info.commit == REPLICA_COMMIT_NONE);
+    assert(view->info.dirty == 0);
+    freeze(view, view->generation, commit, time_ms, log);
 }
 
 /* Op lists */

@@ -1,0 +1,27 @@
+/* op_list: builds the op list of a commit (replica/delta.h) from ops that are added in any order.
+ *
+ * Add ops, call replica_op_list_finish, and commit the result with gossip_peer_request.ops. Pure. */
+#ifndef REPLICA_OP_LIST_H
+#define REPLICA_OP_LIST_H
+
+#include "replica/delta.h"
+
+/* Caller-owned. A zeroed struct is an empty list. */
+struct replica_op_list {
+    struct replica_buffer bytes; /* the packed ops; sorted after replica_op_list_finish */
+    uint64_t op_count;
+    uint64_t byte_count; /* the total size of the files that the ops write */
+};
+
+/* Frees the memory and leaves an empty list. */
+void replica_op_list_close(struct replica_op_list *list);
+
+/* Copies an op. Its path is relative to the root of the volume.
+ * Errors: INVALID (replica_op_is_sound rejects the op), TOOBIG (the list exceeds one commit), NOMEM. */
+int replica_op_list_add(struct replica_op_list *list, const struct replica_op *op);
+
+/* Sorts the list. This takes tens of milliseconds for 100,000 ops, so a node calls it on a worker.
+ * Errors: EXISTS (two ops have the same target), NOMEM. */
+int replica_op_list_finish(struct replica_op_list *list);
+
+#endif

@@ -1,0 +1,104 @@
+#include "replica/op_list.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+void replica_op_list_close(struct replica_op_list *list)
+{
+    replica_buffer_close(&list->bytes);
+    list->op_count = list->byte_count = 0;
+}
+
+int replica_op_list_add(struct replica_op_list *list, const struct replica_op *op)
+{
+    if (!replica_op_is_sound(op))
+        return REPLICA_E_INVALID;
+    replica_op_pack(&list->bytes, op);
+    list->op_count++;
+    if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE)
+        list->byte_count += op->entry.size;
+    if (list->bytes.failed)
+        return REPLICA_E_NOMEM;
+    return list->bytes.size > REPLICA_OPS_SIZE_MAX ? REPLICA_E_TOOBIG : 0;
+}
+
+/* A packed op and its sort key. An object has no parent, and its id is its name. */
+struct span {
+    const uint8_t *data;
+    size_t size;
+    struct replica_path parent, name;
+};
+
+/* The order of replica_op_compare, without splitting the paths for every comparison. */
+static int compare_spans(const void *left, const void *right)
+{
+    const struct span *a = left, *b = right;
+    int order = (a->parent.text != NULL) - (b->parent.text != NULL);
+    if (order == 0)
+        order = replica_bytes_compare(a->parent.text, a->parent.size, b->parent.text, b->parent.size);
+    return order != 0 ? order : replica_bytes_compare(a->name.text, a->name.size, b->name.text, b->name.size);
+}
+
+static struct span read_span(struct replica_pack_reader *reader)
+{
+    struct span span = {.data = reader->data + reader->offset};
+    struct replica_path path;
+    const uint8_t *object;
+    uint64_t target;
+    size_t items;
+    replica_pack_read_array(reader, SIZE_MAX, &items);
+    replica_pack_read_uint(reader, REPLICA_TARGET_OBJECT, &target);
+    if (target == REPLICA_TARGET_OBJECT) {
+        replica_pack_read_bin(reader, REPLICA_ID_SIZE, &object, &span.name.size);
+        span.name.text = (const char *)object;
+    } else {
+        replica_pack_read_str(reader, REPLICA_PATH_MAX, &path.text, &path.size);
+        replica_path_split(path, &span.parent, &span.name);
+        span.parent.text = path.text;
+    }
+    for (size_t i = 2; i < items; i++)
+        replica_pack_skip(reader);
+    assert(!reader->failed); /* replica_op_list_add packed it */
+    span.size = (size_t)(reader->data + reader->offset - span.data);
+    return span;
+}
+
+static int sort_spans(struct replica_op_list *list, struct span *spans)
+{
+    struct replica_buffer sorted;
+    qsort(spans, list->op_count, sizeof *spans, compare_spans);
+    for (size_t i = 1; i < list->op_count; i++)
+        if (compare_spans(&spans[i - 1], &spans[i]) == 0)
+            return REPLICA_E_EXISTS;
+    replica_buffer_init(&sorted);
+    if (replica_buffer_reserve(&sorted, list->bytes.size) == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; i < list->op_count; i++)
+        replica_buffer_append(&sorted, spans[i].data, spans[i].size);
+    replica_buffer_close(&list->bytes);
+    list->bytes = sorted;
+    return 0;
+}
+
+int replica_op_list_finish(struct replica_op_list *list)
+{
+    struct replica_pack_reader reader;
+    struct span *spans;
+    bool is_sorted = true;
+    int rv;
+    if (list->op_count == 0)
+        return 0;
+    spans = list->bytes.failed ? NULL : calloc(list->op_count, sizeof *spans);
+    if (spans == NULL)
+        return REPLICA_E_NOMEM;
+    replica_pack_reader_init(&reader, list->bytes.data, list->bytes.size);
+    for (size_t i = 0; i < list->op_count; i++) {
+        spans[i] = read_span(&reader);
+        is_sorted = is_sorted && (i == 0 || compare_spans(&spans[i - 1], &spans[i]) < 0);
+    }
+    rv = is_sorted ? 0 : sort_spans(list, spans);
+    free(spans);
+    return rv;
+}

@@ -75,6 +75,8 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
                          : replica_view_find(peer->views, &edit->view);
     if (view == NULL)
         rv = edit->closing ? 0 : REPLICA_E_NOTFOUND;
+    else if (edit->closing && quorum_group_member_is_waiting(&peer->quorum, &edit->view))
+        rv = REPLICA_E_BUSY;
     else if (edit->closing)
         rv = close_some(peer, edit, view, update);
     else if (edit->token == 0)
@@ -146,6 +148,7 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .mode = request->mode,
                                     .stays = request->stays,
                                     .up_to = request->up_to,
+                                    .group = request->group.name != NULL ? &request->group : NULL,
                                     .commit_message = &request->message,
                                     .ops = request->ops,
                                     .is_atomic = request->is_atomic,

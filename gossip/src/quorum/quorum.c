@@ -1,5 +1,5 @@
 /* Routing inside the module, and what its parts share. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -43,6 +43,7 @@ void gossip_quorum_close(struct gossip_quorum *quorum)
         quorum_writer_free(quorum->commits[i]);
     while (quorum->reloads_n > 0)
         quorum_reader_end_remove(quorum, quorum->reloads[0]);
+    quorum_group_close(quorum);
     free(quorum->commits);
     free(quorum->reloads);
     free(quorum->offers);
@@ -131,7 +132,7 @@ bool gossip_quorum_refers(const struct gossip_quorum *quorum, const struct repli
 static bool says_what_voters_say(uint8_t type)
 {
     return type == QUORUM_PREPARED || type == QUORUM_OUTCOME || type == QUORUM_REPLICATE ||
-           type == QUORUM_HELD || type == QUORUM_RETURN || type == QUORUM_HEARD;
+           type == QUORUM_HELD || type == QUORUM_RETURN || type == QUORUM_HEARD || type == QUORUM_GROUP_NEWS;
 }
 
 static int route_message(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -149,10 +150,13 @@ static int route_message(struct gossip_quorum *quorum, const struct gossip_quoru
     case QUORUM_ABANDON:
     case QUORUM_RETURN:
     case QUORUM_HEARD:
+    case QUORUM_GROUP_JOIN:
         return quorum_voter_message(quorum, event, update);
     case QUORUM_PREPARED:
     case QUORUM_OUTCOME:
         return quorum_writer_message(quorum, event, update);
+    case QUORUM_GROUP_NEWS:
+        return quorum_group_member_receive(quorum, event, update);
     case QUORUM_HELD:
         return quorum_reader_receive_held(quorum, event, update);
     case QUORUM_REFUSED:
@@ -167,6 +171,7 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
 {
     int rv;
     quorum->batch = event->batch;
+    quorum->time = event->time;
     if (event->kind == GOSSIP_QUORUM_EVENT_START)
         quorum_amnesia_begin_life(quorum, event->time);
     switch (event->kind) {
@@ -192,6 +197,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     rv = quorum_voter_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_writer_event(quorum, event, update);
+    if (rv == 0)
+        rv = quorum_group_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_reader_event(quorum, event, update);
     return rv;

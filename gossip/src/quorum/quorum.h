@@ -2,6 +2,7 @@
  *
  *   quorum_writer.c   a view's commit, from freezing its drafts to its outcome; quorum_writer.h has its parts
  *   quorum_voter.c    a voter's answers: prepare, mint, replicate, ack; quorum_voter.h has its parts
+ *   quorum_group.c    commits of several views at once; quorum_group.h has its parts
  *   quorum_reader.c   a reload; quorum_reader_end.c is how it ends
  *   quorum_offer.c    contents on their way to the voters before commit is called
  *   quorum_change.c   what a change of voters does to a volume here
@@ -55,6 +56,8 @@ enum quorum_message {
     /* … and back: volume, round, what it is known to have had, whether a dot of its own means something else
      * here, its own words */
     QUORUM_HEARD,
+    QUORUM_GROUP_JOIN, /* member → seats: struct group_join */
+    QUORUM_GROUP_NEWS, /* voter → member: struct group_news */
 };
 
 enum quorum_verdict {
@@ -65,7 +68,9 @@ enum quorum_verdict {
     QUORUM_VERDICT_REFUSED = 4, /* with a code */
 };
 
-struct commit; /* quorum_writer.h */
+struct commit;       /* quorum_writer.h */
+struct group;        /* quorum_group.h */
+struct group_member; /* quorum_group.h */
 
 enum reload_phase { RELOAD_ASKING, RELOAD_APPLYING }; /* quorum_reader.c draws them */
 
@@ -132,6 +137,11 @@ struct gossip_quorum {
     struct gossip_random random;
     struct commit **commits;
     size_t commits_n, commits_capacity;
+    struct group_member **group_members;
+    size_t group_members_n, group_members_capacity;
+    uint32_t group_rounds;
+    struct group **groups;
+    size_t groups_n, groups_capacity;
     struct reload **reloads;
     size_t reloads_n, reloads_capacity;
     uint64_t rounds, rounds_before; /* number of the last question; what it was at the start */
@@ -141,6 +151,7 @@ struct gossip_quorum {
     int64_t ahead_ms[QUORUM_CLOCKS];
     size_t ahead_n;
     uint64_t batch;          /* of the step in course */
+    struct gossip_time time; /* likewise */
     uint64_t space_refusals; /* See gossip_space_status. */
     struct offer *offers;
     size_t offers_n, offers_capacity;
@@ -201,6 +212,7 @@ struct gossip_quorum_event {
     struct replica_content_id content;
     const struct replica_message *commit_message; /* COMMIT; may be NULL */
     const struct replica_op_list *ops;            /* COMMIT; may be NULL */
+    const struct gossip_group_call *group;        /* COMMIT; NULL unless it is a group commit */
     bool is_atomic;                               /* COMMIT */
 };
 int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -210,6 +222,9 @@ int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_
  * names yet. */
 bool gossip_quorum_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                           const struct replica_content_id *content);
+
+/* Whether ranks wait on that view for a group commit. */
+bool quorum_group_member_is_waiting(const struct gossip_quorum *quorum, const struct replica_id *view);
 
 /* Between the parts. */
 int quorum_seat(const struct gossip_configuration *configuration,

@@ -1,13 +1,14 @@
 /* What must hold between any two steps. These are assertions about our own code: nothing that a peer, an app
  * or the disk says can make them fail. */
+#include "quorum/quorum_group.h"
 #include "quorum/quorum_voter.h"
-#include "quorum/quorum_writer.h"
 
 #include <assert.h>
 
 static void check_commit(const struct gossip_quorum *quorum, const struct commit *commit)
 {
-    assert(quorum_writer_find(quorum, &commit->view) == commit); /* a view has one commit in flight */
+    /* a view has one commit in flight */
+    assert(commit->role == COMMIT_MERGED || quorum_writer_find(quorum, &commit->view) == commit);
     assert(commit->callers_n <= CALLERS_MAX);
     assert(commit->later_n <= CALLERS_MAX);
     if (commit->again)
@@ -15,11 +16,35 @@ static void check_commit(const struct gossip_quorum *quorum, const struct commit
     assert(!replica_id_is_zero(&commit->id));
     assert(commit->draft == 0 || commit->phase == COMMIT_SETTLING);
     assert(commit->phase >= COMMIT_PREPARING || replica_stamp_is_zero(&commit->stamp));
-    assert(commit->phase < COMMIT_PREPARING || commit->proposal.size > 0);
+    assert(commit->role != COMMIT_PART || replica_stamp_is_zero(&commit->stamp));
+    assert((commit->phase != COMMIT_PREPARING && commit->phase != COMMIT_MINTING) ||
+           commit->proposal.size > 0);
     assert(commit->phase < COMMIT_MINTING || !replica_stamp_is_zero(&commit->stamp));
     assert(commit->phase != COMMIT_APPLYING || commit->dot.seq > 0);
     assert(!commit->withdrawn || replica_stamp_is_zero(&commit->stamp)); /* nobody was asked to mint it */
     assert(commit->lacking_n <= QUORUM_LACKING_MAX);
+}
+
+static void check_group_member(const struct gossip_quorum *quorum, const struct group_member *member)
+{
+    const struct replica_view *view = replica_view_find(quorum->views, &member->view);
+    assert(member->counted <= member->callers_n);
+    assert((member->standing <= GROUP_OVERDUE) == replica_id_is_zero(&member->attempt.id));
+    assert(member->part == NULL || quorum_writer_find(quorum, &member->view) == member->part);
+    assert((member->standing == GROUP_READY) ==
+           (member->part != NULL && member->part->phase == COMMIT_AWAITING));
+    assert(view == NULL || replica_view_info(view)->commit != REPLICA_COMMIT_JOINED ||
+           member->standing == GROUP_READY);
+}
+
+static void check_group(const struct group *group)
+{
+    assert(group->roster.arrived <= group->roster.size);
+    assert((group->phase == GROUP_PHASE_MERGING) == (group->merge != NULL));
+    assert(group->commit == NULL || !group->commit->again);
+    /* Only a verdict gives the merged commit its stamp. */
+    assert(group->commit == NULL ||
+           replica_stamp_is_zero(&group->commit->stamp) == (group->phase != GROUP_PHASE_DRIVING));
 }
 
 static void check_reload(const struct reload *reload)
@@ -49,6 +74,10 @@ void quorum_check_invariants(const struct gossip_quorum *quorum)
     assert(quorum->offered_at <= quorum->offered_n);
     for (size_t i = 0; i < quorum->commits_n; i++)
         check_commit(quorum, quorum->commits[i]);
+    for (size_t i = 0; i < quorum->group_members_n; i++)
+        check_group_member(quorum, quorum->group_members[i]);
+    for (size_t i = 0; i < quorum->groups_n; i++)
+        check_group(quorum->groups[i]);
     for (size_t i = 0; i < quorum->reloads_n; i++)
         check_reload(quorum->reloads[i]);
     for (size_t i = 0; i < quorum->table->n; i++)

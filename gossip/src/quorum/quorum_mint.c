@@ -130,8 +130,8 @@ static uint64_t stamp_max(const struct replica_volume_state *state, struct gossi
     return base > UINT64_MAX - ahead ? UINT64_MAX : base + ahead;
 }
 
-/* The proposal, if its closure is here and the writer's own. Errors: STALE (prepare again), MALFORMED,
- * CORRUPT, IO, NOMEM. */
+/* The proposal, if its closure is here and the writer's own. Several voters may drive one group commit, and each must prepare it under its own name.
+ * Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
 static int read_proposal(const struct attached_volume *attached,
                          const struct gossip_configuration *configuration, const struct replica_id *commit,
                          const struct replica_id *writer, const struct gossip_update *update,
@@ -142,7 +142,7 @@ static int read_proposal(const struct attached_volume *attached,
         return REPLICA_E_STALE;
     if (rv == 0 && replica_delta_decode(proposal->data, proposal->size, ret_delta) != 0)
         return REPLICA_E_CORRUPT;
-    return rv != 0 || replica_id_equal(&ret_delta->node, writer) ? rv : REPLICA_E_MALFORMED;
+    return rv != 0 || replica_id_equal(&ret_delta->node, writer) ? rv : REPLICA_E_STALE;
 }
 
 /* Whether this coordinator could ack it at once. */

@@ -11,6 +11,7 @@
  * share. */
 #include "quorum/quorum_voter.h"
 
+#include "quorum/quorum_group.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -197,7 +198,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, st
     return 0;
 }
 
-int quorum_proposals_receive_abandon(const struct gossip_quorum_event *event,
+int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                      struct replica_pack_reader *reader, struct attached_volume *attached,
                                      struct gossip_update *update)
 {
@@ -218,7 +219,12 @@ int quorum_proposals_receive_abandon(const struct gossip_quorum_event *event,
                              &replica_volume_state(attached->volume)->stored, &dot);
     if (rv == 0) /* committed long ago: its writer does not remember the id any more */
         drop_kept(voting, &commit);
-    return rv == REPLICA_E_NOTFOUND ? start_release(attached, kept, update) : rv;
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    /* A gatherer that has restarted does not remember that it had decided to commit this. */
+    return quorum_group_attempt_adopt(quorum, attached, &commit, update)
+               ? 0
+               : start_release(attached, kept, update);
 }
 
 struct forget_context {

@@ -2,6 +2,7 @@
  * proposal goes through here. */
 #include "quorum/quorum_voter.h"
 
+#include "quorum/quorum_group.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -171,7 +172,9 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     case QUORUM_REPLICATE:
         return quorum_mint_receive_replicate(quorum, event, &reader, attached, volume, update);
     case QUORUM_ABANDON:
-        return quorum_proposals_receive_abandon(event, &reader, attached, update);
+        return quorum_proposals_receive_abandon(quorum, event, &reader, attached, update);
+    case QUORUM_GROUP_JOIN:
+        return quorum_group_gather_receive(quorum, event, &reader, volume, update);
     case QUORUM_OFFER:
         return quorum_offer_receive(quorum, event, &reader, volume, update);
     default:

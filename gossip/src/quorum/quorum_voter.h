@@ -151,7 +151,7 @@ int quorum_proposals_keep_again(struct attached_voting *voting, const uint8_t *p
 void quorum_proposals_minted(struct attached_voting *voting, const struct replica_id *commit);
 int quorum_proposals_load(struct attached_volume *attached);
 void quorum_proposals_close(struct attached_voting *voting);
-int quorum_proposals_receive_abandon(const struct gossip_quorum_event *event,
+int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                      struct replica_pack_reader *reader, struct attached_volume *attached,
                                      struct gossip_update *update);
 int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_volume *attached,

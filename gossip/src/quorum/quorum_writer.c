@@ -9,6 +9,8 @@
  *   MINTING     one voter, the coordinator, is asked to give it a dot, again and again
  *   APPLYING    it is committed, and its answer waits until this node shows it
  *
+ * The parts and the merged commit of a group (quorum_group.h) pause after PREPARING, in AWAITING.
+ *
  * Before the stamp nobody was asked to mint. So a failure, or a caller who withdraws the commit, thaws the
  * drafts, and the answer that nothing happened leaves once that is durable. The stamp is fixed once and
  * journalled, and the first request to mint waits until it is synced.
@@ -17,7 +19,7 @@
  * have lost what it depends on. It is driven under the same id and stamp until its fate is known, whatever
  * its callers were told, and across restarts. When the voters change it goes back from MINTING to
  * PREPARING. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -34,7 +36,7 @@
 struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
     for (size_t i = 0; i < quorum->commits_n; i++)
-        if (replica_id_equal(&quorum->commits[i]->view, view))
+        if (replica_id_equal(&quorum->commits[i]->view, view) && quorum->commits[i]->role != COMMIT_MERGED)
             return quorum->commits[i];
     return NULL;
 }
@@ -70,7 +72,8 @@ static void remove_commit(struct gossip_quorum *quorum, struct commit *commit)
     quorum_writer_free(commit);
 }
 
-static struct commit *new_commit(struct gossip_quorum *quorum, const struct replica_view_info *info)
+struct commit *quorum_writer_add(struct gossip_quorum *quorum, const struct replica_id *view,
+                                 const struct replica_id *volume, enum commit_role role)
 {
     struct commit *commit;
     if (quorum->commits_n == COMMITS_MAX ||
@@ -86,8 +89,14 @@ static struct commit *new_commit(struct gossip_quorum *quorum, const struct repl
         quorum_writer_free(commit);
         return NULL;
     }
-    commit->view = info->options.id;
-    commit->volume = info->options.volume;
+    commit->view = *view;
+    commit->volume = *volume;
+    commit->role = role;
+    commit->time_ms = quorum->time.wall_ms;
+    commit->progress_at_ms = quorum->time.now_ms;
+    if (role != COMMIT_PLAIN)
+        commit->callers[commit->callers_n++] =
+            (struct commit_caller){.timeout_ms = quorum->options.deadline_ms, .is_atomic = true};
     quorum->commits[quorum->commits_n++] = commit;
     return commit;
 }
@@ -126,6 +135,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
         replica_buffer_close(&commit->done.lost);
         memset(&commit->done, 0, sizeof commit->done);
     }
+    commit->role = COMMIT_PLAIN;
     commit->draft = commit->settled = 0;
     commit->op_count = commit->byte_count = 0;
     commit->ops_content.length = 0;
@@ -227,13 +237,6 @@ int quorum_writer_message(struct gossip_quorum *quorum, const struct gossip_quor
 
 /* Time */
 
-/* Whether its seats were asked under the configuration that is in force. */
-static bool is_current(const struct commit *commit, const struct gossip_volume *volume)
-{
-    return volume->configuration.epoch == commit->epoch &&
-           volume->configuration.phase == commit->config_phase;
-}
-
 /* Too few voters have answered for a while: they are asked again, or another one is asked to mint. */
 static int retry(struct gossip_quorum *quorum, struct commit *commit, const struct gossip_quorum_event *event,
                  struct gossip_update *update)
@@ -245,7 +248,7 @@ static int retry(struct gossip_quorum *quorum, struct commit *commit, const stru
     if (volume == NULL) /* it was deleted so long ago that nobody can undelete it any more */
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_DELETED, "the volume was deleted", update);
     if (commit->phase == COMMIT_PREPARING) {
-        if (!is_current(commit, volume))
+        if (!quorum_writer_prepare_is_current(commit, volume))
             return quorum_writer_prepare_start(quorum, commit, event, update);
         quorum_writer_prepare_send(commit, &volume->configuration, update);
         quorum_writer_mint_ask_whether_expired(quorum, commit, &volume->configuration, update);
@@ -265,7 +268,7 @@ static int follow_change(struct gossip_quorum *quorum, struct commit *commit,
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
     if ((commit->phase != COMMIT_PREPARING && commit->phase != COMMIT_MINTING) || commit->again ||
-        volume == NULL || is_current(commit, volume))
+        volume == NULL || quorum_writer_prepare_is_current(commit, volume))
         return 0;
     return quorum_writer_prepare_start(quorum, commit, event, update);
 }
@@ -277,8 +280,12 @@ static int follow_rewind(struct gossip_quorum *quorum, struct commit *commit, st
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     struct replica_delta delta;
-    if (view == NULL || commit->again || commit->phase == COMMIT_SETTLING || commit->phase == COMMIT_APPLYING)
+    if (view == NULL || commit->again || commit->phase == COMMIT_SETTLING ||
+        commit->phase == COMMIT_AWAITING || commit->phase == COMMIT_APPLYING)
         return 0;
+    if (commit->role == COMMIT_PART)
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN,
+                                      "the voters replaced this node's history", update);
     if (!replica_stamp_is_zero(&commit->stamp) &&
         replica_delta_decode(commit->proposal.data, commit->proposal.size, &delta) == 0 &&
         replica_vector_covers(&replica_volume_state(attached->volume)->applied, &delta.deps))
@@ -319,6 +326,20 @@ static uint64_t deadline_of(const struct commit *commit)
     return commit->progress_at_ms + timeout_ms;
 }
 
+/* The gatherer of a group needs each part, even if it was not among the majority that answered first. */
+static void remind_voters(struct gossip_quorum *quorum, struct commit *commit, struct gossip_time time,
+                          struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    if (time.now_ms < commit->retry_at_ms) {
+        gossip_update_wake(update, commit->retry_at_ms);
+        return;
+    }
+    if (volume != NULL && commit->proposal.size > 0 && quorum_writer_prepare_is_current(commit, volume))
+        quorum_writer_prepare_send(commit, &volume->configuration, update);
+    quorum_writer_set_retry(quorum, commit, time, update);
+}
+
 static int check_time(struct gossip_quorum *quorum, struct commit *commit,
                       const struct gossip_quorum_event *event, struct gossip_update *update)
 {
@@ -338,6 +359,10 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
         return 0;
     }
     expire_later(commit, event->time, update);
+    if (commit->phase == COMMIT_AWAITING) {
+        remind_voters(quorum, commit, event->time, update);
+        return 0;
+    }
     if (event->time.now_ms >= deadline_ms && commit->callers_n > 0) {
         if (replica_stamp_is_zero(&commit->stamp) || REPLICA_MUTANT(THAW_AFTER_MINT))
             return quorum_writer_prepare_expire(quorum, commit, update);
@@ -365,6 +390,13 @@ static int end_withdrawn(struct gossip_quorum *quorum, struct commit *commit, st
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_REFUSED, WITHDRAWN, update);
 }
 
+int quorum_writer_withdraw(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
+{
+    assert(replica_stamp_is_zero(&commit->stamp));
+    commit->withdrawn = true;
+    return end_withdrawn(quorum, commit, update);
+}
+
 static int advance(struct gossip_quorum *quorum, struct commit *commit,
                    const struct gossip_quorum_event *event, struct gossip_update *update)
 {
@@ -377,7 +409,7 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
         return rv;
     if (view != NULL && commit->phase == COMMIT_SETTLING && commit->draft == 0)
         return quorum_writer_build_settle_next(commit, view, update);
-    if (view != NULL && commit->phase == COMMIT_BUILDING)
+    if ((view != NULL || commit->role == COMMIT_MERGED) && commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
     return check_time(quorum, commit, event, update);
 }
@@ -438,12 +470,21 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
     if (!quorum_may(quorum, &info->options.volume, true, event->token, update) ||
         quorum_writer_given_refuses(quorum, event, info, update))
         return 0;
+    if (event->group != NULL)
+        return quorum_group_member_request(quorum, event, update);
+    if (quorum_group_member_is_waiting(quorum, &event->view)) {
+        quorum_answer_code(
+            update, event->token, REPLICA_E_BUSY,
+            "ranks wait on this view for a group commit, and a plain commit would publish their files alone",
+            false);
+        return 0;
+    }
     commit = quorum_writer_find(quorum, &event->view);
     if (commit != NULL) {
         wait_for_next(quorum, commit, event, update);
         return 0;
     }
-    commit = new_commit(quorum, info);
+    commit = quorum_writer_add(quorum, &info->options.id, &info->options.volume, COMMIT_PLAIN);
     if (commit == NULL) {
         quorum_answer_code(update, event->token, REPLICA_E_BUSY, "too many commits at once", false);
         return 0;
@@ -468,49 +509,55 @@ static int sign(const struct replica_id *self, struct replica_delta *delta, stru
     return record.failed ? REPLICA_E_NOMEM : 0;
 }
 
-/* Commits that an earlier life left: with a stamp they are driven on, without one they certainly did not
- * happen. */
-static int take_up(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                   struct gossip_update *update)
+int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
+                         const struct replica_stamp *stamp, struct gossip_update *update)
 {
-    for (size_t i = 0; i < replica_view_table_count(quorum->views); i++) {
+    struct replica_delta delta;
+    if (replica_delta_decode(commit->proposal.data, commit->proposal.size, &delta) != 0)
+        return REPLICA_E_CORRUPT;
+    commit->stamp = *stamp;
+    commit->op_count = delta.op_count;
+    commit->byte_count = delta.byte_count;
+    if (delta.ops == NULL)
+        commit->ops_content = delta.ops_content;
+    commit->phase = COMMIT_PREPARING;
+    quorum_writer_set_retry(quorum, commit, quorum->time, update);
+    return sign(&quorum->table->self, &delta, &commit->proposal);
+}
+
+static int resume_stamped(struct gossip_quorum *quorum, struct replica_view *view,
+                          struct gossip_update *update)
+{
+    const struct replica_view_info *info = replica_view_info(view);
+    struct commit *commit = quorum_writer_add(quorum, &info->options.id, &info->options.volume, COMMIT_PLAIN);
+    int rv;
+    if (commit == NULL)
+        return REPLICA_E_NOMEM;
+    commit->id = info->commit_id;
+    rv = replica_view_commit_journal_read(view, &commit->proposal);
+    return rv != 0 ? rv : quorum_writer_resume(quorum, commit, &info->stamp, update);
+}
+
+/* Commits that an earlier life left: with a stamp they are driven on, and those of a group wait for its outcome. All
+ * others certainly did not happen. */
+static int take_up(struct gossip_quorum *quorum, struct gossip_update *update)
+{
+    int rv = 0;
+    for (size_t i = 0; i < replica_view_table_count(quorum->views) && rv == 0; i++) {
         struct replica_view *view = replica_view_table_at(quorum->views, i);
         const struct replica_view_info *info = replica_view_info(view);
-        struct replica_delta delta;
-        struct commit *commit;
-        int rv;
         size_t lost;
         if (quorum_writer_find(quorum, &info->options.id) != NULL)
             continue;
         rv = info->commit == REPLICA_COMMIT_FROZEN ? replica_view_commit_thaw(view, &update->log) : 0;
         if (rv == 0)
             rv = replica_view_lost_forget(view, quorum->table->contents, &update->log, &lost);
-        if (rv != 0)
-            return rv;
-        if (info->commit == REPLICA_COMMIT_NONE)
-            continue;
-        commit = new_commit(quorum, info);
-        if (commit == NULL)
-            return REPLICA_E_NOMEM;
-        commit->id = info->commit_id;
-        commit->stamp = info->stamp;
-        rv = replica_view_commit_journal_read(view, &commit->proposal);
-        if (rv != 0)
-            return rv;
-        if (replica_delta_decode(commit->proposal.data, commit->proposal.size, &delta) != 0)
-            return REPLICA_E_CORRUPT;
-        commit->op_count = delta.op_count;
-        commit->byte_count = delta.byte_count;
-        if (delta.ops == NULL)
-            commit->ops_content = delta.ops_content;
-        rv = sign(&quorum->table->self, &delta, &commit->proposal);
-        if (rv != 0)
-            return rv;
-        commit->phase = COMMIT_PREPARING;
-        commit->progress_at_ms = event->time.now_ms;
-        quorum_writer_set_retry(quorum, commit, event->time, update);
+        if (rv == 0 && info->commit == REPLICA_COMMIT_STAMPED)
+            rv = resume_stamped(quorum, view, update);
+        if (rv == 0 && info->commit == REPLICA_COMMIT_JOINED)
+            rv = quorum_group_member_resume(quorum, view, update);
     }
-    return 0;
+    return rv;
 }
 
 static void cancel(struct gossip_quorum *quorum, uint64_t token)
@@ -548,8 +595,7 @@ static int withdraw(struct gossip_quorum *quorum, const struct gossip_quorum_eve
         return 0;
     }
     gossip_update_answer(update, event->token, 0, NULL, false);
-    commit->withdrawn = true;
-    return end_withdrawn(quorum, commit, update);
+    return quorum_writer_withdraw(quorum, commit, update);
 }
 
 int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -557,13 +603,15 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
 {
     int rv = 0;
     if (event->kind == GOSSIP_QUORUM_EVENT_START)
-        return take_up(quorum, event, update);
+        return take_up(quorum, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT)
         return request_commit(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_SETTLED)
         return quorum_writer_build_settled(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_WITHDRAW)
-        return withdraw(quorum, event, update);
+        return quorum_group_member_is_waiting(quorum, &event->view)
+                   ? quorum_group_member_withdraw(quorum, event, update)
+                   : withdraw(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_CANCEL)
         cancel(quorum, event->token);
     for (size_t i = quorum->commits_n; i > 0 && rv == 0; i--) {

@@ -20,8 +20,16 @@ enum commit_phase {
     COMMIT_SETTLING,  /* drafts become contents */
     COMMIT_BUILDING,  /* overlay becomes op list */
     COMMIT_PREPARING, /* voters fetch the closure */
+    COMMIT_AWAITING,  /* It is prepared, and waits for the outcome or the verdict of its group. */
     COMMIT_MINTING,   /* a request to mint may have been sent */
     COMMIT_APPLYING,  /* committed; shown here soon */
+};
+
+/* The last two belong to group commits (quorum_group.h), and have one caller without a token, for its timeout. */
+enum commit_role {
+    COMMIT_PLAIN,
+    COMMIT_PART,   /* One member's changes. It is prepared, but never minted. */
+    COMMIT_MERGED, /* The changes of all members, at a voter. It has no view. */
 };
 
 /* What a seat last said of the proposal. */
@@ -63,6 +71,7 @@ struct lacking {
 /* One view's commit in flight. */
 struct commit {
     struct replica_id view, volume, id;
+    enum commit_role role;
     enum commit_phase phase;
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
@@ -88,6 +97,7 @@ struct commit {
     struct replica_hash *chunks;                 /* of a long list, while it becomes a content */
     uint32_t hashed, stored;                     /* of its chunks */
     uint64_t op_count, byte_count;
+    struct replica_vector deps;            /* COMMIT_MERGED: what its parts depend on */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */
     uint64_t epoch;                        /* PREPARING and MINTING: of the configuration asked */
@@ -104,7 +114,15 @@ struct commit {
 
 /* quorum_writer.c */
 struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view);
+/* Adds a commit in phase SETTLING, without an id. NULL: there are too many, or there is no memory. */
+struct commit *quorum_writer_add(struct gossip_quorum *quorum, const struct replica_id *view,
+                                 const struct replica_id *volume, enum commit_role role);
 void quorum_writer_free(struct commit *commit);
+/* Drives a commit that has its proposal and was stamped earlier, or elsewhere. Errors: CORRUPT, NOMEM. */
+int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
+                         const struct replica_stamp *stamp, struct gossip_update *update);
+/* Fails a commit without a stamp: at once, or when the shell has settled the draft in hand. */
+int quorum_writer_withdraw(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update);
 /* To all of its callers, who are answered with that. */
 void quorum_writer_answer_code(struct commit *commit, int code, const char *reason, bool durable,
                                struct gossip_update *update);
@@ -142,6 +160,15 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
 void quorum_writer_prepare_send_abandon(const struct replica_id *volume, const struct replica_id *commit,
                                         const struct replica_id *voters, size_t n,
                                         struct gossip_update *update);
+/* Tells all seats that the commit's proposal, if it has one, will never be minted. */
+void quorum_writer_prepare_abandon(const struct gossip_quorum *quorum, const struct commit *commit,
+                                   struct gossip_update *update);
+/* The bytes of the closure that voters have, and those that they will have in the end. */
+void quorum_writer_prepare_progress(const struct commit *commit,
+                                    const struct gossip_configuration *configuration, uint64_t *ret_bytes,
+                                    uint64_t *ret_total);
+/* Whether its seats were asked under the configuration that is in force. */
+bool quorum_writer_prepare_is_current(const struct commit *commit, const struct gossip_volume *volume);
 /* To all voters that are not ready. */
 void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
                                 struct gossip_update *update);
@@ -166,6 +193,9 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
 int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
                        const struct gossip_configuration *configuration,
                        const struct gossip_quorum_event *event, struct gossip_update *update);
+/* The control log has decided to commit a merged commit with that stamp. */
+int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *commit, uint64_t hlc,
+                               const struct gossip_quorum_event *event, struct gossip_update *update);
 /* False: no voter is prepared. */
 bool quorum_writer_mint_choose(struct gossip_quorum *quorum, struct commit *commit,
                                const struct gossip_configuration *configuration);
@@ -188,6 +218,9 @@ int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit 
 /* quorum_writer_end.c: it certainly did not happen. */
 int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, int code, const char *reason,
                            struct gossip_update *update);
+/* There was nothing to publish, and nothing is frozen. */
+void quorum_writer_end_empty(struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_update *update);
 /* held: what any seat held when it was committed, as far as that is known. */
 int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commit,
                               const struct replica_dot *dot, const struct replica_vector *held,

@@ -1,6 +1,6 @@
 /* A commit's local half: frozen drafts become contents, the overlay becomes an op list, and both a
  * proposal. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "gossip/space.h"
 #include "replica/error.h"
@@ -160,7 +160,7 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
 static int propose(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                    struct gossip_update *update)
 {
-    const struct replica_view_info *info = replica_view_info(view);
+    const struct replica_view_info *info = view == NULL ? NULL : replica_view_info(view);
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, &commit->volume);
     struct replica_delta *delta = calloc(1, sizeof *delta);
     int rv = 0;
@@ -170,7 +170,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
         return REPLICA_E_NOMEM;
     delta->volume = commit->volume;
     delta->commit = commit->id;
-    delta->deps = info->options.vector;
+    delta->deps = info == NULL ? commit->deps : info->options.vector;
     delta->node = quorum->table->self;
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;
@@ -182,7 +182,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     if (entry != NULL && entry->configuration.minting > 1)
         (void)replica_vector_join(&delta->deps,
                                   &(struct replica_vector){.since = entry->configuration.minting});
-    if (!REPLICA_MUTANT(FORGET_OWN_COMMITS) && replica_vector_join(&delta->deps, &info->own) != 0)
+    if (info != NULL && !REPLICA_MUTANT(FORGET_OWN_COMMITS) &&
+        replica_vector_join(&delta->deps, &info->own) != 0)
         rv = REPLICA_E_TOOBIG;
     if (rv == 0 && commit->ops.size <= REPLICA_DELTA_INLINE_MAX) {
         delta->ops = commit->ops.data;
@@ -195,7 +196,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     free(delta);
     if (rv == REPLICA_E_TOOBIG)
         return quorum_writer_end_fail(quorum, commit, rv, "the commit builds on too many others", update);
-    if (rv == 0)
+    if (rv == 0 && commit->role == COMMIT_PLAIN)
         rv = replica_view_commit_journal(view, commit->proposal.data, commit->proposal.size, &update->log);
     replica_buffer_close(&commit->ops);
     replica_rewind_completion_close(&commit->completion);
@@ -210,11 +211,9 @@ static int end_empty(struct gossip_quorum *quorum, struct commit *commit, struct
     int rv = replica_view_commit_pass(view, &update->log);
     if (rv != 0)
         return rv;
-    memset(&commit->id, 0, sizeof commit->id);
-    if (!commit->parted)
-        quorum_writer_end_answer(quorum, commit, update);
-    commit->again = true;
-    update->again = true;
+    if (commit->role == COMMIT_PART)
+        return quorum_group_member_prepared(quorum, commit, update);
+    quorum_writer_end_empty(quorum, commit, update);
     return 0;
 }
 

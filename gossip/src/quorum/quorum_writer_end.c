@@ -1,9 +1,10 @@
 /* How a commit ends: thawed, or committed and shown. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "replica/error.h"
 
 #include <assert.h>
+#include <string.h>
 
 #define APPLY_WAIT_MS  1000 /* how long a committed commit's answer waits to be shown here */
 #define BESIDE_WAIT_MS 300  /* … and those that went on beside it, which a slow voter may hold up */
@@ -14,20 +15,17 @@ int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, 
                            struct gossip_update *update)
 {
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
-    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
-    int rv;
+    int rv = 0;
     assert(commit->phase != COMMIT_APPLYING);
     /* With a stamp somebody may have minted it. That nobody ever will is known only once it has expired, or
      * once its volume is gone for good. */
     assert(replica_stamp_is_zero(&commit->stamp) || code == REPLICA_E_EXPIRED || code == REPLICA_E_DELETED);
-    rv = view == NULL ? 0 : replica_view_commit_thaw(view, &update->log);
+    if (view != NULL && replica_view_info(view)->commit != REPLICA_COMMIT_NONE) /* A part may be empty. */
+        rv = replica_view_commit_thaw(view, &update->log);
     if (rv != 0)
         return rv;
-    if (volume != NULL && (commit->phase == COMMIT_PREPARING || code == REPLICA_E_EXPIRED)) {
-        struct gossip_seats seats;
-        gossip_configuration_seats(&volume->configuration, &seats);
-        quorum_writer_prepare_send_abandon(&volume->id, &commit->id, seats.stores, seats.n, update);
-    }
+    quorum_writer_prepare_abandon(quorum, commit, update);
+    quorum_group_failed(quorum, commit, code, reason, update);
     quorum_writer_answer_code(commit, code, reason, true, update);
     commit->again = true; /* later callers start once the thaw is applied */
     update->again = true;
@@ -103,6 +101,16 @@ void quorum_writer_end_answer(struct gossip_quorum *quorum, struct commit *commi
     replica_buffer_close(&paths);
 }
 
+void quorum_writer_end_empty(struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_update *update)
+{
+    memset(&commit->id, 0, sizeof commit->id);
+    if (!commit->parted)
+        quorum_writer_end_answer(quorum, commit, update);
+    commit->again = true;
+    update->again = true;
+}
+
 /* It is committed; the callers are answered once this node shows it, or soon anyway. */
 void quorum_writer_end_finish(struct gossip_quorum *quorum, struct commit *commit, struct gossip_time time,
                               struct gossip_update *update)
@@ -157,6 +165,8 @@ int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commi
     if (rv != 0)
         return rv;
     commit->dot = *dot;
+    if (commit->role == COMMIT_MERGED)
+        quorum_group_attempt_committed(quorum, commit, update);
     if (attached != NULL && replica_vector_join(&attached->target, &committed) == 0)
         gossip_update_note(update, GOSSIP_NOTE_PULL, &commit->volume, &dot->actor.store, NULL);
     if (rose)

@@ -1,5 +1,5 @@
 /* A commit's stamp, fixed once, and the requests to mint it until its fate is known. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "replica/error.h"
 
@@ -73,6 +73,20 @@ void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const 
         send_mint(commit, &configuration->voters[any], NO_EPOCH, true, update);
 }
 
+static uint64_t choose_hlc(const struct commit *commit, struct gossip_time time)
+{
+    uint64_t clocks[GOSSIP_SEATS_MAX], highest = 0;
+    size_t n = 0;
+    for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++) {
+        if (!commit->answers[i].ready)
+            continue;
+        clocks[n++] = REPLICA_MUTANT(STAMP_BY_OWN_CLOCK) ? time.wall_ms : commit->answers[i].clock_ms;
+        if (commit->answers[i].hlc > highest && !REPLICA_MUTANT(STAMP_BY_CLOCK_ALONE))
+            highest = commit->answers[i].hlc;
+    }
+    return replica_hlc_stamp(highest, time.wall_ms, clocks, n);
+}
+
 int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
                        const struct gossip_configuration *configuration,
                        const struct gossip_quorum_event *event, struct gossip_update *update)
@@ -80,18 +94,14 @@ int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     int rv = 0;
     assert(commit->phase == COMMIT_PREPARING);
+    if (commit->role == COMMIT_PART)
+        return quorum_group_member_prepared(quorum, commit, update);
+    if (commit->role == COMMIT_MERGED && replica_stamp_is_zero(&commit->stamp)) {
+        quorum_group_attempt_prepared(quorum, commit, choose_hlc(commit, event->time), update);
+        return 0;
+    }
     if (replica_stamp_is_zero(&commit->stamp) || REPLICA_MUTANT(STAMP_AT_EACH_TRY)) {
-        uint64_t clocks[GOSSIP_SEATS_MAX], highest = 0;
-        size_t n = 0;
-        for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++) {
-            if (!commit->answers[i].ready)
-                continue;
-            clocks[n++] =
-                REPLICA_MUTANT(STAMP_BY_OWN_CLOCK) ? event->time.wall_ms : commit->answers[i].clock_ms;
-            if (commit->answers[i].hlc > highest && !REPLICA_MUTANT(STAMP_BY_CLOCK_ALONE))
-                highest = commit->answers[i].hlc;
-        }
-        commit->stamp.hlc = replica_hlc_stamp(highest, event->time.wall_ms, clocks, n);
+        commit->stamp.hlc = choose_hlc(commit, event->time);
         commit->stamp.commit = commit->id;
         commit->progress_at_ms = event->time.now_ms;
         if (view != NULL)
@@ -105,6 +115,19 @@ int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
     quorum_writer_mint_send(quorum, commit, update);
     quorum_writer_set_retry(quorum, commit, event->time, update);
     return 0;
+}
+
+int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *commit, uint64_t hlc,
+                               const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    assert(commit->role == COMMIT_MERGED);
+    assert(commit->phase == COMMIT_AWAITING);
+    commit->stamp = (struct replica_stamp){.hlc = hlc, .commit = commit->id};
+    commit->phase = COMMIT_PREPARING;
+    return volume != NULL && quorum_writer_prepare_is_current(commit, volume)
+               ? quorum_writer_mint(quorum, commit, &volume->configuration, event, update)
+               : quorum_writer_prepare_start(quorum, commit, event, update);
 }
 
 int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,

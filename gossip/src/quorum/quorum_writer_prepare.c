@@ -48,6 +48,23 @@ void quorum_writer_prepare_send_abandon(const struct replica_id *volume, const s
     replica_buffer_close(&payload);
 }
 
+void quorum_writer_prepare_abandon(const struct gossip_quorum *quorum, const struct commit *commit,
+                                   struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    struct gossip_seats seats;
+    if (volume == NULL || commit->proposal.size == 0)
+        return;
+    gossip_configuration_seats(&volume->configuration, &seats);
+    quorum_writer_prepare_send_abandon(&volume->id, &commit->id, seats.stores, seats.n, update);
+}
+
+bool quorum_writer_prepare_is_current(const struct commit *commit, const struct gossip_volume *volume)
+{
+    return volume->configuration.epoch == commit->epoch &&
+           volume->configuration.phase == commit->config_phase;
+}
+
 int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *commit,
                                 const struct gossip_quorum_event *event, struct gossip_update *update)
 {
@@ -63,8 +80,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     }
     /* A first round is progress, and one with other voters. One that a voter has sent back to be prepared
      * again is none: that voter alone could keep the commit from its deadline for ever. */
-    if (commit->epoch != volume->configuration.epoch || commit->config_phase != volume->configuration.phase ||
-        commit->phase == COMMIT_BUILDING)
+    if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase == COMMIT_BUILDING)
         commit->progress_at_ms = event->time.now_ms;
     commit->phase = COMMIT_PREPARING;
     commit->epoch = volume->configuration.epoch;
@@ -214,23 +230,32 @@ static bool rises(const struct commit *commit, struct commit_answer *answer, uin
     return true;
 }
 
-/* To callers, whose own patience is about progress too: bytes at voters, of what would be with all of
- * them. */
-static void tell_progress(const struct commit *commit, const struct gossip_configuration *configuration,
-                          struct gossip_update *update)
+void quorum_writer_prepare_progress(const struct commit *commit,
+                                    const struct gossip_configuration *configuration, uint64_t *ret_bytes,
+                                    uint64_t *ret_total)
 {
     uint64_t size = closure_bytes(commit), bytes = 0;
-    struct replica_buffer payload;
     struct gossip_seats seats;
     size_t asked = quorum_asked(configuration, &seats);
     for (size_t i = 0; i < asked; i++) {
         const struct commit_answer *answer = &commit->answers[i];
         bytes += answer->ready || answer->progress > size ? size : answer->progress;
     }
+    *ret_bytes = bytes;
+    *ret_total = size * asked;
+}
+
+/* The callers' own timeouts are about progress, too. */
+static void tell_progress(const struct commit *commit, const struct gossip_configuration *configuration,
+                          struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    uint64_t bytes, total;
+    quorum_writer_prepare_progress(commit, configuration, &bytes, &total);
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 2);
     replica_pack_uint(&payload, bytes);
-    replica_pack_uint(&payload, size * asked);
+    replica_pack_uint(&payload, total);
     for (size_t i = 0; i < commit->callers_n + commit->later_n; i++) {
         uint64_t token =
             (i < commit->callers_n ? commit->callers[i] : commit->later[i - commit->callers_n]).token;
@@ -301,7 +326,8 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
             (int64_t)event->time.wall_ms - (int64_t)prepared.clock_ms;
     if (prepared.epoch != commit->epoch || prepared.phase != (uint64_t)commit->config_phase)
         return 0;
-    if (commit->phase == COMMIT_MINTING && prepared.verdict == QUORUM_VERDICT_READY)
+    if ((commit->phase == COMMIT_MINTING || commit->phase == COMMIT_AWAITING) &&
+        prepared.verdict == QUORUM_VERDICT_READY)
         commit->answers[seat].ready = true; /* one more that can mint it */
     if (commit->phase != COMMIT_PREPARING)
         return 0;

@@ -37,6 +37,7 @@ enum replica_commit_state {
     REPLICA_COMMIT_NONE,
     REPLICA_COMMIT_FROZEN,  /* no stamp yet: certainly not minted */
     REPLICA_COMMIT_STAMPED, /* a request to mint may have been sent: driven until its fate is known */
+    REPLICA_COMMIT_JOINED, /* It is part of a group commit, which voters may stamp and mint without this node. */
 };
 
 struct replica_view; /* opaque, in memory, owned by the table */
@@ -283,6 +284,9 @@ int replica_view_commit_journal(struct replica_view *view, const void *data, siz
 int replica_view_commit_journal_read(struct replica_view *view, struct replica_buffer *ret_data);
 int replica_view_commit_stamp(struct replica_view *view, const struct replica_stamp *stamp,
                               struct replica_kv_batch *log);
+/* The frozen commit is handed to its group; data is its journal. */
+int replica_view_commit_join(struct replica_view *view, const void *data, size_t n,
+                             struct replica_kv_batch *log);
 /* It certainly did not happen: the frozen generations are dirty again. */
 int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch *log);
 /* Its op list is empty: it ends without a commit. */

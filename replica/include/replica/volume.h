@@ -103,6 +103,10 @@ int replica_volume_find(const struct replica_volume *volume, const struct replic
                         const struct replica_id *commit, const struct replica_vector *within,
                         struct replica_dot *ret_dot);
 
+/* The hlc of a known commit's stamp. Errors: NOTFOUND. */
+int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_kv_batch *pending,
+                            const struct replica_id *commit, uint64_t *ret_hlc);
+
 /* The dot is next in its actor's prefix, its dependencies are held and its closure is filled (all checked by
  * the caller): held grows. */
 int replica_volume_hold(struct replica_volume *volume, const struct replica_dot *dot);

@@ -101,7 +101,7 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
     replica_pack_read_uint(&reader, UINT64_MAX, &view->dirty_low);
     replica_pack_read_uint(&reader, UINT64_MAX, &view->floor);
     replica_pack_read_bool(&reader, &view->sweeping);
-    replica_pack_read_uint(&reader, REPLICA_COMMIT_STAMPED, &commit);
+    replica_pack_read_uint(&reader, REPLICA_COMMIT_JOINED, &commit);
     view_own_read(&reader, &view->frozen);
     view_own_read(&reader, &view->last);
     replica_pack_read_array(&reader, VIEW_OWN_MAX * VIEW_COMMIT_ITEMS, &own);

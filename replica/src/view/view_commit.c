@@ -5,7 +5,7 @@
  *                      └── thaw, also of a STAMPED one of which it is certain ──▸ NONE, and they are dirty again
  *
  * Up to the stamp nobody can have minted it. From then on only those who were asked to can say what became of
- * it. */
+ * it. The part of a group commit is JOINED in place of STAMPED, and learns its stamp when it is done. */
 #include "view/view.h"
 
 #include "replica/error.h"
@@ -393,6 +393,15 @@ int replica_view_commit_stamp(struct replica_view *view, const struct replica_st
     view_refresh_own(view);
     view_save(view, log);
     return 0;
+}
+
+int replica_view_commit_join(struct replica_view *view, const void *data, size_t n,
+                             struct replica_kv_batch *log)
+{
+    const int rv = replica_view_commit_journal(view, data, n, log);
+    view->info.commit = REPLICA_COMMIT_JOINED;
+    view_save(view, log);
+    return rv;
 }
 
 int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch *log)

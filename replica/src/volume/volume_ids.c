@@ -105,6 +105,16 @@ int replica_volume_find(const struct replica_volume *volume, const struct replic
     return rv != 0 ? rv : REPLICA_E_NOTFOUND;
 }
 
+int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_kv_batch *pending,
+                            const struct replica_id *commit, uint64_t *ret_hlc)
+{
+    struct volume_known known;
+    const int rv = volume_ids_read(volume, pending, commit, &known);
+    if (rv == 0)
+        *ret_hlc = known.hlc;
+    return rv;
+}
+
 static bool do_the_same(const struct replica_delta *a, const struct replica_delta *b)
 {
     if (a->stamp_hlc != b->stamp_hlc || (a->ops == NULL) != (b->ops == NULL))

@@ -34,7 +34,7 @@ static int read_code(struct replica_pack_reader *reader)
     return reader->failed ? 0 : (int)code;
 }
 
-static uint32_t read_number(struct replica_pack_reader *reader, uint32_t max)
+static uint32_t read_bounded(struct replica_pack_reader *reader, uint32_t max)
 {
     uint64_t value;
     replica_pack_read_uint(reader, max, &value);
@@ -84,12 +84,12 @@ int quorum_group_wire_read_join(struct replica_pack_reader *reader, struct group
     struct group_join *join = ret_join;
     replica_pack_read_id(reader, &join->view);
     replica_pack_read_uint(reader, UINT64_MAX, &join->round);
-    join->standing = (enum group_standing)read_number(reader, GROUP_LEFT);
+    join->standing = (enum group_standing)read_bounded(reader, GROUP_LEFT);
     read_text(reader, join->name, sizeof join->name);
-    join->size = read_number(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
+    join->size = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
     replica_pack_read_array(reader, CALLERS_MAX, &join->ranks_n);
     for (size_t i = 0; i < join->ranks_n; i++)
-        join->ranks[i] = read_number(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
+        join->ranks[i] = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
     replica_pack_read_id(reader, &join->attempt.id);
     replica_pack_read_id(reader, &join->attempt.gatherer);
     replica_pack_read_uint(reader, UINT64_MAX >> 2, &join->attempt.base);
@@ -131,10 +131,10 @@ int quorum_group_wire_read_news(struct replica_pack_reader *reader, struct group
     struct group_outcome *outcome = &news->outcome;
     replica_pack_read_id(reader, &news->view);
     replica_pack_read_uint(reader, UINT64_MAX, &news->round);
-    news->status = (enum group_status)read_number(reader, GROUP_ENDED);
+    news->status = (enum group_status)read_bounded(reader, GROUP_ENDED);
     replica_pack_read_id(reader, &news->attempt);
     replica_pack_read_uint(reader, UINT64_MAX >> 2, &news->base);
-    news->arrived = read_number(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
+    news->arrived = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
     outcome->code = read_code(reader);
     read_text(reader, outcome->reason, sizeof outcome->reason);
     replica_pack_read_dot(reader, &outcome->dot);

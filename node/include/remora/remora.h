@@ -79,6 +79,20 @@ struct remora_commit {
 int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit);
 void remora_commit_free(struct remora_commit *commit);
 
+/* One rank of a group commit (docs/training.md). */
+struct remora_group {
+    const char *name; /* borrowed */
+    uint32_t size, rank;
+    uint32_t timeout_ms; /* for the other ranks to arrive; 0: 10 minutes */
+};
+/* Waits for all ranks, publishes their views as one commit, and reloads this view. The errors are those of
+ * view.group_commit. If the progress callback gives up, the rank leaves the group, and the result is INDETERMINATE,
+ * because all ranks may have arrived by then. */
+int remora_group_commit(struct remora *remora, const struct remora_view *view,
+                        const struct remora_group *group, struct remora_commit *ret_commit);
+/* For the progress callback: the number of ranks that are known to have arrived. */
+uint32_t remora_group_arrived(const struct remora *remora);
+
 enum remora_reload_mode { REMORA_RELOAD_QUORUM, REMORA_RELOAD_LOCAL, REMORA_RELOAD_AT_LEAST };
 struct remora_reload {
     uint64_t before, after;

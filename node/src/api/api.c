@@ -1,5 +1,6 @@
 /* Listening, who may connect, and what exists per connection. */
 #include "api/api_internal.h"
+#include "api/methods.h"
 
 #include "api/pin_keeper.h"
 #include "client/socket_path.h"
@@ -362,6 +363,7 @@ void node_api_stop_accepting(struct node_api *api)
 {
     struct stat status;
     api->stopping = true;
+    api_view_group_stop(api);
     node_loop_watch_destroy(&api->listen_watch);
     if (api->listen_fd >= 0) {
         close(api->listen_fd);

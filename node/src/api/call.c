@@ -281,10 +281,12 @@ static void send_progress(struct api_call *call, uint64_t bytes, uint64_t total,
     replica_pack_cstr(&message, "progress");
     replica_pack_array(&message, 2);
     replica_pack_uint(&message, call->msgid);
-    replica_pack_map(&message, 3);
+    replica_pack_map(&message, 3u + (call->arrived > 0));
     api_pack_uint(&message, "bytes", bytes);
     api_pack_uint(&message, "total", total);
     api_pack_uint(&message, "steps", steps);
+    if (call->arrived > 0)
+        api_pack_uint(&message, "arrived", call->arrived);
     api_connection_send(connection, &message, NULL, 0);
 }
 

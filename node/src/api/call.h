@@ -99,6 +99,7 @@ struct api_call {
     struct api_call *next, *previous; /* of the api */
 
     struct replica_id view_id; /* the view that the call closes, commits or reloads */
+    uint32_t arrived;          /* of a group commit: the ranks that the peer has last counted */
     /* fs.c: the edit under way */
     int (*edit)(void *state, struct replica_view *view, struct replica_kv_batch *log);
     uint64_t edit_told_ms, edit_steps; /* when progress was last said */

@@ -37,6 +37,8 @@ static const struct api_method METHODS[] = {
     {"view.list", api_view_list, NODE_RIGHT_READ, false, API_READS},
     {"view.commit", api_view_commit, NODE_RIGHT_WRITE, false, API_CHANGES},
     {"view.cancel", api_view_cancel, NODE_RIGHT_WRITE, false, API_CHANGES},
+    {"view.group_commit", api_view_group_commit, NODE_RIGHT_WRITE, false, API_CHANGES},
+    {"view.group_leave", api_view_group_leave, NODE_RIGHT_WRITE, false, API_READS},
     {"view.reload", api_view_reload, NODE_RIGHT_READ, false, API_READS},
     {"view.hold", api_view_hold, NODE_RIGHT_READ, false, API_READS},
     {"view.limits", api_view_limits, NODE_RIGHT_READ, false, API_READS},

@@ -73,13 +73,25 @@ void api_view_open(struct api_call *call);
 void api_view_close(struct api_call *call);
 void api_view_list(struct api_call *call);
 void api_view_reload(struct api_call *call);
+/* Tells the mount of call->view_id, if there is one, what the peer has answered to a reload. */
+void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n);
 void api_view_hold(struct api_call *call);
 
 /* view_commit.c */
 void api_view_commit(struct api_call *call);
 /* Answers the call with the peer's answer to a commit of call->view_id, in the format of view.commit. */
 void api_view_commit_reply(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
+/* Until the call is answered, reports as progress how much of the view's drafts has been hashed. */
+void api_view_commit_tell_settling(struct api_call *call);
 void api_view_cancel(struct api_call *call);
+
+/* view_group.c */
+void api_view_group_commit(struct api_call *call);
+void api_view_group_leave(struct api_call *call);
+/* The node is stopping: withdraws the ranks that still wait for others. Commits in progress continue. */
+void api_view_group_stop(struct node_api *api);
+/* 0, or the call is answered BUSY because a rank waits in the mount at that path. */
+int api_view_group_check_unmount(struct api_call *call, const char *path);
 
 /* view_limits.c */
 void api_view_limits(struct api_call *call);

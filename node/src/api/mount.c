@@ -242,7 +242,8 @@ void api_mount_remove(struct api_call *call)
         return;
     mounting = new_mounting(call);
     if (mounting == NULL ||
-        (!has_view && (get_path(call, mounting->path) != 0 || check_path_right(call) != 0)))
+        (!has_view && (get_path(call, mounting->path) != 0 || check_path_right(call) != 0 ||
+                       api_view_group_check_unmount(call, mounting->path) != 0)))
         return;
     mounting->is_done = false;
     if (has_view)

@@ -174,22 +174,26 @@ void api_view_list(struct api_call *call)
 
 /* view.reload */
 
-/* answer: what follows the mode in the peer's answer. */
-static void tell_mounts(struct api_call *call, struct replica_pack_reader answer, bool names_paths)
+void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n)
 {
     struct node_mounts *mounts = node_get_mounts(api_node(call->api));
+    struct replica_pack_reader answer;
     struct replica_path path;
-    size_t paths_n = 0;
-    bool more = !names_paths;
+    size_t items = 0, paths_n = 0;
+    bool more = true;
     if (mounts == NULL)
         return;
-    if (names_paths)
+    replica_pack_reader_init(&answer, result, n);
+    replica_pack_read_array(&answer, 16, &items);
+    for (int i = 0; i < 3; i++) /* the two snapshots and the mode */
+        replica_pack_skip(&answer);
+    if (items >= 5)
         replica_pack_read_array(&answer, SIZE_MAX, &paths_n);
     for (size_t i = 0; i < paths_n; i++) {
         replica_pack_read_str(&answer, REPLICA_PATH_MAX, &path.text, &path.size);
         node_mounts_reloaded(mounts, &call->view_id, &path);
     }
-    if (names_paths)
+    if (items >= 5)
         replica_pack_read_bool(&answer, &more);
     if (more)
         node_mounts_reloaded(mounts, &call->view_id, NULL);
@@ -210,7 +214,7 @@ static void on_reloaded(struct api_call *call, void *context, int code, const ui
     api_pack_key(&reply, "after");
     api_pack_copy(&reply, &reader);
     replica_pack_skip(&reader); /* the mode */
-    tell_mounts(call, reader, items >= 5);
+    api_view_tell_mounts(call, result, n);
     api_pack_key(&reply, "changed");
     if (items >= 5) {
         api_pack_copy(&reply, &reader);

@@ -68,18 +68,18 @@ static void on_commit_ended(struct api_call *call, void *context, int code, cons
 
 /* Before the voters are asked, drafts are hashed, which the core hears of at its end only: the client's
  * patience needs to know before. */
-static void tell_settling(struct api_call *call)
+void api_view_commit_tell_settling(struct api_call *call)
 {
     uint64_t bytes = node_settle_bytes(api_node(call->api), &call->view_id);
     if (bytes > 0)
         api_call_progress_steps(call, bytes);
-    api_call_later(call, SETTLING_TOLD_MS, tell_settling);
+    api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
 }
 
 static void commit(struct api_call *call)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = call->view_id};
-    api_call_later(call, SETTLING_TOLD_MS, tell_settling);
+    api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
     api_request(call, &request, on_commit_ended, NULL);
 }
 

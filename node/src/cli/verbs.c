@@ -171,6 +171,13 @@ static const struct cli_option WARM[] = {
     {0, "wait", CLI_FLAG, NULL, "wait until all data is local, instead of fetching in the background"},
     LOCAL,
     END};
+static const struct cli_option COMMIT[] = {
+    {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    {0, "group", CLI_TEXT, "NAME", "publish the views of all ranks of this group as one commit"},
+    {0, "size", CLI_TEXT, "N", "the number of ranks in the group (default: WORLD_SIZE)"},
+    {0, "rank", CLI_TEXT, "R", "this rank, from 0 to N - 1 (default: RANK)"},
+    END,
+};
 static const struct cli_option VIEW[] = {
     {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
     END,
@@ -368,8 +375,11 @@ const struct cli_verb CLI_VERBS[] = {
      NULL, 1, 1, cli_verb_umount},
     {"commit", "VOL|DIR", "publish the changes in a mount or other view",
      "VOL selects the volume's view that is mounted on this node or has uncommitted changes. If there are\n"
-     "several, the command fails and shows how to select each one.",
-     VIEW, 1, 1, cli_views_commit},
+     "several, the command fails and shows how to select each one.\n"
+     "\n"
+     "With --group, the command waits for the other ranks, publishes all their changes or none, and reloads\n"
+     "the view. --timeout then limits that wait, and its default is 10 minutes.",
+     COMMIT, 1, 1, cli_views_commit},
     {"reload", "VOL|DIR", "move a view to the latest commit, and print what changed", NULL, VIEW, 1, 1,
      cli_views_reload},
     {"hold", "VOL|DIR", "pause a view's background commits while you prepare a set of files", NULL, HOLD, 1,

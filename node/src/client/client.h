@@ -54,6 +54,7 @@ struct remora {
     char symbol[32];
     /* The last call was sent, and its answer never came: it may have had its effect. */
     bool unanswered;
+    uint32_t arrived;           /* remora_group_arrived */
     struct client_ahead *ahead; /* in order of sending */
     /* Those of them that wait to be sent together with the next call. */
     struct replica_buffer unsent;
@@ -110,6 +111,10 @@ void client_pack_key(struct replica_buffer *out, const char *key);
 /* A map of 1 + more keys, begun with "view". */
 void client_pack_view(struct replica_buffer *out, const struct remora_view *view, size_t more);
 void client_pack_path(struct replica_buffer *out, const char *key, const char *path);
+
+/* client_view.c: decodes the result of view.commit. Errors: MALFORMED. */
+int client_view_read_commit(struct remora *remora, const struct client_result *result,
+                            struct remora_commit *ret_commit);
 
 /* client_entry.c: one item each. fd_index: what the entry's descriptor is called in the message. */
 void client_entry_pack(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index);

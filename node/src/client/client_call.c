@@ -168,7 +168,7 @@ static void take_progress(struct exchange *exchange, struct replica_pack_reader 
 {
     struct remora *remora = exchange->remora;
     struct replica_pack_reader value;
-    uint64_t msgid, bytes = 0, total = 0, steps = 0;
+    uint64_t msgid, bytes = 0, total = 0, steps = 0, arrived;
     size_t items;
     replica_pack_read_array(reader, 16, &items);
     if (items < 2 || replica_pack_read_uint(reader, UINT64_MAX, &msgid) != 0 || msgid != exchange->msgid)
@@ -179,6 +179,9 @@ static void take_progress(struct exchange *exchange, struct replica_pack_reader 
         replica_pack_read_uint(&value, UINT64_MAX, &total);
     if (replica_pack_find(reader, "steps", &value))
         replica_pack_read_uint(&value, UINT64_MAX, &steps);
+    if (replica_pack_find(reader, "arrived", &value) &&
+        replica_pack_read_uint(&value, UINT32_MAX, &arrived) == 0)
+        remora->arrived = (uint32_t)arrived;
     if (bytes != exchange->bytes || total != exchange->total || steps != exchange->steps)
         push_deadline(exchange);
     exchange->bytes = bytes;

@@ -101,6 +101,28 @@ static uint64_t read_number(const struct client_result *result, const char *key)
     return number;
 }
 
+static int read_paths(const struct client_result *result, const char *key, char ***ret_paths, size_t *ret_n)
+{
+    struct replica_pack_reader value;
+    return client_result_find(result, key, &value) ? client_result_read_strings(&value, ret_paths, ret_n) : 0;
+}
+
+int client_view_read_commit(struct remora *remora, const struct client_result *result,
+                            struct remora_commit *ret_commit)
+{
+    struct remora_commit commit = {.paths = read_number(result, "paths"),
+                                   .bytes = read_number(result, "bytes")};
+    read_text(result, "token", commit.token, sizeof commit.token);
+    read_text(result, "commit", commit.commit, sizeof commit.commit);
+    if (commit.token[0] == '\0' || read_paths(result, "lost", &commit.lost, &commit.lost_n) != 0 ||
+        read_paths(result, "unseen", &commit.unseen, &commit.unseen_n) != 0) {
+        remora_commit_free(&commit);
+        return client_result_malformed(remora, "view.commit");
+    }
+    *ret_commit = commit;
+    return 0;
+}
+
 static void pack_commit(const struct remora *remora, const struct remora_view *view,
                         struct replica_buffer *params)
 {
@@ -147,12 +169,9 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
 
 int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit)
 {
-    struct replica_pack_reader value;
     struct replica_buffer params;
     struct client_result result;
-    struct remora_commit commit;
     int code;
-    memset(&commit, 0, sizeof commit);
     pack_commit(remora, view, &params);
     code = client_result_of_call(remora, "view.commit", &params, &result);
     if (code == REPLICA_E_CANCELLED && remora->unanswered)
@@ -162,25 +181,9 @@ int remora_commit(struct remora *remora, const struct remora_view *view, struct 
                            "view.commit: no answer from the node at %s: whether the commit happened is not "
                            "known; the node goes on with it when it runs",
                            remora->path);
-    if (code == 0) {
-        read_text(&result, "token", commit.token, sizeof commit.token);
-        read_text(&result, "commit", commit.commit, sizeof commit.commit);
-        commit.paths = read_number(&result, "paths");
-        commit.bytes = read_number(&result, "bytes");
-        if (commit.token[0] == '\0')
-            code = client_result_malformed(remora, "view.commit");
-    }
-    if (code == 0 && client_result_find(&result, "lost", &value) &&
-        client_result_read_strings(&value, &commit.lost, &commit.lost_n) != 0)
-        code = client_result_malformed(remora, "view.commit");
-    if (code == 0 && client_result_find(&result, "unseen", &value) &&
-        client_result_read_strings(&value, &commit.unseen, &commit.unseen_n) != 0)
-        code = client_result_malformed(remora, "view.commit");
-    client_result_close(&result);
     if (code == 0)
-        *ret_commit = commit;
-    else
-        remora_commit_free(&commit);
+        code = client_view_read_commit(remora, &result, ret_commit);
+    client_result_close(&result);
     return code;
 }
 

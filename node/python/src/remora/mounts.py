@@ -79,14 +79,20 @@ def _probe(mount: _Mount, is_known: bool) -> Future[bytes]:
     return result
 
 
-def _mountable_views(socket_path: str, volume: str, writable: bool) -> set[bytes]:
-    """A view without a label belongs to one connection, and this package never mounts its own views."""
+def list_views(socket_path: str, volume: str) -> list[dict[str, Any]]:
+    """Returns all pages of view.list."""
     views: list[dict[str, Any]] = []
     while True:
         answer = call(socket_path, "view.list", volume=volume, **({"after": views[-1]["view"]} if views else {}))
         views += answer["views"]
         if not answer.get("more") or not answer["views"]:
-            return {view["view"] for view in views if view["label"] and not (writable and view["read_only"])}
+            return views
+
+
+def _mountable_views(socket_path: str, volume: str, writable: bool) -> set[bytes]:
+    """A view without a label belongs to one connection, and this package never mounts its own views."""
+    views = list_views(socket_path, volume)
+    return {view["view"] for view in views if view["label"] and not (writable and view["read_only"])}
 
 
 def _find(mounts: list[_Mount], missing: set[bytes], is_known: bool) -> Iterator[bytes]:

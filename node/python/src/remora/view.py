@@ -203,16 +203,22 @@ class View:
     def has_drafts(self) -> bool:
         return self._writes > self._writes_committed
 
-    def commit(self) -> dict[str, Any]:
-        """Commits the drafts. If another thread is committing, the call also waits for that commit."""
-        connection, view = self.attach()
+    @contextlib.contextmanager
+    def committing(self) -> Iterator[tuple[Connection, bytes]]:
+        """Yields the connection and the view's id for a commit of all that has been written so far."""
+        attached = self.attach()
         covered = self._writes
         try:
-            result, _ = connection.end(connection.begin("view.commit", {"view": view}))
+            yield attached
         except Gone:
             self._writes_committed = covered
             raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
         self._writes_committed = max(self._writes_committed, covered)
+
+    def commit(self) -> dict[str, Any]:
+        """Commits the drafts. If another thread is committing, the call also waits for that commit."""
+        with self.committing() as (connection, view):
+            result, _ = connection.end(connection.begin("view.commit", {"view": view}))
         warn_of_unseen(self.options["volume"], result)
         return dict(result)
 
@@ -233,13 +239,14 @@ class View:
         self._leave_to_parent()
         return self._files_lock
 
-    def reload(self) -> None:
-        """Moves to the latest commit. An open file becomes stale if its path then leads to other data."""
+    def reload(self, **params: Any) -> None:
+        """Moves to the latest commit, or as the parameters of view.reload say. An open file becomes stale if its path
+        then leads to other data."""
         with self.excluding_reloads():
             for file in list(self.files):
                 file.remember_version()
             try:
-                self.call("view.reload")
+                self.call("view.reload", **params)
             finally:
                 for file in list(self.files):
                     file.must_verify = True

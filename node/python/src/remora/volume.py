@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import commits, entries, mounts, streams, writers
+from . import commits, entries, groups, mounts, streams, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .twin import Call, iterator_method, method
@@ -121,14 +121,23 @@ class Volume:
     # Publishing
 
     @method
-    def commit(self) -> entries.Commit:
+    def commit(
+        self, *, group: str | None = None, size: int | None = None, rank: int | None = None, timeout: float | None = None
+    ) -> entries.Commit:
         """Publishes the changes in the mounts of the volume that this process sees, and the files that were written
         with `open` and have been closed. Each mount is one atomic commit, and the files from `open` are another. The
         data is durable when the call returns.
 
+        With `group`, the call is one rank of a [group commit](training.md): it waits up to `timeout` seconds (default
+        600) for the other ranks, publishes the changes of all as one commit, and reloads. `size` and `rank` default
+        to WORLD_SIZE and RANK. A rank's changes must be either in one mount or in files from `open`.
+
             volume.commit()
+            volume.commit(group=f"step-{step}")
         """
         writers.wait_for_dropped_files()
+        if params := groups.parameters(group, size, rank, timeout):
+            return commits.combine([groups.commit(self._view, self.name, params)])
         answers = [call(self._socket, "view.commit", view=view) for view in self._mounted(writable=True)]
         for answer in answers:
             commits.warn_of_unseen(self.name, answer)
@@ -436,9 +445,11 @@ class Volume:
         answer = call(self._socket, "volume.log", name=self.name, limit=min(limit, LIST_MAX))
         return [entries.LogEntry.of(commit) for commit in answer["commits"]]
 
-    def with_mount_options(self, *, read_only: bool | None = None, sub_path: Path | None = None) -> Volume:
-        """Returns a handle to the same volume whose `mount` is read-only or shows only a subdirectory. The options
-        do not affect other calls.
+    def with_mount_options(
+        self, *, read_only: bool | None = None, sub_path: Path | None = None, commit: str | None = None
+    ) -> Volume:
+        """Returns a handle to the same volume whose `mount` is read-only or shows only a subdirectory. With
+        `commit="manual"`, only `commit()` publishes the mount's changes. The options do not affect other calls.
 
             with volume.with_mount_options(read_only=True, sub_path="/models").mount("/models"):
                 ...
@@ -446,6 +457,8 @@ class Volume:
         options = dict(self._mount_options)
         if read_only is not None:
             options["read_only"] = read_only
+        if commit is not None:
+            options["commit"] = commit
         if sub_path is not None:
             options["sub"] = str(sub_path).strip("/")
         return Volume(self.name, self._socket, options)

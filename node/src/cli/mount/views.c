@@ -2,6 +2,7 @@
 #include "cli/cli.h"
 #include "cli/mount/choice.h"
 #include "cli/mount/drafts.h"
+#include "cli/mount/group.h"
 #include "cli/output/json.h"
 #include "cli/view.h"
 
@@ -9,7 +10,10 @@
 
 int cli_views_commit(struct cli *cli)
 {
-    int code = cli_choice_view(cli, cli->args.words[0], NULL);
+    int code;
+    if (cli_group_is_given(cli))
+        return cli_group_commit(cli);
+    code = cli_choice_view(cli, cli->args.words[0], NULL);
     return code == 0 ? cli_commit(cli, "committed", NULL) : code;
 }
 

@@ -129,18 +129,29 @@ void cli_progress_add(struct cli_progress *progress, uint64_t bytes)
     draw(progress);
 }
 
-void cli_progress_seconds(struct cli_progress *progress, uint64_t done_ms, uint64_t total_ms)
+static void draw_count(struct cli_progress *progress, uint64_t done, uint64_t total, double per_unit,
+                       const char *unit)
 {
     char bar[BAR_MAX + 1], line[CLI_PROGRESS_WIDTH_MAX];
     if (!progress->shown)
         return;
     cli_progress_hide(progress);
-    draw_bar(bar, BAR_MAX, done_ms, total_ms);
-    snprintf(line, terminal_width(), "%s  [%s]  %.0f of %.0f s", progress->verb, bar, (double)done_ms / 1000,
-             (double)total_ms / 1000);
+    draw_bar(bar, BAR_MAX, done, total);
+    snprintf(line, terminal_width(), "%s  [%s]  %.0f of %.0f %s", progress->verb, bar,
+             (double)done / per_unit, (double)total / per_unit, unit);
     fputs(line, stderr);
     fflush(stderr);
     progress->lines = 1;
+}
+
+void cli_progress_seconds(struct cli_progress *progress, uint64_t done_ms, uint64_t total_ms)
+{
+    draw_count(progress, done_ms, total_ms, 1000, "s");
+}
+
+void cli_progress_count(struct cli_progress *progress, uint64_t done, uint64_t total, const char *unit)
+{
+    draw_count(progress, done, total, 1, unit);
 }
 
 /* Erases from the last line upwards; the cursor ends where the first began. */

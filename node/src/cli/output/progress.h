@@ -28,6 +28,8 @@ void cli_progress_add(struct cli_progress *progress,
                       uint64_t bytes); /* whole files; none is in course then */
 /* Draws a bar for work that is measured in time instead of bytes. */
 void cli_progress_seconds(struct cli_progress *progress, uint64_t done_ms, uint64_t total_ms);
+/* Draws a bar for things that are counted. unit: "ranks". */
+void cli_progress_count(struct cli_progress *progress, uint64_t done, uint64_t total, const char *unit);
 void cli_progress_hide(struct cli_progress *progress); /* before anything else is printed */
 
 /* One bar, at most width characters: "label  [####    ]  45 %  1.2 GiB of 2.6 GiB  310 MiB/s  0:04". Pure. */

@@ -1,0 +1,97 @@
+"""Group commits: the views of several ranks are published as one commit."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import math
+import os
+from typing import Any
+
+from . import mounts
+from .commits import warn_of_unseen
+from .connection import Connection
+from .errors import Error, Gone, Indeterminate, Invalid
+from .view import View, connection_to
+
+TIMEOUT_S_MAX = 1_000_000  # The command line has the same limit.
+
+
+def _number(name: str, given: int | None, variable: str) -> int:
+    text = os.environ.get(variable, "") if given is None else str(given)
+    if not text:
+        raise Invalid(f"a group commit needs `{name}`, or the environment variable {variable}")
+    if not (text.isascii() and text.isdigit() and len(text) < 10):
+        raise Invalid(f"{variable if given is None else name} must be a whole number, not {text!r}")
+    return int(text)
+
+
+def parameters(group: str | None, size: int | None, rank: int | None, timeout: float | None) -> dict[str, Any] | None:
+    """Returns the parameters of view.group_commit, or None for an ordinary commit."""
+    if group is None:
+        if (size, rank, timeout) != (None, None, None):
+            raise Invalid("`size`, `rank` and `timeout` need `group`")
+        return None
+    params = {"group": group, "size": _number("size", size, "WORLD_SIZE"), "rank": _number("rank", rank, "RANK")}
+    if timeout is not None:
+        if not 0 < timeout <= TIMEOUT_S_MAX:
+            raise Invalid(f"`timeout` must be more than 0 and at most {TIMEOUT_S_MAX} seconds, not {timeout}")
+        params["timeout_ms"] = math.ceil(timeout * 1000)
+    return params
+
+
+def _arrive(connection: Connection, view: bytes, params: dict[str, Any]) -> dict[str, Any]:
+    try:
+        return dict(connection.end(connection.begin("view.group_commit", {"view": view, **params}))[0])
+    except Invalid as problem:
+        if "no such method" in str(problem):
+            raise Invalid("the node on this machine is too old for group commits; upgrade and restart it") from None
+        raise
+    except OSError:
+        raise
+    except BaseException:  # After an interrupt the connection stays open, and the rank would still count.
+        with contextlib.suppress(OSError):
+            leaving = {"view": view, "group": params["group"], "rank": params["rank"]}
+            connection.end(connection.begin("view.group_leave", leaving))
+        raise
+
+
+def _commit_own(own: View, params: dict[str, Any]) -> dict[str, Any]:
+    """The handle reloads its view itself, because it must tell its open files."""
+    own.require_writable()
+    with own.committing() as (connection, view):
+        answer = _arrive(connection, view, {**params, "reload": False})
+    try:
+        own.reload(mode="at-least", token=answer["token"])
+    except OSError as problem:
+        raise Error(
+            errno.ESTALE,
+            f"group {params['group']} was published as commit {answer['commit']}, but this handle does not show it "
+            f"yet ({problem}); reload it, and do not repeat the commit",
+        ) from problem
+    return answer
+
+
+def _choose_mount(own: View, volume: str) -> bytes | None:
+    """A rank has one view. Returns the mount that is this rank's, or None if the handle's own view is."""
+    views = mounts.views_seen(own.socket_path, volume, writable=True)
+    if len(views) + own.has_drafts > 1:
+        changed = {view["view"] for view in mounts.list_views(own.socket_path, volume) if view["dirty"]}
+        views = [view for view in views if view in changed] or ([] if own.has_drafts else views[:1])
+    if len(views) + own.has_drafts > 1:
+        raise Invalid(
+            f"{volume}: a rank commits one view, but there are changes in several; write the rank's files either "
+            "through one mount or with `Volume.open`"
+        )
+    return views[0] if views else None
+
+
+def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
+    """Returns the result of view.group_commit. `own` is the view of the calling handle."""
+    mounted = _choose_mount(own, volume)
+    try:
+        answer = _commit_own(own, params) if mounted is None else _arrive(connection_to(own.socket_path), mounted, params)
+    except Gone:
+        raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
+    warn_of_unseen(volume, answer)
+    return answer

@@ -52,7 +52,8 @@ bool replica_tree_compare_position(const struct replica_tree_compare *compare,
  * links of each other in the source become hard links of a new object. An alias becomes an ordinary file. */
 struct replica_tree_copy_options {
     struct replica_tree source; /* If it does not exist, the target is removed. */
-    /* The ops are based on the snapshot of this view, which has no overlay. apply_seq is 0. */
+    /* The ops are based on the snapshot of this view, which has no overlay. apply_seq is 0. Without a view, the ops
+     * are for a new, empty volume, and the path is empty. */
     struct replica_tree target;
     /* The entry for missing directories above the target (borrowed). NULL: the caller adds the ops for them. */
     const struct replica_entry *parent;

@@ -47,11 +47,11 @@ struct tree_page {
 int tree_page_side_init(struct tree_side *side, const struct replica_tree *tree);
 /* Closes the cursors. Returns the error of a cursor, or else rv. */
 int tree_page_side_pause(struct tree_side *side, int rv);
-/* The path in the volume of a path in the tree. Errors: TOOBIG. */
-int tree_page_full_path(const struct tree_side *side, struct replica_path path,
-                        char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full);
-/* Starts a directory after the name `after` (empty: at the first name), and keeps the page's memory. */
-void tree_page_start(struct tree_page *page, bool is_present, struct replica_path after);
+/* Starts a directory, and keeps the page's memory. */
+void tree_page_start(struct tree_page *page, bool is_present);
+/* Makes a page that was just started continue after path, which lies in its directory. */
+int tree_page_skip_to(struct tree_page *page, struct tree_side *side, struct replica_path path);
+int tree_page_is_alias(struct tree_side *side, struct replica_path path, bool *ret_is_alias);
 void tree_page_close(struct tree_page *page);
 /* Replaces the items by the next names of dir, which may be none. *ret_skipped: the names that are not shown. */
 int tree_page_fill(struct tree_page *page, struct tree_side *side, struct replica_path dir,

@@ -51,9 +51,8 @@ struct replica_path tree_compare_path(const struct replica_tree_compare *compare
     return (struct replica_path){compare->path, compare->path_n};
 }
 
-/* Enters the current path if it is a directory in either tree, and starts after the name `after`. */
-static int descend(struct replica_tree_compare *compare, const struct match matches[SIDES],
-                   struct replica_path after)
+/* Enters the current path if it is a directory in either tree. */
+static int descend(struct replica_tree_compare *compare, const struct match matches[SIDES])
 {
     const bool is_present[SIDES] = {is_directory(matches[BEFORE]), is_directory(matches[AFTER])};
     struct level *level;
@@ -67,7 +66,7 @@ static int descend(struct replica_tree_compare *compare, const struct match matc
     level = &compare->levels[compare->depth++];
     level->dir_n = compare->path_n;
     for (size_t side = 0; side < SIDES; side++)
-        tree_page_start(&level->pages[side], is_present[side], after);
+        tree_page_start(&level->pages[side], is_present[side]);
     return 0;
 }
 
@@ -98,16 +97,20 @@ static void set_path(struct replica_tree_compare *compare, size_t dir_n, struct 
 static int resume(struct replica_tree_compare *compare, struct replica_path position)
 {
     compare->has_started = true;
-    for (;;) {
-        struct replica_path name = {"", 0};
+    for (size_t depth = 0;; depth++) {
         struct match matches[SIDES];
-        const bool is_last = !replica_path_shift(&position, &name);
+        struct replica_path name;
         int rv = look_up_both(compare, matches);
         if (rv == 0)
-            rv = descend(compare, matches, name);
-        if (rv != 0 || is_last)
+            rv = descend(compare, matches);
+        if (rv != 0 || compare->depth == depth || !replica_path_shift(&position, &name))
             return rv;
         set_path(compare, compare->path_n, name);
+        for (size_t side = 0; side < SIDES && rv == 0; side++)
+            rv = tree_page_skip_to(&compare->levels[depth].pages[side], &compare->sides[side],
+                                   tree_compare_path(compare));
+        if (rv != 0 || replica_tag_is_reserved(name))
+            return rv;
     }
 }
 
@@ -202,7 +205,7 @@ static int compare_path(struct replica_tree_compare *compare, const struct match
         rv = report(compare, matches, is_equal, visitor);
     if (rv != 0)
         return rv == REPLICA_TREE_SKIP ? 0 : rv;
-    return descend(compare, matches, (struct replica_path){"", 0});
+    return descend(compare, matches);
 }
 
 static int compare_roots(struct replica_tree_compare *compare, struct visitor visitor)
@@ -221,20 +224,15 @@ static int compare_roots(struct replica_tree_compare *compare, struct visitor vi
 static int pair_alias(struct replica_tree_compare *compare, struct match matches[SIDES], size_t side,
                       bool *ret_skips)
 {
-    char text[REPLICA_PATH_MAX + 1], base_text[REPLICA_PATH_MAX + 1];
-    struct tree_side *other = &compare->sides[!side];
-    struct replica_path full, base;
-    int rv = 0;
-    if (matches[side].item->alias_n > 0) {
-        rv = look_up(compare, !side, &matches[!side]);
-        if (is_directory(matches[!side]))
-            matches[!side].item = NULL;
-    } else if (!is_directory(matches[side]) &&
-               tree_page_full_path(other, tree_compare_path(compare), text, &full) == 0) {
-        rv = view_lookup_alias_target(other->view, full, base_text, &base);
-        *ret_skips = rv == 0;
-    }
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    int rv;
+    if (matches[side].item->alias_n == 0)
+        return is_directory(matches[side])
+                   ? 0
+                   : tree_page_is_alias(&compare->sides[!side], tree_compare_path(compare), ret_skips);
+    rv = look_up(compare, !side, &matches[!side]);
+    if (is_directory(matches[!side]))
+        matches[!side].item = NULL;
+    return rv;
 }
 
 /* The order of a listing: by key, and an alias after the name that it stands for. */

@@ -13,8 +13,8 @@
 struct replica_tree_copy {
     struct replica_tree_compare *compare;
     struct replica_op_list *ops;
-    const struct replica_view *target;
-    char root[REPLICA_PATH_MAX + 1]; /* of the target, in its volume */
+    const struct replica_view *target; /* NULL: an empty volume */
+    char root[REPLICA_PATH_MAX + 1];   /* of the target, in its volume */
     size_t root_n;
     bool merges;
     struct replica_id seed;
@@ -68,7 +68,7 @@ static int add_file(struct replica_tree_copy *copy, const struct replica_op *op,
     struct tree_link link = link_of(target);
     if (source->entry.kind == REPLICA_KIND_FILE && source->entry.blob.kind == REPLICA_BLOB_DRAFT)
         return REPLICA_E_BUSY;
-    if ((copy->target->info.options.flags & REPLICA_VIEW_NO_LINKS) == 0)
+    if (copy->target == NULL || (copy->target->info.options.flags & REPLICA_VIEW_NO_LINKS) == 0)
         link.source = source->object;
     link.is_equal = is_equal;
     if (!replica_id_is_zero(&link.source) || !replica_id_is_zero(&link.target))
@@ -80,7 +80,9 @@ static int add_file(struct replica_tree_copy *copy, const struct replica_op *op,
 static int check_kinds(const struct replica_tree_copy *copy, struct replica_path full,
                        const struct replica_version *source, const struct replica_version *target)
 {
-    if (target == NULL || is_directory(source) == is_directory(target) || (!copy->merges && full.size > 0))
+    if (full.size == 0 && !is_directory(source))
+        return REPLICA_E_ISDIR;
+    if (target == NULL || is_directory(source) == is_directory(target) || !copy->merges)
         return 0;
     return is_directory(target) ? REPLICA_E_ISDIR : REPLICA_E_NOTDIR;
 }
@@ -103,6 +105,8 @@ static int add_change(struct replica_tree_copy *copy, const struct tree_visit *v
         return add_file(copy, op, source, target, is_equal);
     if (is_directory(target) && copy->merges)
         return 0;
+    if (copy->target == NULL && op->path.size == 0 && replica_stamp_is_zero(&source->stamp))
+        return 0; /* Every volume has the default root. */
     if (is_equal && (stored_kind == REPLICA_KIND_DIRECTORY || op->path.size == 0))
         return 0;
     return add_unlinking(copy, op, target);
@@ -168,7 +172,8 @@ int replica_tree_copy_new(const struct replica_tree_copy_options *options, struc
     struct replica_path root = {"", 0};
     int rv;
     assert(options->target.apply_seq == 0);
-    if (view_has_overlay(options->target.view))
+    assert(options->target.view != NULL || options->target.path.size == 0);
+    if (options->target.view != NULL && view_has_overlay(options->target.view))
         return REPLICA_E_INVALID;
     copy = calloc(1, sizeof *copy);
     if (copy == NULL)
@@ -177,7 +182,9 @@ int replica_tree_copy_new(const struct replica_tree_copy_options *options, struc
     copy->target = options->target.view;
     copy->merges = options->merges;
     copy->seed = options->seed;
-    rv = view_full_path(copy->target, options->target.path, copy->root, &root);
+    rv = copy->target == NULL
+             ? 0
+             : replica_path_join(copy->target->info.options.sub, options->target.path, copy->root, &root);
     copy->root_n = root.size;
     if (rv == 0 && options->parent != NULL)
         rv = add_parents(copy, options->parent);

@@ -6,6 +6,7 @@
 #include "tree/tree.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ int tree_page_side_init(struct tree_side *side, const struct replica_tree *tree)
     int rv;
     if (tree->view == NULL)
         return 0;
-    rv = view_full_path(tree->view, tree->path, side->root, &root);
+    rv = replica_path_join(tree->view->info.options.sub, tree->path, side->root, &root);
     if (rv != 0)
         return rv;
     side->root_n = root.size;
@@ -46,8 +47,8 @@ int tree_page_side_pause(struct tree_side *side, int rv)
     return rv;
 }
 
-int tree_page_full_path(const struct tree_side *side, struct replica_path path,
-                        char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full)
+static int full_path(const struct tree_side *side, struct replica_path path,
+                     char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full)
 {
     return replica_path_join((struct replica_path){side->root, side->root_n}, path, ret_text, ret_full);
 }
@@ -67,12 +68,35 @@ static void set_place(struct tree_page *page, struct replica_path name, bool is_
     page->place.passed = is_passed;
 }
 
-void tree_page_start(struct tree_page *page, bool is_present, struct replica_path after)
+void tree_page_start(struct tree_page *page, bool is_present)
 {
     clear(page);
-    set_place(page, after, false);
+    page->place.n = 0;
     page->is_present = page->has_more = is_present;
-    page->needs_listing = after.size > 0; /* An alias of that name may come next. */
+    page->needs_listing = false;
+}
+
+int tree_page_is_alias(struct tree_side *side, struct replica_path path, bool *ret_is_alias)
+{
+    char text[REPLICA_PATH_MAX + 1], base_text[REPLICA_PATH_MAX + 1];
+    struct replica_path full, base;
+    int rv = full_path(side, path, text, &full);
+    if (rv == 0)
+        rv = view_lookup_alias_target(side->view, full, base_text, &base);
+    *ret_is_alias = rv == 0;
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_TOOBIG ? 0 : rv;
+}
+
+int tree_page_skip_to(struct tree_page *page, struct tree_side *side, struct replica_path path)
+{
+    struct replica_path dir, name;
+    bool is_alias = false;
+    const int rv = page->is_present ? tree_page_is_alias(side, path, &is_alias) : 0;
+    replica_path_split(path, &dir, &name);
+    /* An alias of the name may come next. If the name is itself an alias here, only its spelling counts. */
+    set_place(page, name, is_alias);
+    page->needs_listing = !is_alias;
+    return rv;
 }
 
 void tree_page_close(struct tree_page *page)
@@ -127,25 +151,31 @@ static int list(struct tree_page *page, struct tree_side *side, struct replica_p
     return rv;
 }
 
+/* Unlike replica_view_lookup, this finds reserved paths, and does not show a missing root as an empty directory. */
+static int look_up(struct replica_view *view, struct replica_path full, struct replica_version *ret_version)
+{
+    const struct replica_path sub = view->info.options.sub;
+    const size_t skipped = sub.size + (sub.size > 0 && full.size > sub.size);
+    int rv;
+    if (!view_has_overlay(view) || replica_tag_is_reserved(full))
+        return view_lookup_child(view, full, ret_version);
+    rv = replica_view_lookup_sub(view);
+    return rv != 0 ? rv
+                   : replica_view_lookup(
+                         view, (struct replica_path){full.text + skipped, full.size - skipped}, ret_version);
+}
+
 int tree_page_look_up(struct tree_page *page, struct tree_side *side, struct replica_path path)
 {
     char text[REPLICA_PATH_MAX + 1];
-    struct replica_path full, sub, parent, name;
+    struct replica_path full, parent, name;
     struct replica_version version;
-    int rv = 0;
+    int rv;
     clear(page);
-    if (side->view == NULL || tree_page_full_path(side, path, text, &full) != 0)
+    if (side->view == NULL || full_path(side, path, text, &full) != 0)
         return 0;
-    sub = side->view->info.options.sub;
-    if (full.size == sub.size)
-        rv = replica_view_lookup_sub(
-            side->view); /* A lookup would show a missing root as an empty directory. */
     replica_version_init(&version);
-    if (rv == 0) {
-        const size_t skipped = sub.size + (sub.size > 0 && full.size > sub.size);
-        rv = replica_view_lookup(side->view, (struct replica_path){full.text + skipped, full.size - skipped},
-                                 &version);
-    }
+    rv = look_up(side->view, full, &version);
     replica_path_split(full, &parent, &name);
     if (rv == 0)
         rv = add_shown(page, name, name, &version);
@@ -264,7 +294,7 @@ int tree_page_fill(struct tree_page *page, struct tree_side *side, struct replic
 {
     char text[REPLICA_PATH_MAX + 1];
     struct scan scan;
-    int rv = tree_page_full_path(side, dir, text, &scan.dir);
+    int rv = full_path(side, dir, text, &scan.dir);
     assert(page->has_more);
     clear(page);
     if (rv != 0)

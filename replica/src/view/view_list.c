@@ -122,9 +122,9 @@ struct page {
 
 /* An alias is not shown any more once the view says something about its name. In a directory that was moved
  * whole it is a name like others; only what was written there since is listed by itself. */
-static int alias_is_stale(struct page *page, const struct name *name, bool *ret_stale)
+static int alias_is_stale(struct page *page, struct replica_path key, struct replica_path shown,
+                          bool *ret_stale)
 {
-    const struct replica_path key = {name->key, name->key_n}, shown = {name->shown, name->shown_n};
     char text[REPLICA_PATH_MAX + 1];
     struct replica_target_name target = {.target = REPLICA_TARGET_PATH};
     struct view_record record;
@@ -144,7 +144,9 @@ static int visit_name(struct page *page, const struct name *name)
     struct replica_path shown = {name->shown, name->shown_n}, path;
     struct replica_version version;
     bool stale = false;
-    int rv = is_alias(name) ? alias_is_stale(page, name, &stale) : 0;
+    int rv = is_alias(name)
+                 ? alias_is_stale(page, (struct replica_path){name->key, name->key_n}, shown, &stale)
+                 : 0;
     if (rv == 0)
         rv = replica_path_join(page->dir, shown, text, &path);
     if (rv != 0 || stale)
@@ -247,9 +249,14 @@ static int take_beneath(void *context, struct replica_path key, struct replica_p
     struct page *page = context;
     struct replica_version shown;
     struct replica_path path;
+    bool stale = false;
     int rv = replica_path_join(page->dir, name, text, &path);
     if (rv != 0)
         return 0; /* longer than a path can be */
+    if (replica_bytes_compare(key.text, key.size, name.text, name.size) != 0)
+        rv = alias_is_stale(page, key, name, &stale); /* The page may start between a record and its alias. */
+    if (rv != 0 || stale)
+        return rv;
     replica_version_init(&shown);
     if (version->entry.kind == REPLICA_KIND_LINK || !replica_id_is_zero(&version->object)) {
         rv = view_lookup_child(page->view, path, &shown); /* its object may have been written */

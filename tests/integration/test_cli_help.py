@@ -10,6 +10,7 @@ CALLS = {
     "keygen": ("{at}/key{n}",), "wait": ("",), "doctor": ("",), "bench": ("--seconds 0.1",),
     "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
+    "volume set": ("v --history 7d",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
     "put": ("v {at}/tree /put{n}",), "get": ("v tree {at}/got{n}",), "cat": ("v tree/f",), "stat": ("v tree/f",), "du": ("v",), "mkdir": ("v d{n}",),
@@ -23,6 +24,7 @@ ELSEWHERE = ("node", "cluster init", "cluster leave")  # the settings of a node;
 VALUES = {
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",
     "bench --seconds": "0.1", "keygen --expires": "1d --role cache --from {key}", "wait --volume": "v", "volume create --version": "1",
+    "volume create --history": "1d", "volume create --free-history": "off", "volume set --history": "7d", "volume set --free-history": "on",
     "volume create --voters": "1", "volume voters --set": "{name}", "dashboard --hours": "1", "top --interval": "1", "top --sort": "size",
     "ls --local": "", "cat --offset": "1", "cat --length": "1", "put --exclude": "x", "put --exclude-from": "{at}/tree/f", "get --exclude": "x",
     "get --label": "{label}",

@@ -9,7 +9,8 @@ import unittest
 import remora
 
 DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "cli.md")
-VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms"}
+VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms",
+          "features", "history_ms", "free_history"}
 COMMIT = {"token", "commit", "paths", "bytes", "lost", "unseen"}
 COUNT = {"files", "directories", "bytes"}
 
@@ -47,8 +48,8 @@ class Json(unittest.TestCase):
         os.symlink("a", os.path.join(local, "link"))
         self.expect(["version"], "version")
         self.expect(["file", "kind"], "keygen", os.path.join(self.at, "key"))
-        self.assertIsInstance(self.expect(["store", "name", "version", "cluster", "waiting", "endpoint", "data", "data_device", "data_inode", "mount_namespace", "pid", "generation"],
-                                          "wait")["pid"], int)
+        self.assertIsInstance(self.expect(["store", "name", "version", "cluster", "waiting", "endpoint", "data", "data_device", "data_inode", "mount_namespace", "pid", "generation",
+                                           "features"], "wait")["pid"], int)
         self.expect(VOLUME, "volume", "create", "v")
         self.expect(VOLUME, "volume", "create", "v", "--if-missing")
         self.expect(["volumes", "more"], "volume", "list")
@@ -101,6 +102,7 @@ class Json(unittest.TestCase):
         self.expect(["nodes", "transfers", "contents", "more", "sampled"], "cluster", "transfers")
         self.expect(["time_ms", "status", "transfers"], "top", "--once")
         self.expect(VOLUME, "volume", "voters", "w")
+        self.expect(VOLUME, "volume", "set", "w", "--history", "1d")
 
     def test_nothing_to_commit_is_no_commit(self):
         self.node.cli("volume", "create", "empty")

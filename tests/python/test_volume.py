@@ -1,4 +1,5 @@
 """Volumes from Python, as Modal's users write it."""
+import datetime
 import io
 import mmap
 import os
@@ -30,6 +31,19 @@ def test_a_volume_is_found_or_created(node):
     remora.Volume.delete("renamed", allow_missing=True)
     with pytest.raises(FileNotFoundError):
         remora.Volume.objects.delete("renamed")
+
+
+def test_settings_are_given_at_creation_and_changed_later(node):
+    day = datetime.timedelta(days=1)
+    remora.Volume.objects.create("configured", history=day)
+    volume = remora.Volume.from_name("configured")
+    assert (volume.info().history, volume.info().free_history, volume.info().features) == (day, True, ["versions"])
+    for bad in ({}, {"history": 7}, {"history": -day}, {"history": "1d"}, {"free_history": "off"}):
+        with pytest.raises(remora.Invalid):
+            volume.configure(**bad)
+    volume.configure(history="default", free_history=False)
+    assert (volume.info().history, volume.info().free_history) == (None, False)
+    remora.Volume.delete("configured")
 
 
 def test_a_draft_is_of_its_volume_object(volume):

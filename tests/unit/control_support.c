@@ -111,12 +111,20 @@ static void answered(struct control_net *net, const struct gossip_answer *answer
     struct control_call *call = &net->calls[answer->token - 1];
     struct replica_pack_reader reader;
     struct gossip_volume volume;
+    const char *reason;
+    size_t n;
     assert_true(answer->token >= 1 && answer->token <= net->calls_n);
     assert_int_equal(call->code, CONTROL_PENDING);
     call->code = answer->code;
-    if (answer->code != 0 || answer->size == 0 || call->name[0] == '\0')
+    if (answer->size == 0 || call->name[0] == '\0')
         return;
     replica_pack_reader_init(&reader, payload, answer->size);
+    if (answer->code != 0) {
+        replica_pack_read_array(&reader, 1, &n);
+        assert_int_equal(replica_pack_read_str(&reader, CONTROL_REASON_MAX - 1, &reason, &n), 0);
+        memcpy(call->reason, reason, n);
+        return;
+    }
     assert_int_equal(control_record_read_volume(&reader, &volume), 0);
     call->found = true;
     call->id = volume.id;
@@ -179,8 +187,10 @@ static void take(struct control_net *net, size_t i, struct gossip_update *update
 {
     struct control_node *node = &net->nodes[i];
     assert_false(update->failed);
-    for (size_t k = 0; k < update->notes_n; k++)
+    for (size_t k = 0; k < update->notes_n; k++) {
         node->volume_notes += update->notes[k].kind == GOSSIP_NOTE_VOLUME;
+        node->verdict_notes += update->notes[k].kind == GOSSIP_NOTE_VERDICT;
+    }
     node->batch++;
     if (update->log.count > 0) {
         assert_int_equal(replica_kv_write(node->kv, &update->log), 0);
@@ -611,13 +621,25 @@ static bool last_answered(struct control_net *net)
     return net->calls[net->calls_n - 1].code != CONTROL_PENDING;
 }
 
+struct control_call *control_net_await(struct control_net *net, size_t node,
+                                       const struct gossip_control_request *request)
+{
+    struct control_call *call = control_net_call(net, node, request);
+    assert_true(control_net_run_until(net, last_answered, 20000));
+    return call;
+}
+
+void control_net_post(struct control_net *net, size_t node, const struct gossip_control_request *request)
+{
+    struct gossip_control_event event = {.kind = GOSSIP_CONTROL_EVENT_REQUEST, .request = request};
+    assert_int_equal(step_control(net, node, &event), 0);
+}
+
 int control_net_ask(struct control_net *net, size_t node, enum gossip_control_request_kind kind,
                     const char *name, const char *new_name)
 {
     struct gossip_control_request request = {.kind = kind, .name = name, .new_name = new_name};
-    struct control_call *call = control_net_call(net, node, &request);
-    assert_true(control_net_run_until(net, last_answered, 20000));
-    return call->code;
+    return control_net_await(net, node, &request)->code;
 }
 
 int control_net_inject(struct control_net *net, size_t to, const struct gossip_principal *from, uint8_t type,

@@ -47,6 +47,7 @@ struct control_call {
     bool found;           /* a volume came with it … */
     struct replica_id id; /* … this one */
     char name[GOSSIP_VOLUME_NAME_MAX + 2];
+    char reason[CONTROL_REASON_MAX]; /* of a failure, if it has one */
 };
 
 struct control_node {
@@ -69,7 +70,7 @@ struct control_node {
     unsigned writes;         /* batches that wrote something, in this life */
     unsigned crash_at_write; /* 0: never; before anything that depends on it gets out */
     bool disk_hangs;
-    unsigned volume_notes;
+    unsigned volume_notes, verdict_notes;
     uint64_t checked_index; /* its registry was compared at this one; UINT64_MAX: at none in this life */
 };
 
@@ -123,6 +124,11 @@ void control_net_run(struct control_net *net, uint64_t ms);
 bool control_net_run_until(struct control_net *net, bool (*done)(struct control_net *net), uint64_t ms);
 struct control_call *control_net_call(struct control_net *net, size_t node,
                                       const struct gossip_control_request *request);
+/* Makes the call and runs until it is answered. */
+struct control_call *control_net_await(struct control_net *net, size_t node,
+                                       const struct gossip_control_request *request);
+/* Makes a request that has no caller. */
+void control_net_post(struct control_net *net, size_t node, const struct gossip_control_request *request);
 /* Some node creates one of so many volumes, unless it is there already. */
 void control_net_create_any(struct control_net *net, unsigned names);
 /* Makes the call and runs until it is answered; its code. */

@@ -1,5 +1,6 @@
 /* The node, its cluster, and how both are doing. */
 #include "api/api_internal.h"
+#include "api/feature.h"
 #include "api/methods.h"
 #include "files/files.h"
 #include "gossip/cache.h"
@@ -31,7 +32,7 @@ void api_cluster_node_info(struct api_call *call)
     (void)stat("/proc/self/ns/mnt", &mount_namespace);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 12);
+    replica_pack_map(&reply, 13);
     api_pack_id(&reply, "store", &self.store);
     api_pack_cstr(&reply, "name", self.name);
     api_pack_cstr(&reply, "version", REMORA_VERSION);
@@ -44,6 +45,7 @@ void api_cluster_node_info(struct api_call *call)
     api_pack_uint(&reply, "mount_namespace", mount_namespace.st_ino);
     api_pack_int(&reply, "pid", getpid());
     api_pack_uint(&reply, "generation", self.generation);
+    api_feature_pack(&reply, self.features);
     api_call_reply(call, &reply);
 }
 
@@ -91,7 +93,7 @@ const char *api_cluster_member_state_name(enum gossip_member_state state)
 
 static void pack_member(struct replica_buffer *out, const struct gossip_member_record *record, bool self)
 {
-    replica_pack_map(out, 10);
+    replica_pack_map(out, 11);
     api_pack_id(out, "store", &record->store);
     api_pack_cstr(out, "name", record->name);
     api_pack_cstr(out, "state", api_cluster_member_state_name(record->state));
@@ -105,6 +107,7 @@ static void pack_member(struct replica_buffer *out, const struct gossip_member_r
     api_pack_cstr(out, "endpoint", record->endpoint);
     api_pack_uint(out, "generation", record->generation);
     api_pack_bool(out, "self", self);
+    api_feature_pack(out, record->features);
 }
 
 /* At most GOSSIP_MEMBERS_MAX records of some 300 bytes would be more than a message: the reply is cut there,

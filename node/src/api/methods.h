@@ -41,6 +41,13 @@ void api_volume_rename(struct api_call *call);
 void api_volume_delete(struct api_call *call);
 void api_volume_undelete(struct api_call *call);
 
+/* volume_settings.c */
+#define API_VOLUME_SETTINGS_KEYS 3 /* that api_volume_settings_pack adds to a map */
+void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_volume *volume);
+/* Reads the settings of a new volume into its CREATE request. Returns 0, or answers the call. */
+int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);
+void api_volume_set(struct api_call *call);
+
 /* volume_history.c */
 void api_volume_history_log(struct api_call *call);
 void api_volume_history(struct api_call *call);

@@ -36,7 +36,7 @@ const char *api_volume_phase_name(enum gossip_phase phase)
 
 /* A volume as docs/api.md has it: a map of `fields` keys, of which the first VOLUME_FIELDS are packed here,
  * and the others by the caller. */
-#define VOLUME_FIELDS 12
+#define VOLUME_FIELDS (12 + API_VOLUME_SETTINGS_KEYS)
 
 static void pack_volume(struct replica_buffer *out, const struct gossip_member *member,
                         const struct gossip_volume *volume, size_t fields)
@@ -61,6 +61,7 @@ static void pack_volume(struct replica_buffer *out, const struct gossip_member *
         replica_pack_uint(out, volume->deleted_ms);
     else
         replica_pack_nil(out);
+    api_volume_settings_pack(out, volume);
 }
 
 void api_volume_reply(struct api_call *call, const struct gossip_volume *volume)
@@ -101,7 +102,7 @@ static void on_changed(struct api_call *call, void *context, int code, const uin
             "\"%s\" cannot be the name of a volume: 1 to %d letters, digits, \"-\", \"_\" and \".\", "
             "but not \".\" or \"..\"",
             name, GOSSIP_VOLUME_NAME_MAX);
-    else if (code == REPLICA_E_REFUSED && naming->version != 0)
+    else if (code == REPLICA_E_REFUSED && naming->version != 0 && n == 0)
         api_call_fail(call, code, "a volume \"%s\" exists already, and its version is not %u", name,
                       (unsigned)naming->version);
     else if (code == REPLICA_E_DENIED)
@@ -139,7 +140,8 @@ void api_volume_create(struct api_call *call)
     uint64_t version = 0, voters = 0;
     if (new_naming(call) == NULL || api_params_get_uint(call, "version", false, 2, &version) != 0 ||
         api_params_get_uint(call, "voters", false, GOSSIP_VOTERS_MAX, &voters) != 0 ||
-        api_params_get_bool(call, "if_missing", &request.control.if_missing) != 0)
+        api_params_get_bool(call, "if_missing", &request.control.if_missing) != 0 ||
+        api_volume_settings_read_new(call, &request.control) != 0)
         return;
     if (voters != 0 && voters % 2 == 0) {
         api_call_fail(call, REPLICA_E_INVALID,

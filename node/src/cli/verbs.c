@@ -53,11 +53,20 @@ static const struct cli_option WAIT[] = {
 static const struct cli_option BENCH[] = {
     {0, "seconds", CLI_SECONDS, "S", "duration of each of the six parts, from 0.1 to 30 (default 2)"}, END};
 
+static const struct cli_option VOLUME_SET[] = {
+    {0, "history", CLI_TEXT, "TIME",
+     "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
+    {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full"},
+    END,
+};
 static const struct cli_option VOLUME_CREATE[] = {
     {0, "version", CLI_NUMBER, "1|2",
      "2 (default): no file limit, hard links; 1: at most 500,000 inodes, no hard links"},
     {0, "if-missing", CLI_FLAG, NULL, "succeed if the volume already exists"},
     {0, "voters", CLI_NUMBER, "N", "number of replicas; must be odd (default 3)"},
+    {0, "history", CLI_TEXT, "TIME",
+     "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
+    {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full (default on)"},
     END,
 };
 static const struct cli_option VOLUME_LIST[] = {
@@ -265,6 +274,10 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
     {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
      cli_verb_volume_info},
+    {"volume set", "NAME", "change a volume's retention settings",
+     "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
+     "the volume and all members of the control log must run a version of Remora that supports them.",
+     VOLUME_SET, 1, 1, cli_verb_volume_set},
     {"volume voters", "NAME", "show or change the voters of a volume",
      "Identify nodes by name or store ID, as shown by `remora cluster members`. With --set, the command\n"
      "waits until the new voters have copied the volume and taken over. Reads and writes continue\n"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import enum
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 
@@ -67,6 +67,9 @@ class VolumeInfo:
     files: int
     voters: list[str]  # the nodes that keep it
     warnings: list[str]
+    history: timedelta | None = None  # the retention of earlier versions; None: each node's default
+    free_history: bool = False  # full voters free the oldest history before they refuse a commit
+    features: list[str] = field(default_factory=list)  # what the volume's voters must support
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -79,6 +82,9 @@ class VolumeInfo:
             files=volume.get("files", 0),
             voters=list(volume["voters"]),
             warnings=list(volume.get("warnings", ())),
+            history=None if volume.get("history_ms") is None else timedelta(milliseconds=volume["history_ms"]),
+            free_history=volume.get("free_history", False),
+            features=list(volume.get("features", ())),
         )
 
 

@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import commits, entries, groups, mounts, streams, writers
+from . import commits, entries, groups, mounts, settings, streams, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .twin import Call, iterator_method, method
@@ -429,11 +429,21 @@ class Volume:
 
     @method
     def info(self) -> entries.VolumeInfo:
-        """Returns the volume's name, version, size, number of files and voters.
+        """Returns the volume's name, version, size, number of files, voters and settings.
 
             print(volume.info().size)
         """
         return entries.VolumeInfo.of(call(self._socket, "volume.info", name=self.name))
+
+    @method
+    def configure(self, *, history: settings.History = None, free_history: bool | None = None) -> None:
+        """Changes the volume's settings on all nodes, like `remora volume set`. `history` is the retention of earlier
+        versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
+        history before they refuse a commit. Raises Conflict if a node must be upgraded first.
+
+            volume.configure(history=datetime.timedelta(days=1))
+        """
+        call(self._socket, "volume.set", name=self.name, **settings.parameters(self._socket, history, free_history))
 
     @method
     def log(self, limit: int = 100) -> list[entries.LogEntry]:
@@ -486,14 +496,16 @@ class VolumeObjects:
 
     @method
     def create(
-        self, name: str, *, version: int | None = None, allow_existing: bool = False, socket: str | None = None
+        self, name: str, *, version: int | None = None, allow_existing: bool = False,
+        history: settings.History = None, free_history: bool | None = None, socket: str | None = None,
     ) -> None:
-        """Creates a volume.
+        """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
 
         remora.Volume.objects.create("weights")
         """
-        wanted = {} if version is None else {"version": version}
-        call(socket or default_socket(), "volume.create", name=name, if_missing=allow_existing, **wanted)
+        path = socket or default_socket()
+        wanted = settings.parameters(path, history, free_history)
+        call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted)
 
     @method
     def list(

@@ -61,12 +61,20 @@ int cli_verb_cluster_init(struct cli *cli)
     return code;
 }
 
+/* Prints the names under key, after the prefix if there are any. Returns their number. */
+static size_t print_names(const struct replica_pack_reader *map, const char *key, const char *prefix)
+{
+    struct replica_pack_reader names;
+    const char *name;
+    size_t n = cli_result_array(map, key, &names), size;
+    for (size_t i = 0; i < n && replica_pack_read_str(&names, TEXT, &name, &size) == 0; i++)
+        printf("%s%.*s", i > 0 ? "," : prefix, (int)size, name);
+    return n;
+}
+
 static void print_member(const struct replica_pack_reader *map)
 {
     char name[TEXT], state[TEXT], zone[TEXT], group[TEXT], version[TEXT], endpoint[TEXT];
-    struct replica_pack_reader roles;
-    const char *role;
-    size_t n, size;
     cli_result_label(map, "name", name, sizeof name);
     cli_result_label(map, "state", state, sizeof state);
     cli_result_label(map, "zone", zone, sizeof zone);
@@ -74,11 +82,12 @@ static void print_member(const struct replica_pack_reader *map)
     cli_result_label(map, "version", version, sizeof version);
     cli_result_label(map, "endpoint", endpoint, sizeof endpoint);
     printf("%-20s  %-7s  %-10s  %-8s  %-28s  ", name, state, zone[0] != '\0' ? zone : "-", version, endpoint);
-    n = cli_result_array(map, "roles", &roles);
-    for (size_t i = 0; i < n && replica_pack_read_str(&roles, TEXT, &role, &size) == 0; i++)
-        printf("%s%.*s", i > 0 ? "," : "", (int)size, role);
-    printf("%s%s%s%s\n", n == 0 ? "-" : "", group[0] != '\0' ? "  cache-group=" : "", group,
-           cli_result_bool(map, "self") ? "  (this node)" : "");
+    if (print_names(map, "roles", "") == 0)
+        putchar('-');
+    if (group[0] != '\0')
+        printf("  cache-group=%s", group);
+    print_names(map, "features", "  features=");
+    puts(cli_result_bool(map, "self") ? "  (this node)" : "");
 }
 
 int cli_verb_cluster_members(struct cli *cli)

@@ -3,6 +3,7 @@
 #include "cli/output/format.h"
 #include "cli/output/json.h"
 #include "cli/patience.h"
+#include "cli/volume/settings.h"
 #include "replica/plural.h"
 
 #include <stdlib.h>
@@ -47,6 +48,7 @@ int cli_verb_volume_create(struct cli *cli)
 {
     const char *name = cli->args.words[0];
     uint64_t version = cli_number(cli, "version", 0), voters = cli_number(cli, "voters", 0);
+    struct cli_settings settings;
     struct replica_buffer params;
     struct cli_result result;
     int code;
@@ -54,10 +56,15 @@ int cli_verb_volume_create(struct cli *cli)
         return cli_fail(CLI_REFUSED, "--version is 1 or 2");
     if (cli_flag(cli, "voters") && cli_voters_check("--voters", voters) != 0)
         return CLI_REFUSED;
-    code = cli_connect(cli);
+    code = cli_settings_parse(cli, &settings);
+    if (code == 0)
+        code = cli_connect(cli);
+    if (code == 0)
+        code = cli_settings_check_node(cli, &settings);
     if (code != 0)
         return code;
-    begin_params(&params, 5);
+    begin_params(&params, 5 + CLI_SETTINGS_KEYS);
+    cli_settings_pack(&settings, &params);
     pack_text(&params, "name", name);
     pack_timeout(cli, &params);
     replica_pack_cstr(&params, "if_missing");
@@ -76,6 +83,32 @@ int cli_verb_volume_create(struct cli *cli)
     if (code == 0) {
         print_json(cli, &result);
         cli_say(cli, cli_flag(cli, "if-missing") ? "volume %s is there" : "volume %s is created", name);
+    }
+    cli_result_close(&result);
+    return code;
+}
+
+int cli_verb_volume_set(struct cli *cli)
+{
+    const char *name = cli->args.words[0];
+    struct cli_settings settings;
+    struct replica_buffer params;
+    struct cli_result result;
+    int code = cli_settings_parse(cli, &settings);
+    if (code == 0 && !settings.has_history && !settings.has_free_history)
+        code = cli_fail(CLI_REFUSED, "no setting was given; use --history or --free-history");
+    if (code == 0)
+        code = cli_connect(cli);
+    if (code != 0)
+        return code;
+    begin_params(&params, 2 + CLI_SETTINGS_KEYS);
+    pack_text(&params, "name", name);
+    pack_timeout(cli, &params);
+    cli_settings_pack(&settings, &params);
+    code = cli_call(cli, "volume.set", &params, NULL, &result);
+    if (code == 0) {
+        print_json(cli, &result);
+        cli_say(cli, "changed the settings of volume %s", name);
     }
     cli_result_close(&result);
     return code;
@@ -258,6 +291,10 @@ static void print_info(const struct cli_result *result)
     print_bytes("history", cli_result_number(&map, "history_size"));
     print_log(&map);
     print_time("last commit", cli_result_number(&map, "last_commit_ms"));
+    cli_settings_print(&map);
+    printf("features      %s", cli_result_array(&map, "features", &reader) == 0 ? "none" : "");
+    print_names(&map, "features");
+    putchar('\n');
     n = cli_result_array(&map, "warnings", &reader);
     for (size_t i = 0; i < n && replica_pack_read_str(&reader, CLI_MESSAGE_MAX, &warning, &size) == 0; i++)
         printf("warning       %.*s\n", (int)size, warning);

@@ -1,0 +1,29 @@
+"""The settings of a volume, as parameters of volume.create and volume.set."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any, Literal, Union
+
+from .errors import Conflict, Invalid
+from .view import call
+
+History = Union[timedelta, Literal["default"], None]
+
+HISTORY_MAX = timedelta(days=36500)
+
+
+def parameters(socket: str, history: History, free_history: bool | None) -> dict[str, Any]:
+    """Returns the parameters for the settings that are not None. Fails if the node would ignore them."""
+    found: dict[str, Any] = {}
+    if isinstance(history, timedelta) and timedelta(0) <= history <= HISTORY_MAX:
+        found["history_ms"] = history // timedelta(milliseconds=1)
+    elif history == "default":
+        found["history_ms"] = history
+    elif history is not None:
+        raise Invalid(f'history must be a timedelta of 0 to {HISTORY_MAX.days} days, or "default", not {history!r}')
+    if free_history is not None:
+        found["free_history"] = free_history
+    if found and "features" not in call(socket, "node.info"):
+        raise Conflict("the node runs a version of Remora that has no volume settings; upgrade it first")
+    return found

@@ -1,0 +1,23 @@
+/* The settings of a volume on the command line: --history and --free-history, and how they are shown. */
+#ifndef CLI_VOLUME_SETTINGS_H
+#define CLI_VOLUME_SETTINGS_H
+
+#include "cli/cli.h"
+
+#define CLI_SETTINGS_KEYS 2 /* that cli_settings_pack adds to a map */
+
+struct cli_settings {
+    bool has_history, is_history_default, has_free_history;
+    uint64_t history_ms;
+    bool free_history;
+};
+
+/* Parses the options. Returns 0, or CLI_REFUSED after printing the reason. */
+int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings);
+/* Fails if settings were given and the connected node would ignore them. Returns 0 or an exit code. */
+int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings);
+void cli_settings_pack(const struct cli_settings *settings, struct replica_buffer *params);
+/* Prints the lines of `volume info` for the settings of a volume. An older node reports none. */
+void cli_settings_print(const struct replica_pack_reader *volume);
+
+#endif

@@ -32,13 +32,12 @@ class Checkpoints:
     def path(self, step: int) -> Path:
         return self.directory / f"step-{step:08}"
 
-    def steps(self) -> list[int]:
-        return sorted(int(path.name.removeprefix("step-")) for path in self.directory.glob("step-*"))
-
     def load(self, state: dict[str, Any]) -> int:
         """Loads the latest checkpoint into `state`, and returns its step, or 0 if there is none."""
-        latest = [max(self.steps(), default=0)]
-        dist.broadcast_object_list(latest, src=0)  # The ranks may have mounted different commits.
+        # The handle lists what is committed, whereas the mount may also show leftovers of an interrupted checkpoint.
+        published = [entry.path for entry in self.volume.listdir("/") if entry.path.startswith("step-")]
+        latest = [max((int(name.removeprefix("step-")) for name in published), default=0)]
+        dist.broadcast_object_list(latest, src=0)  # The ranks may see different commits.
         if latest[0] > 0:
             self.volume.reload()
             dcp.load(state, checkpoint_id=self.path(latest[0]), process_group=self.ranks)
@@ -46,8 +45,8 @@ class Checkpoints:
 
     def publish(self, step: int) -> None:
         if dist.get_rank() == 0:  # The old checkpoints disappear in the commit in which the new one appears.
-            for old in self.steps()[: -self.keep]:
-                shutil.rmtree(self.path(old))
+            for old in sorted(self.directory.glob("step-*"))[: -self.keep]:
+                shutil.rmtree(old)
         self.volume.commit(group=f"step-{step}")  # WORLD_SIZE and RANK give the size and the rank.
         print(f"published step {step}", flush=True)
 

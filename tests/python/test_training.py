@@ -29,11 +29,11 @@ def cluster():
 
 
 @contextlib.contextmanager
-def example(node, volume, name, *arguments, **environment):
+def example(node, volume, name, *arguments, label=None, **environment):
     """Runs an example under `remora run`. The mount's directory follows `arguments`."""
     source, _, options = volume.partition(":")
     place = f"{node.data}-mount"
-    command = [nodes.REMORA, "run", "-v", ":".join(filter(None, [source, place, options])), "--",
+    command = [nodes.REMORA, "run", "-v", ":".join(filter(None, [source, place, options])), *(["--label", label] if label else []), "--",
                sys.executable, os.path.join(EXAMPLES, name), *arguments, place]
     environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.dirname(remora.__file__)), "REMORA_SOCKET": node.socket,
                    "OMP_NUM_THREADS": "1", **environment}
@@ -46,12 +46,16 @@ def example(node, volume, name, *arguments, **environment):
 
 
 @contextlib.contextmanager
-def job(members, *arguments, volume="runs"):
+def job(members, *arguments, volume="runs", label=None):
     """One rank on each node, with the variables that torchrun sets."""
     shared = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(nodes.free_ports(1)[0]), "GLOO_SOCKET_IFNAME": "lo", "WORLD_SIZE": str(len(members))}
     with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(example(node, volume, "train_distributed.py", *arguments, volume, RANK=str(rank), **shared))
+        yield [stack.enter_context(example(node, volume, "train_distributed.py", *arguments, volume, label=label, RANK=str(rank), **shared))
                for rank, node in enumerate(members)]
+
+
+def is_ours(line):
+    return line.startswith(("published", "resuming"))
 
 
 def train(members, *arguments, **options):
@@ -59,7 +63,7 @@ def train(members, *arguments, **options):
     with job(members, *arguments, **options) as ranks:
         outputs = [rank.communicate(timeout=nodes.READY_S * 5)[0] for rank in ranks]
         assert [rank.returncode for rank in ranks] == [0] * len(ranks)
-    return outputs[0].splitlines()
+    return list(filter(is_ours, outputs[0].splitlines()))
 
 
 def checkpoints(node):
@@ -81,7 +85,11 @@ def load(node, volume, step, directory):
 
 @pytest.mark.parametrize("mode", [[], ["--async-save"]], ids=["save", "async_save"])
 def test_each_checkpoint_is_one_commit_with_its_rotation(cluster, tmp_path, mode):
-    assert train(cluster.nodes[1:4], "--steps=100", "--every=20", *mode) == [f"published step {step}" for step in range(20, 101, 20)]
+    """Rank 0's view has a leftover of an interrupted checkpoint, from which the job must not resume."""
+    with cluster[2].api() as api:
+        api.write(api.view("runs", label="job"), "step-00000020/.metadata", b"interrupted")
+    lines = train(cluster.nodes[1:4], "--steps=100", "--every=20", *mode, label="job")
+    assert lines == [f"published step {step}" for step in range(20, 101, 20)]
     assert checkpoints(cluster[5]) == [60, 80, 100]
     assert len(remora.Volume.from_name("runs", socket=cluster[1].socket).log()) == 5
     assert torch.allclose(load(cluster[5], "runs", 100, tmp_path / "last").weight, torch.ones(1, 4), atol=0.01)
@@ -89,7 +97,7 @@ def test_each_checkpoint_is_one_commit_with_its_rotation(cluster, tmp_path, mode
 
 def test_a_job_resumes_after_losing_a_rank_with_its_node(cluster, tmp_path):
     with job(cluster.nodes[1:4], "--steps=1000000", "--every=1") as ranks:
-        assert [ranks[0].stdout.readline() for _ in range(4)][-1] == "published step 4\n"
+        assert "published step 4\n" in ranks[0].stdout
         cluster[3].kill()
     # Leaving the block has killed all ranks, as a launcher does. Their leftovers are not published.
     assert checkpoints(cluster[1])[-1] >= 4

@@ -10,14 +10,15 @@
 #define SAY_HEARTBEATS 3     /* between words of leaving */
 #define ASKED_MS       10000 /* without another question its caller has thought better of it */
 
-/* Whether another node could vote that has no seat there. */
-static bool has_successor(const struct gossip_control *control, const struct gossip_seats *seats)
+/* Whether another node could vote that has no seat there and supports the features. */
+static bool has_successor(const struct gossip_control *control, const struct gossip_seats *seats,
+                          uint32_t features)
 {
     struct gossip_member_record record;
     size_t cursor = 0;
     while (gossip_member_next(control->member, &cursor, &record))
         if ((record.roles & GOSSIP_MEMBER_VOTE) != 0 && gossip_seats_index(seats, &record.store) < 0 &&
-            gossip_member_is_alive(control->member, &record.store))
+            (features & ~record.features) == 0 && gossip_member_is_alive(control->member, &record.store))
             return true;
     return false;
 }
@@ -46,7 +47,8 @@ static size_t count_volumes(const struct gossip_control *control, const struct g
         gossip_configuration_seats(&volume->configuration, &seats);
         if (gossip_seats_index(&seats, &control->self) < 0)
             continue;
-        stuck = volume->configuration.phase == GOSSIP_PHASE_FINAL && !has_successor(control, &seats);
+        stuck = volume->configuration.phase == GOSSIP_PHASE_FINAL &&
+                !has_successor(control, &seats, volume->features);
         if (n++ == 0 || (stuck && !*ret_stuck)) {
             *ret_first = volume;
             *ret_stuck = stuck;
@@ -66,12 +68,13 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
     if (*ret_stuck)
         snprintf(ret_text, CONTROL_WAITING_MAX,
                  "no other node can take this one's seat in volume %s: start one with --vote, or say who "
-                 "votes by `remora volume voters`",
-                 first->name);
+                 "votes by `remora volume voters`%s",
+                 first->name, first->features != 0 ? "; older versions of Remora cannot vote for it" : "");
     else if (volumes > 0)
         snprintf(ret_text, CONTROL_WAITING_MAX, "%zu %s to hand over, now %s", volumes,
                  replica_plural(volumes, "volume", "volumes"), first->name);
-    else if (control->seats.n == 1 && control->self_index >= 0 && !has_successor(control, &control->seats)) {
+    else if (control->seats.n == 1 && control->self_index >= 0 &&
+             !has_successor(control, &control->seats, control_feature_of_log(control))) {
         snprintf(ret_text, CONTROL_WAITING_MAX,
                  "no other node can keep the cluster's log: start one with --vote");
         *ret_stuck = true;

@@ -30,6 +30,7 @@ VALUES = {
     "get --label": "{label}",
     "get --exclude-from": "{at}/tree/f", "mount --uid": "1", "mount --gid": "1", "mount --commit": "manual", "run --volume": "v:{at}/other", "run --label": "l{n}",
     "log --limit": "1", "commit --label": "{label}", "reload --label": "{label}", "hold --label": "{label}", "discard --label": "{label} v -y",
+    "commit --group": "g --size 1 --rank 0", "commit --size": "1 --group g --rank 0", "commit --rank": "0 --group g --size 1",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.

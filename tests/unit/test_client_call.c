@@ -360,6 +360,30 @@ static void test_given_up_commits(void **state)
     finish(&script, remora);
 }
 
+static void play_rank(struct script *script)
+{
+    (void)play_given_up(script);
+    answer_nil(script);
+}
+
+/* The connection stays open, so a rank that gives up tells the node that it leaves. */
+static void test_a_rank_that_gives_up_leaves_its_group(void **state)
+{
+    struct script script;
+    struct remora *remora = start(&script, play_rank);
+    const uint32_t timeout_ms = remora->timeout_ms;
+    const struct remora_group group = {.name = "g", .size = 2, .rank = 1};
+    struct remora_view view = {.id = {1}};
+    struct remora_commit commit;
+    (void)state;
+    remora_on_progress(remora, give_up, NULL);
+    assert_int_equal(remora_group_commit(remora, &view, &group, &commit), REMORA_E_INDETERMINATE);
+    assert_int_equal(remora->timeout_ms, timeout_ms);
+    join(&script);
+    assert_string_equal(script.method, "view.group_leave");
+    finish(&script, remora);
+}
+
 enum { STEPS = 30, STEP_MS = 200, STEPS_TIMEOUT_MS = 5000 }; /* together they take longer than one may */
 
 static void play_steps(struct script *script)
@@ -730,6 +754,7 @@ int main(void)
         cmocka_unit_test(test_call_error),
         cmocka_unit_test(test_progress),
         cmocka_unit_test(test_given_up_commits),
+        cmocka_unit_test(test_a_rank_that_gives_up_leaves_its_group),
         cmocka_unit_test(test_steps_are_progress),
         cmocka_unit_test(test_cancelled_answer_is_dropped),
         cmocka_unit_test(test_silence_times_out),

@@ -85,6 +85,7 @@ struct node_open_request {
     node_answer_fn answer;
     void *context;
     bool is_part; /* of a mount's reload, which is counted as a whole */
+    bool is_rank; /* of a group commit */
 };
 struct node_queued_request {
     struct node_queued_request *next;

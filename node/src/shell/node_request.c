@@ -191,6 +191,7 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
                                        .token = token,
                                        .kind = request->kind,
                                        .is_part = request->stays || request->up_to != NULL,
+                                       .is_rank = request->group.name != NULL,
                                        .view = request->view,
                                        .began_us = node_now_us(),
                                        .answer = answer,
@@ -252,6 +253,8 @@ void node_request_cancel(struct node *node, uint64_t token)
 
 static void count(struct node *node, const struct node_open_request *open, int code)
 {
+    if (open->is_rank && code == 0) /* Its duration is mostly the wait for other ranks. */
+        return;
     if (open->kind == GOSSIP_PEER_COMMIT)
         node_metrics_add_outcome(&node->commits, code, node_now_us() - open->began_us);
     else if (open->kind == GOSSIP_PEER_RELOAD && !open->is_part)
@@ -325,14 +328,15 @@ void node_request_lost(struct node *node, uint64_t token, int code, bool final)
 
 /* After the store has failed: how a commit ended whose answer was lost. Its view is frozen and has no stamp:
  * it was certainly not minted. Its view is not frozen: it was minted, and only has to appear in the view; or
- * the caller had joined the commit of another one. */
+ * the caller had joined the commit of another one. The frozen view of a rank may have been published by its
+ * group without a stamp of its own. */
 static int outcome_of(struct node *node, const struct node_open_request *open)
 {
     struct replica_views *views = gossip_peer_views(node->peer);
     const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &open->view);
     switch (open->kind) {
     case GOSSIP_PEER_COMMIT:
-        return view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_FROZEN
+        return !open->is_rank && view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_FROZEN
                    ? node->failed
                    : REPLICA_E_INDETERMINATE;
     case GOSSIP_PEER_CONTROL:

@@ -5,9 +5,9 @@ import unittest
 import remora
 
 
-class UnseenFiles(remora.AloneTest):
+class UnseenFiles(unittest.TestCase):
     def setUp(self):
-        super().setUp()
+        self.node = self.enterContext(remora.Cluster(1, arguments=["--background-commit", "1"]))[1]
         self.node.cli("volume", "create", "v")
         self.api = self.node.api()
         self.addCleanup(self.api.close)

@@ -68,6 +68,13 @@ enum quorum_verdict {
     QUORUM_VERDICT_REFUSED = 4, /* with a code */
 };
 
+/* The last two belong to group commits (quorum_group.h). */
+enum commit_role {
+    COMMIT_PLAIN,
+    COMMIT_PART,   /* One member's changes. It is prepared, but never minted. */
+    COMMIT_MERGED, /* The changes of all members, at a voter. It has no view. */
+};
+
 struct commit;       /* quorum_writer.h */
 struct group;        /* quorum_group.h */
 struct group_member; /* quorum_group.h */

@@ -97,13 +97,15 @@ static int check_groups(struct gossip_quorum *quorum, const struct gossip_quorum
     int rv = 0;
     for (size_t i = quorum->groups_n; i > 0 && rv == 0; i--) {
         struct group *group = quorum->groups[i - 1];
-        const bool is_decided =
-            event->kind == GOSSIP_QUORUM_EVENT_VERDICT && group->phase == GROUP_PHASE_DECIDING;
         if (is_forgotten(quorum, group)) {
             remove_group(quorum, i - 1);
             continue;
         }
-        if (event->time.now_ms >= group->check_at_ms || is_decided) {
+        if (event->kind == GOSSIP_QUORUM_EVENT_VERDICT) {
+            /* The periodic check proposes this group's verdict, so other groups' verdicts must not postpone it. */
+            if (group->phase == GROUP_PHASE_DECIDING)
+                rv = quorum_group_attempt_check(quorum, group, event, update);
+        } else if (event->time.now_ms >= group->check_at_ms) {
             group->check_at_ms = event->time.now_ms + quorum->options.retry_ms;
             if (group->phase == GROUP_PHASE_GATHERING)
                 quorum_group_gather_check(quorum, group, update);

@@ -16,6 +16,7 @@
  * Invariants:
  * - Only the gatherer of an attempt proposes to commit it, and only once every member has durably said READY.
  * - An attempt is minted only after the control log has recorded that verdict, and with the verdict's stamp.
+ * - An attempt is minted only by the voters that it began with, a majority of which has synced its proposal.
  * - A member that has said READY neither thaws nor joins another attempt until a voter tells it the outcome. */
 #ifndef GOSSIP_SRC_QUORUM_GROUP_H
 #define GOSSIP_SRC_QUORUM_GROUP_H
@@ -27,7 +28,8 @@
     4000 /* Members of one group: a voter keeps 4,096 proposals, and each member has one. */
 #define GROUP_TRACKED_MAX 1024 /* Groups that one voter tracks; further members are told BUSY. */
 /* Heartbeats, of retry_ms each, after which a silent node that is not known to be alive is given up. */
-#define GROUP_SILENT_BEATS 6
+#define GROUP_SILENT_BEATS   6
+#define GROUP_VOTERS_CHANGED "the voters of the volume changed"
 
 /* What a member says of itself. Within a round it only moves forward. */
 enum group_standing {
@@ -50,7 +52,8 @@ enum group_status {
 struct group_attempt {
     struct replica_id id; /* It is also the id of the merged commit. Zero: there is no attempt. */
     struct replica_id gatherer;
-    uint64_t base; /* An index of the control log at which the attempt had no verdict. */
+    uint64_t base;    /* An index of the control log at which the attempt had no verdict. */
+    uint64_t minting; /* That of the configuration in which it began. 0: this voter does not know it yet. */
 };
 
 struct group_outcome {
@@ -82,7 +85,7 @@ struct group_news {
     uint64_t round;
     enum group_status status;
     struct replica_id attempt;
-    uint64_t base;
+    uint64_t base, minting;
     uint32_t arrived;
     struct group_outcome outcome; /* ENDED */
 };
@@ -137,9 +140,11 @@ struct group_entry {
 };
 
 struct group_roster {
-    struct group_entry *entries;
+    struct group_entry *entries; /* Sorted by view and store. */
     size_t n, capacity;
-    uint32_t size, arrived; /* Of the admitted entries. */
+    uint32_t size, arrived; /* Ranks of the admitted entries. */
+    uint32_t admitted, rivals;
+    uint32_t overdue, ready; /* Admitted entries with that standing. */
     uint8_t taken[GOSSIP_GROUP_COMMIT_SIZE_MAX / 8];
 };
 
@@ -246,6 +251,9 @@ int quorum_group_roster_enter(struct group_roster *roster, const struct replica_
                               const struct group_join *join, struct gossip_time time,
                               struct group_entry **ret_entry);
 void quorum_group_roster_leave(struct group_roster *roster, struct group_entry *entry);
+/* Records a standing, unless the entry has a later one. */
+void quorum_group_roster_raise(struct group_roster *roster, struct group_entry *entry,
+                               enum group_standing standing);
 /* Removes the entries that were last heard before that time. */
 void quorum_group_roster_expire(struct group_roster *roster, uint64_t before_ms);
 /* An admitted entry that conflicts with the rival and was heard after that time, or NULL. *ret_rank is the rank that
@@ -283,7 +291,8 @@ int quorum_group_attempt_hear(struct gossip_quorum *quorum, struct group *group,
 /* Takes over an attempt that this voter does not track; NULL: the table is full. */
 struct group *quorum_group_attempt_recover(struct gossip_quorum *quorum, const struct replica_id *volume,
                                            const struct group_attempt *attempt, struct gossip_update *update);
-/* Whether the control log has decided to commit this proposal, so that it must be kept; it is then driven. */
+/* Whether the proposal is a merged commit whose fate depends on the control log. This voter then drives or releases it
+ * as the verdict says, whatever its writer does. */
 bool quorum_group_attempt_adopt(struct gossip_quorum *quorum, const struct attached_volume *attached,
                                 const struct replica_id *commit, struct gossip_update *update);
 int quorum_group_attempt_check(struct gossip_quorum *quorum, struct group *group,
@@ -299,7 +308,7 @@ void quorum_group_attempt_failed(struct gossip_quorum *quorum, const struct comm
 /* quorum_group_merge.c */
 struct group_merge *quorum_group_merge_new(const struct group_roster *roster);
 void quorum_group_merge_destroy(struct group_merge **merge);
-/* Does a bounded piece of the merge. AGAIN: more is left. ABSENT: a part has not arrived here yet. EXISTS, TOOBIG,
+/* Does a bounded piece of the merge. AGAIN: more is left. ABSENT: a part or a dependency has not arrived here yet. EXISTS, TOOBIG,
  * MALFORMED: the parts cannot be merged, and ret_reason says why. Errors: IO, CORRUPT, NOMEM. */
 int quorum_group_merge_continue(struct gossip_quorum *quorum, const struct group *group,
                                 struct gossip_update *update, char ret_reason[GROUP_REASON_MAX]);

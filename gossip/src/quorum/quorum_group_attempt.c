@@ -6,11 +6,16 @@
  * Before DECIDING nobody has proposed to commit the attempt, so its gatherer may abort it by its own word. From then on
  * only the control log decides, where the first verdict wins. Any other voter, or the gatherer after a restart, enters
  * at DECIDING and proposes to abort. If it finds that the verdict is to commit, it drives the proposal that a majority
- * of the voters keeps. */
+ * of the voters keeps.
+ *
+ * Proposals do not move to new voters. So an attempt is minted only by the voters that it began with, and their
+ * successors can tell from the cut whether it happened. */
 #include "quorum/quorum_group.h"
 
+#include "quorum/quorum_voter.h"
 #include "replica/error.h"
 #include "replica/history.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -47,6 +52,7 @@ void quorum_group_attempt_tell(const struct group *group, const struct replica_i
                                                                               : GROUP_ENDED,
                               .attempt = group->attempt.id,
                               .base = group->attempt.base,
+                              .minting = group->attempt.minting,
                               .arrived = group->roster.arrived};
     if (news.status == GROUP_ENDED)
         news.outcome = group->outcome;
@@ -96,7 +102,6 @@ static int abort_attempt(struct gossip_quorum *quorum, struct group *group, int 
                          struct gossip_update *update)
 {
     const int rv = drop_commit(quorum, group, update);
-    assert(group->phase < GROUP_PHASE_DRIVING);
     fail(quorum, group, code, reason, update);
     return rv;
 }
@@ -117,6 +122,8 @@ void quorum_group_attempt_failed(struct gossip_quorum *quorum, const struct comm
     if (group == NULL)
         return;
     group->commit = NULL;
+    if (group->phase == GROUP_PHASE_DRIVING) /* Another voter may have minted it: the next check finds out. */
+        return;
     fail(quorum, group, code, reason, update);
 }
 
@@ -141,23 +148,19 @@ void quorum_group_attempt_start(struct gossip_quorum *quorum, struct group *grou
     enter(quorum, group, GROUP_PHASE_COLLECTING);
     gossip_random_id(&quorum->random, &group->attempt.id);
     group->attempt.gatherer = quorum->table->self;
+    group->attempt.minting = gossip_control_volume(quorum->control, &group->volume)->configuration.minting;
     group->attempt.base = gossip_control_index(quorum->control);
     tell_all(group, update);
-}
-
-static bool are_all_ready(const struct group_roster *roster)
-{
-    for (size_t i = 0; i < roster->n; i++)
-        if (roster->entries[i].place == GROUP_ADMITTED && roster->entries[i].standing != GROUP_READY)
-            return false;
-    return true;
 }
 
 int quorum_group_attempt_hear(struct gossip_quorum *quorum, struct group *group, struct group_entry *entry,
                               const struct group_join *join, struct gossip_update *update)
 {
     const bool is_own = replica_id_equal(&join->attempt.id, &group->attempt.id);
-    if (entry == NULL || group->phase >= GROUP_PHASE_DECIDING || join->round < entry->round)
+    if (is_own && group->attempt.minting == 0)
+        group->attempt.minting = join->attempt.minting;
+    if (entry == NULL || join->round < entry->round || group->phase > GROUP_PHASE_DECIDING ||
+        (group->phase == GROUP_PHASE_DECIDING && !REPLICA_MUTANT(GROUP_ABORT_AFTER_PROPOSING)))
         return 0;
     if (join->standing == GROUP_LEFT && join->code != 0 && is_own)
         return abort_for(quorum, group, entry, join->code, join->reason, update);
@@ -167,9 +170,10 @@ int quorum_group_attempt_hear(struct gossip_quorum *quorum, struct group *group,
     entry->heard_ms = quorum->time.now_ms;
     if (join->standing <= entry->standing)
         return 0;
-    entry->standing = join->standing;
+    quorum_group_roster_raise(&group->roster, entry, join->standing);
     entry->part = join->part;
-    if (entry->standing != GROUP_READY || !are_all_ready(&group->roster))
+    if (group->phase != GROUP_PHASE_COLLECTING ||
+        group->roster.ready < (REPLICA_MUTANT(GROUP_MERGE_BEFORE_READY) ? 1 : group->roster.admitted))
         return 0;
     enter(quorum, group, GROUP_PHASE_MERGING);
     check_soon(group, update);
@@ -199,8 +203,10 @@ static struct commit *add_commit(struct gossip_quorum *quorum, struct group *gro
 {
     static const struct replica_id no_view;
     group->commit = quorum_writer_add(quorum, &no_view, &group->volume, COMMIT_MERGED);
-    if (group->commit != NULL)
-        group->commit->id = group->attempt.id;
+    if (group->commit == NULL)
+        return NULL;
+    group->commit->id = group->attempt.id;
+    group->commit->minting = group->attempt.minting;
     return group->commit;
 }
 
@@ -216,7 +222,7 @@ static int merge(struct gossip_quorum *quorum, struct group *group, struct gossi
         const uint64_t waited_ms = quorum->time.now_ms - group->since_ms;
         if (waited_ms >= quorum->options.deadline_ms / 2)
             return abort_attempt(quorum, group, REPLICA_E_AGAIN,
-                                 "the coordinating voter did not receive all change lists", update);
+                                 "the coordinating voter did not receive all changes", update);
         group->check_at_ms = quorum->time.now_ms + 1 + waited_ms / 8;
         return 0;
     }
@@ -270,12 +276,29 @@ bool quorum_group_attempt_adopt(struct gossip_quorum *quorum, const struct attac
                                 const struct replica_id *commit, struct gossip_update *update)
 {
     const struct group_attempt attempt = {.id = *commit};
-    uint64_t hlc = 0;
-    if (gossip_control_verdict(quorum->control, commit, 0, &hlc) != 0 || hlc == 0 ||
-        replica_volume_history_is_expired(attached->volume, hlc))
+    const struct group *group;
+    uint64_t verdict;
+    if (replica_id_is_zero(commit) || REPLICA_MUTANT(GROUP_ABANDON_DECIDED))
+        return false;
+    group = quorum_group_find(quorum, commit);
+    if (group != NULL)
+        return group->phase == GROUP_PHASE_DECIDING || group->phase == GROUP_PHASE_DRIVING;
+    if (gossip_control_verdict(quorum->control, commit, 0, &verdict) != 0)
         return false;
     (void)quorum_group_attempt_recover(quorum, &attached->id, &attempt, update);
     return true;
+}
+
+/* Ends an attempt that depended on the control log. Its gatherer may be gone for good, so nobody else would release the
+ * proposal that this voter keeps. */
+static int discard(struct gossip_quorum *quorum, struct group *group, int code, const char *reason,
+                   struct gossip_update *update)
+{
+    struct attached_volume *attached = attached_volume_find(quorum->table, &group->volume);
+    const int rv = abort_attempt(quorum, group, code, reason, update);
+    if (rv != 0 || attached == NULL || attached->voting == NULL || REPLICA_MUTANT(GROUP_KEEP_ABORTED))
+        return rv;
+    return quorum_proposals_release(attached, &group->attempt.id, update);
 }
 
 /* Ends the group if this replica knows that the attempt was committed. NOTFOUND: it does not. */
@@ -302,39 +325,76 @@ static int end_if_committed(struct gossip_quorum *quorum, struct group *group,
     return 0;
 }
 
-/* Drives a decided attempt whose commit this voter does not have in flight. Without the proposal it waits: another
- * voter drives it, or the floor passes its stamp. */
-static int take_over(struct gossip_quorum *quorum, struct group *group, const struct replica_volume *volume,
-                     struct gossip_update *update)
+/* Drives the proposal that this voter keeps. NOTFOUND: it has none that the present voters may mint. */
+static int drive(struct gossip_quorum *quorum, struct group *group, const struct replica_volume *volume,
+                 uint64_t minting, struct gossip_update *update)
 {
     const struct replica_stamp stamp = {.hlc = group->hlc, .commit = group->attempt.id};
     struct replica_buffer proposal;
-    struct replica_dot dot;
-    int rv =
-        replica_volume_find(volume, &update->log, &stamp.commit, &replica_volume_state(volume)->held, &dot);
-    if (rv == REPLICA_E_NOTFOUND && replica_volume_history_is_expired(volume, stamp.hlc)) {
-        fail(quorum, group, REPLICA_E_EXPIRED,
-             "the group commit was interrupted for too long; nothing was committed, and the changes are kept",
-             update);
-        return 0;
-    }
-    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
-        return rv;
+    struct replica_delta delta;
+    int rv;
     replica_buffer_init(&proposal);
     rv = replica_volume_proposal_read(volume, &update->log, &stamp.commit, &proposal);
+    if (rv == 0 && replica_delta_decode(proposal.data, proposal.size, &delta) != 0)
+        rv = REPLICA_E_CORRUPT;
+    if (rv == 0) { /* The proposal is a better witness than a member. */
+        group->attempt.minting = delta.deps.since > 1 ? delta.deps.since : 1;
+        rv = group->attempt.minting == minting ? 0 : REPLICA_E_NOTFOUND;
+    }
     if (rv != 0 || add_commit(quorum, group) == NULL) {
         replica_buffer_close(&proposal);
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        return rv;
     }
     group->commit->proposal = proposal;
     return quorum_writer_resume(quorum, group->commit, &stamp, update);
+}
+
+/* Whether the attempt's voters have been replaced, and this voter holds everything that they committed. */
+static bool is_outlived(const struct group *group, const struct gossip_configuration *configuration,
+                        const struct replica_volume *volume)
+{
+    static const struct replica_vector nothing;
+    return group->attempt.minting != 0 && group->attempt.minting < configuration->minting &&
+           replica_vector_covers_causes(&replica_volume_state(volume)->held, configuration->minting, &nothing,
+                                        &configuration->cut);
+}
+
+/* Handles a decided attempt whose commit this voter does not have in flight. If it can neither drive the attempt nor
+ * rule it out, it waits for another voter. */
+static int take_over(struct gossip_quorum *quorum, struct group *group, const struct replica_volume *volume,
+                     struct gossip_update *update)
+{
+    const struct gossip_volume *entry = gossip_control_volume(quorum->control, &group->volume);
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    struct replica_dot dot;
+    int rv = replica_volume_find(volume, &update->log, &group->attempt.id, &state->held, &dot);
+    const bool is_unknown = rv == REPLICA_E_NOTFOUND;
+    bool is_lost;
+    if (entry == NULL || (rv != 0 && !is_unknown))
+        return entry == NULL ? 0 : rv;
+    is_lost = is_unknown && replica_volume_history_is_expired(volume, group->hlc);
+    rv = is_lost ? REPLICA_E_NOTFOUND : drive(quorum, group, volume, entry->configuration.minting, update);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    if (!is_lost && !(is_unknown && is_outlived(group, &entry->configuration, volume)))
+        return 0;
+    if (group->hlc <= state->floor || group->hlc <= entry->configuration.floor) /* Its id may be forgotten. */
+        return discard(quorum, group, REPLICA_E_INDETERMINATE,
+                       "the group commit was interrupted too long ago to tell whether it was published; the "
+                       "changes are kept",
+                       update);
+    return discard(quorum, group, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
 }
 
 static int decide(struct gossip_quorum *quorum, struct group *group, const struct gossip_quorum_event *event,
                   struct gossip_update *update)
 {
     uint64_t verdict = 0;
-    const int rv = gossip_control_verdict(quorum->control, &group->attempt.id, group->attempt.base, &verdict);
+    int rv = gossip_control_verdict(quorum->control, &group->attempt.id, group->attempt.base, &verdict);
+    if (REPLICA_MUTANT(GROUP_MINT_WITHOUT_VERDICT) && group->hlc != 0) {
+        verdict = group->hlc;
+        rv = 0;
+    }
     if (rv == REPLICA_E_NOTFOUND) {
         if (event->kind == GOSSIP_QUORUM_EVENT_TIMER)
             gossip_update_decide(update, &group->attempt.id, group->attempt.base, group->hlc);
@@ -343,15 +403,13 @@ static int decide(struct gossip_quorum *quorum, struct group *group, const struc
     if (rv != 0) { /* If it was committed, this replica should show that before the deadline. */
         if (quorum->time.now_ms < group->since_ms + quorum->options.deadline_ms)
             return drop_commit(quorum, group, update);
-        return abort_attempt(
-            quorum, group, REPLICA_E_INDETERMINATE,
-            "the control log no longer has the verdict of the group commit, and the volume does "
-            "not show it; the changes are kept",
-            update);
+        return discard(quorum, group, REPLICA_E_INDETERMINATE,
+                       "the control log no longer has the verdict of the group commit, and the volume does "
+                       "not show it; the changes are kept",
+                       update);
     }
     if (verdict == 0)
-        return abort_attempt(quorum, group, REPLICA_E_AGAIN, "the coordinating voter stopped answering",
-                             update);
+        return discard(quorum, group, REPLICA_E_AGAIN, "the coordinating voter stopped answering", update);
     group->hlc = verdict;
     enter(quorum, group, GROUP_PHASE_DRIVING);
     if (group->commit != NULL)
@@ -364,15 +422,17 @@ int quorum_group_attempt_check(struct gossip_quorum *quorum, struct group *group
                                const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &group->volume);
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &group->volume);
     uint64_t verdict;
     int rv;
     if (group->phase == GROUP_PHASE_ENDED)
         return 0;
     if (group->phase < GROUP_PHASE_DECIDING) {
+        if (volume == NULL || attached == NULL || volume->configuration.minting != group->attempt.minting)
+            return abort_attempt(quorum, group, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
         /* A long upload must not let the base fall behind what the control log remembers. */
         if (gossip_control_verdict(quorum->control, &group->attempt.id, group->attempt.base, &verdict) !=
-                REPLICA_E_NOTFOUND ||
-            attached == NULL)
+            REPLICA_E_NOTFOUND)
             return abort_attempt(quorum, group, REPLICA_E_AGAIN, "another voter aborted the attempt", update);
         group->attempt.base = gossip_control_index(quorum->control);
         if (group->phase == GROUP_PHASE_COLLECTING)

@@ -53,13 +53,8 @@ static uint64_t backoff_ms(struct gossip_quorum *quorum, const struct group *gro
 /* A complete group waits for its rivals to be refused or admitted, so that a mistake is reported as such. */
 static bool is_due(const struct group_roster *roster)
 {
-    bool has_rival = false;
-    for (size_t i = 0; i < roster->n; i++) {
-        if (roster->entries[i].place == GROUP_ADMITTED && roster->entries[i].standing == GROUP_OVERDUE)
-            return true;
-        has_rival |= roster->entries[i].place == GROUP_RIVAL;
-    }
-    return roster->arrived > 0 && roster->arrived == roster->size && !has_rival;
+    return roster->overdue > 0 ||
+           (roster->arrived > 0 && roster->arrived == roster->size && roster->rivals == 0);
 }
 
 /* Starts a complete group or fails an overdue one, when it is this voter's turn. */

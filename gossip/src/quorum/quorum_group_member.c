@@ -11,6 +11,7 @@
 #include "quorum/quorum_group.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -56,6 +57,14 @@ static bool has_changes(const struct gossip_quorum *quorum, const struct group_m
     return view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_JOINED;
 }
 
+/* Whether the member no longer counts on its gatherer. */
+static bool is_orphan(const struct gossip_quorum *quorum, const struct group_member *member)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);
+    return (volume != NULL && volume->configuration.minting > member->attempt.minting) ||
+           quorum_group_is_silent(quorum, &member->attempt.gatherer, member->heard_ms, quorum->time);
+}
+
 /* Speaking */
 
 static int compare_ranks(const void *a, const void *b)
@@ -72,7 +81,9 @@ static void send_to_seats(const struct gossip_quorum *quorum, const struct group
     if (volume == NULL)
         return;
     gossip_configuration_seats(&volume->configuration, &seats);
-    quorum_group_wire_send_join(join, seats.stores, seats.n, join->standing == GROUP_READY, update);
+    quorum_group_wire_send_join(join, seats.stores, seats.n,
+                                join->standing == GROUP_READY && !REPLICA_MUTANT(GROUP_READY_BEFORE_SYNC),
+                                update);
 }
 
 static void describe(const struct gossip_quorum *quorum, const struct group_member *member,
@@ -92,8 +103,7 @@ static void describe(const struct gossip_quorum *quorum, const struct group_memb
         return;
     if (has_changes(quorum, member))
         ret_join->part = member->part->id;
-    ret_join->is_orphan =
-        quorum_group_is_silent(quorum, &member->attempt.gatherer, member->heard_ms, quorum->time);
+    ret_join->is_orphan = is_orphan(quorum, member);
 }
 
 static void send_join(const struct gossip_quorum *quorum, struct group_member *member,
@@ -214,9 +224,10 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
     take_standing(quorum, member, GROUP_READY);
     if (part->proposal.size > 0) {
         replica_buffer_init(&journal);
-        replica_pack_array(&journal, 2);
+        replica_pack_array(&journal, 3);
         replica_pack_id(&journal, &member->attempt.gatherer);
         replica_pack_uint(&journal, member->attempt.base);
+        replica_pack_uint(&journal, member->attempt.minting);
         rv = journal.failed ? REPLICA_E_NOMEM
                             : replica_view_commit_join(view, journal.data, journal.size, &update->log);
         replica_buffer_close(&journal);
@@ -291,6 +302,7 @@ int quorum_group_member_resume(struct gossip_quorum *quorum, struct replica_view
     replica_pack_read_array(&reader, 32, &items);
     replica_pack_read_id(&reader, &member->attempt.gatherer);
     replica_pack_read_uint(&reader, UINT64_MAX >> 2, &member->attempt.base);
+    replica_pack_read_uint(&reader, UINT64_MAX, &member->attempt.minting);
     replica_buffer_close(&journal);
     if (rv != 0 || reader.failed)
         return rv != 0 && rv != REPLICA_E_NOTFOUND ? rv : REPLICA_E_CORRUPT;
@@ -314,14 +326,15 @@ static int hear_while_waiting(struct gossip_quorum *quorum, struct group_member 
                               const struct replica_id *from, const struct group_news *news,
                               struct gossip_update *update)
 {
-    if (news->round != member->round || member->counted == 0)
+    if ((news->round != member->round && !REPLICA_MUTANT(GROUP_HEAR_ANY_ROUND)) || member->counted == 0)
         return 0;
     if (news->status == GROUP_ENDED && news->outcome.code != 0)
         return give_up(quorum, member, news->outcome.code, news->outcome.reason, update);
     member->arrived = news->arrived;
     if (news->status != GROUP_STARTED)
         return 0;
-    member->attempt = (struct group_attempt){.id = news->attempt, .gatherer = *from, .base = news->base};
+    member->attempt = (struct group_attempt){
+        .id = news->attempt, .gatherer = *from, .base = news->base, .minting = news->minting};
     member->heard_ms = quorum->time.now_ms;
     take_standing(quorum, member, GROUP_WORKING);
     return begin_part(quorum, member, update);
@@ -340,6 +353,8 @@ static int hear_in_attempt(struct gossip_quorum *quorum, struct group_member *me
                                                : REPLICA_E_MALFORMED;
     if (news->status != GROUP_STARTED || !replica_id_equal(from, &member->attempt.gatherer))
         return 0; /* If the verdict or the minting takes long, the other voters are asked to help. */
+    if (news->base > member->attempt.base) /* A long upload must not outlast the control log's memory. */
+        member->attempt.base = news->base;
     member->heard_ms = quorum->time.now_ms;
     return 0;
 }
@@ -399,7 +414,7 @@ static int check_waiting(struct gossip_quorum *quorum, struct group_member *memb
 static int check_working(struct gossip_quorum *quorum, struct group_member *member,
                          struct gossip_update *update)
 {
-    if (quorum_group_is_silent(quorum, &member->attempt.gatherer, member->heard_ms, quorum->time))
+    if (is_orphan(quorum, member))
         return give_up(quorum, member, REPLICA_E_AGAIN, "the coordinating voter stopped answering", update);
     if (member->part != NULL)
         return 0;
@@ -423,7 +438,7 @@ static int check_member(struct gossip_quorum *quorum, struct group_member *membe
                        "the view was closed before the group was complete", update);
     if (member->standing <= GROUP_OVERDUE)
         return check_waiting(quorum, member, deadline_ms, update);
-    if (member->standing == GROUP_WORKING)
+    if (member->standing == GROUP_WORKING || REPLICA_MUTANT(GROUP_THAW_ON_SILENCE))
         return check_working(quorum, member, update);
     if (quorum->time.now_ms >= member->heard_ms + quorum->options.deadline_ms)
         quorum_group_callers_fail(

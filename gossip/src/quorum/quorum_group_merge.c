@@ -2,7 +2,9 @@
  * a voter. The lists are sorted, so a heap of cursors yields the merged list in order. */
 #include "quorum/quorum_group.h"
 
+#include "quorum/quorum_voter.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -160,6 +162,22 @@ static int load_parts(struct gossip_quorum *quorum, struct group_merge *merge,
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_ABSENT : rv;
 }
 
+/* Voters prepare a proposal without looking at its dependencies, but mint it only once they hold them. After the verdict,
+ * one member's false dependency would keep all members frozen. */
+static bool has_dependencies(const struct gossip_quorum *quorum, const struct group *group,
+                             struct attached_volume *attached, struct gossip_update *update)
+{
+    const struct gossip_configuration *configuration =
+        &gossip_control_volume(quorum->control, &group->volume)->configuration;
+    const struct replica_vector *deps = &group->merge->deps;
+    if (deps->since <= configuration->minting &&
+        replica_vector_covers_causes(&replica_volume_state(attached->volume)->held, configuration->minting,
+                                     deps, &configuration->cut))
+        return true;
+    quorum_count_want(attached, deps, NULL, update);
+    return REPLICA_MUTANT(GROUP_MERGE_WITHOUT_CAUSES);
+}
+
 /* Merging */
 
 /* Ranks commonly make the same directories, write the same configuration file, or remove the same old checkpoint. Such
@@ -201,7 +219,7 @@ static int merge_target(const struct gossip_quorum *quorum, struct group_merge *
     int rv = 0;
     while (rv == 0 && merge->heap_n > 0 && replica_op_compare(&merge->heap[0]->op, &op) == 0) {
         struct cursor *other = pop(merge);
-        if (!agree(&op, &other->op)) {
+        if (!agree(&op, &other->op) && !REPLICA_MUTANT(GROUP_MERGE_CONFLICTS)) {
             describe_conflict(quorum, &op, first, other, ret_reason);
             return REPLICA_E_EXISTS;
         }
@@ -219,9 +237,11 @@ static int merge_target(const struct gossip_quorum *quorum, struct group_merge *
 int quorum_group_merge_continue(struct gossip_quorum *quorum, const struct group *group,
                                 struct gossip_update *update, char ret_reason[GROUP_REASON_MAX])
 {
-    const struct attached_volume *attached = attached_volume_find(quorum->table, &group->volume);
+    struct attached_volume *attached = attached_volume_find(quorum->table, &group->volume);
     struct group_merge *merge = group->merge;
     int rv = load_parts(quorum, merge, attached->volume, update);
+    if (rv == 0 && !has_dependencies(quorum, group, attached, update))
+        rv = REPLICA_E_ABSENT;
     for (size_t i = 0; rv == 0 && merge->heap_n > 0; i++)
         rv = i < MERGED_OPS_MAX ? merge_target(quorum, merge, ret_reason) : REPLICA_E_AGAIN;
     if (rv == 0 &&

@@ -24,29 +24,71 @@ void quorum_group_roster_close(struct group_roster *roster)
     free(roster->entries);
 }
 
+static int compare_entry(const struct group_entry *entry, const struct replica_id *store,
+                         const struct replica_id *view)
+{
+    const int order = memcmp(entry->view.bytes, view->bytes, REPLICA_ID_SIZE);
+    return order != 0 ? order : memcmp(entry->store.bytes, store->bytes, REPLICA_ID_SIZE);
+}
+
+/* The index at which the member's entry is, or belongs. */
+static size_t search(const struct group_roster *roster, const struct replica_id *store,
+                     const struct replica_id *view)
+{
+    size_t low = 0, high = roster->n;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (compare_entry(&roster->entries[middle], store, view) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 struct group_entry *quorum_group_roster_find(const struct group_roster *roster,
                                              const struct replica_id *store, const struct replica_id *view)
 {
-    for (size_t i = 0; i < roster->n; i++)
-        if (replica_id_equal(&roster->entries[i].view, view) &&
-            replica_id_equal(&roster->entries[i].store, store))
-            return &roster->entries[i];
-    return NULL;
+    const size_t at = search(roster, store, view);
+    return at < roster->n && compare_entry(&roster->entries[at], store, view) == 0 ? &roster->entries[at]
+                                                                                   : NULL;
 }
 
-static void flip_ranks(struct group_roster *roster, const struct group_entry *entry)
+/* Adds an entry to the totals (sign 1), or takes it out (sign -1). */
+static void count(struct group_roster *roster, const struct group_entry *entry, int sign)
 {
+    const uint32_t one = (uint32_t)sign;
+    roster->rivals += entry->place == GROUP_RIVAL ? one : 0;
+    if (entry->place != GROUP_ADMITTED)
+        return;
+    roster->admitted += one;
+    roster->overdue += entry->standing == GROUP_OVERDUE ? one : 0;
+    roster->ready += entry->standing == GROUP_READY ? one : 0;
+    roster->arrived += one * (uint32_t)entry->ranks_n;
     for (size_t i = 0; i < entry->ranks_n; i++)
         roster->taken[entry->ranks[i] / 8] ^= (uint8_t)(1u << entry->ranks[i] % 8);
 }
 
+static void move(struct group_roster *roster, struct group_entry *entry, enum group_place place)
+{
+    count(roster, entry, -1);
+    entry->place = place;
+    count(roster, entry, 1);
+}
+
 void quorum_group_roster_leave(struct group_roster *roster, struct group_entry *entry)
 {
-    if (entry->place == GROUP_ADMITTED) {
-        flip_ranks(roster, entry);
-        roster->arrived -= (uint32_t)entry->ranks_n;
-    }
-    entry->place = GROUP_OUT;
+    move(roster, entry, GROUP_OUT);
+}
+
+void quorum_group_roster_raise(struct group_roster *roster, struct group_entry *entry,
+                               enum group_standing standing)
+{
+    if (standing <= entry->standing)
+        return;
+    count(roster, entry, -1);
+    entry->standing = standing;
+    count(roster, entry, 1);
 }
 
 static void admit_if_possible(struct group_roster *roster, struct group_entry *entry)
@@ -57,20 +99,20 @@ static void admit_if_possible(struct group_roster *roster, struct group_entry *e
     for (size_t i = 0; i < entry->ranks_n; i++)
         if (is_taken(roster, entry->ranks[i]))
             return;
-    entry->place = GROUP_ADMITTED;
     roster->size = entry->size;
-    roster->arrived += (uint32_t)entry->ranks_n;
-    flip_ranks(roster, entry);
+    move(roster, entry, GROUP_ADMITTED);
 }
 
 static int add_entry(struct group_roster *roster, const struct replica_id *store,
                      const struct replica_id *view, struct group_entry **ret_entry)
 {
+    const size_t at = search(roster, store, view);
     if (roster->n == GROUP_VIEWS_MAX)
         return REPLICA_E_TOOBIG;
     if (replica_grow(&roster->entries, roster->n, &roster->capacity, sizeof *roster->entries) != 0)
         return REPLICA_E_NOMEM;
-    *ret_entry = &roster->entries[roster->n++];
+    memmove(&roster->entries[at + 1], &roster->entries[at], (roster->n++ - at) * sizeof *roster->entries);
+    *ret_entry = &roster->entries[at];
     **ret_entry = (struct group_entry){.store = *store, .view = *view, .place = GROUP_OUT};
     return 0;
 }
@@ -98,9 +140,10 @@ int quorum_group_roster_enter(struct group_roster *roster, const struct replica_
                                       .ranks = memcpy(ranks, join->ranks, join->ranks_n * sizeof *ranks),
                                       .ranks_n = join->ranks_n,
                                       .came_ms = time.now_ms};
+        count(roster, entry, 1);
     }
     if (join->round == entry->round && entry->place != GROUP_OUT) {
-        entry->standing = join->standing > entry->standing ? join->standing : entry->standing;
+        quorum_group_roster_raise(roster, entry, join->standing);
         entry->heard_ms = time.now_ms;
         if (entry->place == GROUP_RIVAL)
             admit_if_possible(roster, entry);
@@ -111,14 +154,17 @@ int quorum_group_roster_enter(struct group_roster *roster, const struct replica_
 
 void quorum_group_roster_expire(struct group_roster *roster, uint64_t before_ms)
 {
-    for (size_t i = roster->n; i > 0; i--) {
-        struct group_entry *entry = &roster->entries[i - 1];
-        if (entry->heard_ms >= before_ms)
-            continue;
-        quorum_group_roster_leave(roster, entry);
-        free(entry->ranks);
-        *entry = roster->entries[--roster->n];
+    size_t kept = 0;
+    for (size_t i = 0; i < roster->n; i++) {
+        struct group_entry *entry = &roster->entries[i];
+        if (entry->heard_ms >= before_ms) {
+            roster->entries[kept++] = *entry;
+        } else {
+            quorum_group_roster_leave(roster, entry);
+            free(entry->ranks);
+        }
     }
+    roster->n = kept;
 }
 
 static bool find_common_rank(const struct group_entry *a, const struct group_entry *b, uint32_t *ret_rank)
@@ -209,26 +255,38 @@ static void append_missing(struct text *text, const struct group_roster *roster)
     }
 }
 
+/* The admitted entry whose first rank is the lowest from that rank on, or NULL. */
+static const struct group_entry *find_next(const struct group_roster *roster, uint32_t rank)
+{
+    const struct group_entry *next = NULL;
+    for (size_t i = 0; i < roster->n; i++) {
+        const struct group_entry *entry = &roster->entries[i];
+        if (entry->place == GROUP_ADMITTED && entry->ranks[0] >= rank &&
+            (next == NULL || entry->ranks[0] < next->ranks[0]))
+            next = entry;
+    }
+    return next;
+}
+
 /* The nodes come last, because a long list of them may be cut. */
 void quorum_group_roster_describe(const struct gossip_member *member, const struct group *group,
                                   char ret_text[GROUP_REASON_MAX])
 {
     const struct group_roster *roster = &group->roster;
     struct text text = {.bytes = ret_text, .size = GROUP_REASON_MAX};
-    size_t members = 0;
+    const struct group_entry *entry = find_next(roster, 0);
     append(&text,
            "group \"%s\" timed out with %u of %u ranks; nothing was committed, and the changes are kept",
            group->name, roster->arrived, roster->size);
     append(&text, "; missing: rank%s ", roster->size - roster->arrived == 1 ? "" : "s");
     append_missing(&text, roster);
     append(&text, "; arrived: ");
-    for (size_t i = 0; i < roster->n; i++) {
+    for (size_t i = 0; i < NAMED_NODES_MAX && entry != NULL; i++) {
         char who[GROUP_WHO_MAX];
-        if (roster->entries[i].place != GROUP_ADMITTED || members++ >= NAMED_NODES_MAX)
-            continue;
-        quorum_group_roster_describe_entry(member, &roster->entries[i], who);
-        append(&text, "%s%s", members > 1 ? ", " : "", who);
+        quorum_group_roster_describe_entry(member, entry, who);
+        append(&text, "%s%s", i > 0 ? ", " : "", who);
+        entry = find_next(roster, entry->ranks[0] + 1);
     }
-    if (members > NAMED_NODES_MAX)
-        append(&text, ", and %zu more views", members - NAMED_NODES_MAX);
+    if (entry != NULL)
+        append(&text, ", and %u more views", roster->admitted - NAMED_NODES_MAX);
 }

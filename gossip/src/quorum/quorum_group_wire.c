@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define JOIN_ITEMS 14
+#define JOIN_ITEMS 15
 #define NEWS_ITEMS 14
 
 bool quorum_group_wire_name_valid(const char *name, size_t n)
@@ -63,6 +63,7 @@ void quorum_group_wire_send_join(const struct group_join *join, const struct rep
     replica_pack_bool(&payload, join->is_orphan);
     replica_pack_int(&payload, join->code);
     replica_pack_cstr(&payload, join->reason);
+    replica_pack_uint(&payload, join->attempt.minting);
     for (size_t i = 0; i < n; i++)
         gossip_update_send(update, &voters[i], GOSSIP_MODULE_QUORUM, QUORUM_GROUP_JOIN, &payload, durable);
     replica_buffer_close(&payload);
@@ -71,7 +72,8 @@ void quorum_group_wire_send_join(const struct group_join *join, const struct rep
 static bool is_sound(const struct group_join *join)
 {
     if (join->standing > GROUP_OVERDUE)
-        return join->standing == GROUP_LEFT || !replica_id_is_zero(&join->attempt.id);
+        return join->standing == GROUP_LEFT ||
+               (!replica_id_is_zero(&join->attempt.id) && join->attempt.minting > 0);
     for (size_t i = 0; i < join->ranks_n; i++)
         if (join->ranks[i] >= join->size || (i > 0 && join->ranks[i] <= join->ranks[i - 1]))
             return false;
@@ -97,6 +99,7 @@ int quorum_group_wire_read_join(struct replica_pack_reader *reader, struct group
     replica_pack_read_bool(reader, &join->is_orphan);
     join->code = read_code(reader);
     read_text(reader, join->reason, sizeof join->reason);
+    replica_pack_read_uint(reader, UINT64_MAX, &join->attempt.minting);
     return reader->failed || !is_sound(join) ? REPLICA_E_MALFORMED : 0;
 }
 
@@ -120,6 +123,7 @@ void quorum_group_wire_send_news(const struct group_news *news, const struct rep
     replica_pack_uint(&payload, outcome->hlc);
     replica_pack_uint(&payload, outcome->op_count);
     replica_pack_uint(&payload, outcome->byte_count);
+    replica_pack_uint(&payload, news->minting);
     /* Nothing here depends on this voter's disk: a committed dot and a verdict are durable on a majority. */
     gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_GROUP_NEWS, &payload, false);
     replica_buffer_close(&payload);
@@ -141,8 +145,9 @@ int quorum_group_wire_read_news(struct replica_pack_reader *reader, struct group
     replica_pack_read_uint(reader, UINT64_MAX, &outcome->hlc);
     replica_pack_read_uint(reader, UINT64_MAX, &outcome->op_count);
     replica_pack_read_uint(reader, UINT64_MAX, &outcome->byte_count);
+    replica_pack_read_uint(reader, UINT64_MAX, &news->minting);
     if (reader->failed || (outcome->dot.seq > 0 && outcome->hlc == 0) ||
-        (news->status == GROUP_STARTED && replica_id_is_zero(&news->attempt)))
+        (news->status == GROUP_STARTED && (replica_id_is_zero(&news->attempt) || news->minting == 0)))
         return REPLICA_E_MALFORMED;
     return 0;
 }

@@ -130,19 +130,26 @@ static uint64_t stamp_max(const struct replica_volume_state *state, struct gossi
     return base > UINT64_MAX - ahead ? UINT64_MAX : base + ahead;
 }
 
-/* The proposal, if its closure is here and the writer's own. Several voters may drive one group commit, and each must prepare it under its own name.
- * Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
+/* Whether the control log has decided to commit a group's attempt with that stamp. */
+static bool is_decided(const struct gossip_quorum *quorum, const struct replica_id *commit, uint64_t hlc)
+{
+    uint64_t verdict;
+    return gossip_control_verdict(quorum->control, commit, 0, &verdict) == 0 && verdict == hlc &&
+           !REPLICA_MUTANT(GROUP_DRIVERS_COMPETE);
+}
+
+/* The proposal, if its closure is here. Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
 static int read_proposal(const struct attached_volume *attached,
                          const struct gossip_configuration *configuration, const struct replica_id *commit,
-                         const struct replica_id *writer, const struct gossip_update *update,
-                         struct replica_buffer *proposal, struct replica_delta *ret_delta)
+                         const struct gossip_update *update, struct replica_buffer *proposal,
+                         struct replica_delta *ret_delta)
 {
     int rv = replica_volume_proposal_read(attached->volume, &update->log, commit, proposal);
     if (rv == REPLICA_E_NOTFOUND || !quorum_prepare_is_done(attached->voting, configuration->epoch, commit))
         return REPLICA_E_STALE;
     if (rv == 0 && replica_delta_decode(proposal->data, proposal->size, ret_delta) != 0)
         return REPLICA_E_CORRUPT;
-    return rv != 0 || replica_id_equal(&ret_delta->node, writer) ? rv : REPLICA_E_STALE;
+    return rv;
 }
 
 /* Whether this coordinator could ack it at once. */
@@ -171,7 +178,11 @@ static int mint(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     assert(!attached->voting->is_checking); /* with amnesia it may have given this dot to another commit */
     replica_buffer_init(&proposal);
     replica_buffer_init(&record);
-    rv = read_proposal(attached, configuration, commit, writer, update, &proposal, &delta);
+    rv = read_proposal(attached, configuration, commit, update, &proposal, &delta);
+    /* Only its writer has a proposal minted. But several voters may drive one group commit, and each prepares it under its
+     * own name, so they would send each other back for ever. */
+    if (rv == 0 && !replica_id_equal(&delta.node, writer) && !is_decided(quorum, commit, hlc))
+        rv = REPLICA_E_STALE;
     if (rv == 0 && !has_causes(attached, configuration, &actor, &delta)) {
         quorum_count_want(attached, &delta.deps, NULL, update);
         rv = REPLICA_E_AGAIN;

@@ -317,11 +317,14 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     if (rv != 0)
         return rv;
     if (replica_closure_is_filled(&prepare->closure) || REPLICA_MUTANT(READY_WITHOUT_CLOSURE)) {
+        /* A merged commit is in no writer's journal, so only the voters' logs keep it across a loss of power. */
+        const bool is_only_copy =
+            prepare->role == COMMIT_MERGED && !REPLICA_MUTANT(GROUP_PREPARED_BEFORE_SYNC);
         remember_prepared(attached->voting, volume->configuration.epoch, &prepare->commit);
-        answer_prepare(
-            attached, volume, prepare,
-            (struct verdict){.verdict = QUORUM_VERDICT_READY, .carried = !prepare->closure.outside}, time,
-            update);
+        answer_prepare(attached, volume, prepare,
+                       (struct verdict){.verdict = QUORUM_VERDICT_READY,
+                                        .carried = !prepare->closure.outside && !is_only_copy},
+                       time, update);
         prepare->done = true;
     } else if (time.now_ms >= prepare->report_at_ms && prepare->no_space) {
         answer_prepare(attached, volume, prepare,
@@ -369,7 +372,7 @@ static int ingest_carried(struct gossip_quorum *quorum, const struct replica_del
 
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
-                         const uint8_t *record, size_t n, struct gossip_time time,
+                         const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
                          struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
@@ -378,7 +381,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     if (prepare == NULL) {
         rv = refusal(volume, delta);
         if (rv == 0)
-            rv = quorum_proposals_keep(attached, delta, record, n, time, update);
+            rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);
         if (rv == 0)
             rv = ingest_carried(quorum, delta);
         if (rv == 0)
@@ -397,6 +400,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         send_prepared(attached, &volume->configuration, &delta->commit, &delta->node, verdict, time, update);
         return 0;
     }
+    prepare->role = role;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);
     sweep_prepares(voting);
@@ -436,12 +440,14 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     const uint8_t *record;
     struct replica_delta delta;
     struct verdict verdict;
-    uint64_t epoch, phase;
+    uint64_t epoch, phase, role = COMMIT_PLAIN;
     size_t n;
     int rv;
     replica_pack_read_uint(reader, UINT64_MAX, &epoch);
     replica_pack_read_uint(reader, UINT32_MAX, &phase);
     replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &record, &n);
+    if (!reader->failed && reader->offset < reader->size) /* Earlier releases do not send this field. */
+        replica_pack_read_uint(reader, COMMIT_MERGED, &role);
     if (reader->failed || replica_delta_decode(record, n, &delta) != 0 ||
         !replica_id_equal(&delta.volume, &attached->id) ||
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
@@ -450,9 +456,9 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     if (rv == 0)
         send_prepared(attached, &volume->configuration, &delta.commit, &delta.node, verdict, event->time,
                       update);
-    return rv != REPLICA_E_NOTFOUND
-               ? rv
-               : start_prepare(quorum, attached, volume, &delta, record, n, event->time, update);
+    return rv != REPLICA_E_NOTFOUND ? rv
+                                    : start_prepare(quorum, attached, volume, &delta, record, n,
+                                                    (enum commit_role)role, event->time, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

@@ -8,11 +8,15 @@
  * however old, as a long upload or a writer that is down for a week needs it still. That the writer gave it
  * up may be lost on the way. So a writer whose proposal has lain here for a while is told again how it
  * stands, and answers that it gave the id up if it does not drive it any more. Each writer has a bounded
- * share. */
+ * share.
+ *
+ * Proposals of group commits do not depend on their writers in this way. A merged commit follows its verdict, and a
+ * part, which is never minted, goes when its writer is dead. */
 #include "quorum/quorum_voter.h"
 
 #include "quorum/quorum_group.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -30,6 +34,7 @@ struct kept {
     uint64_t bytes;
     uint64_t ask_at_ms; /* 0: not set yet */
     bool releasing;
+    bool is_part; /* A restart forgets this. */
 };
 
 /* A proposal that was given up, being taken out in bounded pieces. */
@@ -64,7 +69,7 @@ static uint64_t bytes_of(const struct replica_delta *delta, size_t n)
 }
 
 int quorum_proposals_keep(struct attached_volume *attached, const struct replica_delta *delta,
-                          const uint8_t *record, size_t n, struct gossip_time time,
+                          const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
                           struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
@@ -94,6 +99,7 @@ int quorum_proposals_keep(struct attached_volume *attached, const struct replica
     if (kept == NULL)
         kept = &voting->kept[voting->kept_n - 1];
     kept->writer = delta->node; /* it may have become another store */
+    kept->is_part = role == COMMIT_PART;
     kept->ask_at_ms = time.now_ms + ASK_MS;
     gossip_update_wake(update, kept->ask_at_ms);
     return 0;
@@ -198,33 +204,37 @@ static int start_release(struct attached_volume *attached, struct kept *kept, st
     return 0;
 }
 
+int quorum_proposals_release(struct attached_volume *attached, const struct replica_id *commit,
+                             struct gossip_update *update)
+{
+    struct kept *kept = find_kept(attached->voting, commit);
+    struct replica_dot dot;
+    int rv;
+    if (kept == NULL || kept->releasing)
+        return 0;
+    rv = replica_volume_find(attached->volume, &update->log, commit,
+                             &replica_volume_state(attached->volume)->stored, &dot);
+    if (rv == 0) /* committed long ago: its writer does not remember the id any more */
+        drop_kept(attached->voting, commit);
+    return rv == REPLICA_E_NOTFOUND ? start_release(attached, kept, update) : rv;
+}
+
 int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                      struct replica_pack_reader *reader, struct attached_volume *attached,
                                      struct gossip_update *update)
 {
-    struct attached_voting *voting = attached->voting;
+    const struct kept *kept;
     struct replica_id commit;
-    struct replica_dot dot;
-    struct kept *kept;
-    int rv;
     replica_pack_read_id(reader, &commit);
     if (reader->failed)
         return REPLICA_E_MALFORMED;
-    kept = find_kept(voting, &commit);
-    if (kept == NULL || kept->releasing)
+    kept = find_kept(attached->voting, &commit);
+    /* A gatherer that has restarted does not remember that it had proposed to commit this. */
+    if (kept == NULL || kept->releasing || quorum_group_attempt_adopt(quorum, attached, &commit, update))
         return 0;
     if (!replica_id_equal(&kept->writer, &event->message.from->store))
         return REPLICA_E_DENIED;
-    rv = replica_volume_find(attached->volume, &update->log, &commit,
-                             &replica_volume_state(attached->volume)->stored, &dot);
-    if (rv == 0) /* committed long ago: its writer does not remember the id any more */
-        drop_kept(voting, &commit);
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv;
-    /* A gatherer that has restarted does not remember that it had decided to commit this. */
-    return quorum_group_attempt_adopt(quorum, attached, &commit, update)
-               ? 0
-               : start_release(attached, kept, update);
+    return quorum_proposals_release(attached, &commit, update);
 }
 
 struct forget_context {
@@ -292,8 +302,9 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
 
 /* Tells the writer how its proposal stands, so that it says if it gave the id up. *ret_gone: the id has a dot
  * by now, and there is nothing to keep. */
-static int ask_one(struct attached_volume *attached, const struct gossip_volume *volume, struct kept *kept,
-                   struct gossip_time time, struct gossip_update *update, bool *ret_gone)
+static int ask_one(struct gossip_quorum *quorum, struct attached_volume *attached,
+                   const struct gossip_volume *volume, struct kept *kept, struct gossip_time time,
+                   struct gossip_update *update, bool *ret_gone)
 {
     bool first = kept->ask_at_ms == 0; /* an earlier life's: its writer may be about to ask itself */
     struct replica_dot dot;
@@ -306,13 +317,19 @@ static int ask_one(struct attached_volume *attached, const struct gossip_volume 
                              &replica_volume_state(attached->volume)->stored, &dot);
     update->reads++;
     *ret_gone = rv == 0;
-    if (rv == REPLICA_E_NOTFOUND)
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    if (kept->is_part && !gossip_member_is_alive(quorum->member, &kept->writer) &&
+        !REPLICA_MUTANT(GROUP_KEEP_PARTS))
+        return start_release(attached, kept, update);
+    if (!quorum_group_attempt_adopt(quorum, attached, &kept->commit, update))
         quorum_prepare_tell_writer(attached, volume, &kept->commit, &kept->writer, time, update);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return 0;
 }
 
-int quorum_proposals_ask_writers(struct attached_volume *attached, const struct gossip_volume *volume,
-                                 struct gossip_time time, struct gossip_update *update)
+int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_volume *attached,
+                                 const struct gossip_volume *volume, struct gossip_time time,
+                                 struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
     if (time.now_ms < voting->ask_at_ms) {
@@ -322,7 +339,8 @@ int quorum_proposals_ask_writers(struct attached_volume *attached, const struct 
     for (size_t i = voting->kept_n; i > 0 && update->reads < GOSSIP_STEP_READS_MAX; i--) {
         struct kept *kept = &voting->kept[i - 1];
         bool gone = false;
-        int rv = time.now_ms >= kept->ask_at_ms ? ask_one(attached, volume, kept, time, update, &gone) : 0;
+        int rv =
+            time.now_ms >= kept->ask_at_ms ? ask_one(quorum, attached, volume, kept, time, update, &gone) : 0;
         if (rv != 0)
             return rv;
         if (gone)

@@ -258,7 +258,7 @@ static int go_on(struct gossip_quorum *quorum, struct attached_volume *attached,
     if (rv == 0)
         rv = quorum_hold_more(quorum, attached, volume, event->batch, update);
     if (rv == 0 && timer && !silent)
-        rv = quorum_proposals_ask_writers(attached, volume, event->time, update);
+        rv = quorum_proposals_ask_writers(quorum, attached, volume, event->time, update);
     if (rv != 0)
         return rv;
     if (timer)

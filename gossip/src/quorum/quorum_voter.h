@@ -40,6 +40,7 @@ struct prepare {
     uint64_t reported; /* … of which the writer was told last */
     bool no_space;     /* something of it does not fit here; until a piece comes in again */
     struct replica_limit_check *limit; /* NULL: within the limits */
+    enum commit_role role;
     bool done;
 };
 
@@ -142,8 +143,11 @@ void quorum_count_want(struct attached_volume *attached, const struct replica_ve
 /* quorum_proposals.c: keeps a proposal in the log, within its writer's bounds. Errors: BUSY (beyond them),
  * STALE (given up by its writer), MALFORMED, MISMATCH, IO, NOMEM. */
 int quorum_proposals_keep(struct attached_volume *attached, const struct replica_delta *delta,
-                          const uint8_t *record, size_t n, struct gossip_time time,
+                          const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
                           struct gossip_update *update);
+/* Gives up a proposal, if it is kept and has no dot here. Errors: CORRUPT, IO, NOMEM. */
+int quorum_proposals_release(struct attached_volume *attached, const struct replica_id *commit,
+                             struct gossip_update *update);
 /* The delta that was minted from this proposal was discarded by a change of voters: the proposal is kept
  * again, so that its writer can have it minted once more. */
 int quorum_proposals_keep_again(struct attached_voting *voting, const uint8_t *proposal, size_t n);
@@ -159,8 +163,9 @@ int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_
 /* This store has no seat any more: what it keeps is let go of, in pieces. *ret_done: nothing is left. */
 int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume *attached,
                             struct gossip_update *update, bool *ret_done);
-int quorum_proposals_ask_writers(struct attached_volume *attached, const struct gossip_volume *volume,
-                                 struct gossip_time time, struct gossip_update *update);
+int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_volume *attached,
+                                 const struct gossip_volume *volume, struct gossip_time time,
+                                 struct gossip_update *update);
 /* quorum_prepare.c */
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,

@@ -335,6 +335,11 @@ static void remind_voters(struct gossip_quorum *quorum, struct commit *commit, s
         gossip_update_wake(update, commit->retry_at_ms);
         return;
     }
+    if (volume != NULL && commit->role == COMMIT_PART && !quorum_writer_prepare_is_current(commit, volume)) {
+        commit->epoch = volume->configuration.epoch;
+        commit->config_phase = volume->configuration.phase;
+        memset(commit->answers, 0, sizeof commit->answers);
+    }
     if (volume != NULL && commit->proposal.size > 0 && quorum_writer_prepare_is_current(commit, volume))
         quorum_writer_prepare_send(commit, &volume->configuration, update);
     quorum_writer_set_retry(quorum, commit, time, update);
@@ -472,7 +477,7 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         return 0;
     if (event->group != NULL)
         return quorum_group_member_request(quorum, event, update);
-    if (quorum_group_member_is_waiting(quorum, &event->view)) {
+    if (quorum_group_member_is_waiting(quorum, &event->view) && !REPLICA_MUTANT(GROUP_COMMIT_ALONE)) {
         quorum_answer_code(
             update, event->token, REPLICA_E_BUSY,
             "ranks wait on this view for a group commit, and a plain commit would publish their files alone",
@@ -549,7 +554,9 @@ static int take_up(struct gossip_quorum *quorum, struct gossip_update *update)
         size_t lost;
         if (quorum_writer_find(quorum, &info->options.id) != NULL)
             continue;
-        rv = info->commit == REPLICA_COMMIT_FROZEN ? replica_view_commit_thaw(view, &update->log) : 0;
+        if (info->commit == REPLICA_COMMIT_FROZEN ||
+            (info->commit == REPLICA_COMMIT_JOINED && REPLICA_MUTANT(GROUP_FORGET_ATTEMPT)))
+            rv = replica_view_commit_thaw(view, &update->log);
         if (rv == 0)
             rv = replica_view_lost_forget(view, quorum->table->contents, &update->log, &lost);
         if (rv == 0 && info->commit == REPLICA_COMMIT_STAMPED)

@@ -25,13 +25,6 @@ enum commit_phase {
     COMMIT_APPLYING,  /* committed; shown here soon */
 };
 
-/* The last two belong to group commits (quorum_group.h), and have one caller without a token, for its timeout. */
-enum commit_role {
-    COMMIT_PLAIN,
-    COMMIT_PART,   /* One member's changes. It is prepared, but never minted. */
-    COMMIT_MERGED, /* The changes of all members, at a voter. It has no view. */
-};
-
 /* What a seat last said of the proposal. */
 struct commit_answer {
     bool any, ready, refused;
@@ -71,7 +64,7 @@ struct lacking {
 /* One view's commit in flight. */
 struct commit {
     struct replica_id view, volume, id;
-    enum commit_role role;
+    enum commit_role role; /* Unless it is plain, it has one caller without a token, for its timeout. */
     enum commit_phase phase;
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
@@ -97,7 +90,8 @@ struct commit {
     struct replica_hash *chunks;                 /* of a long list, while it becomes a content */
     uint32_t hashed, stored;                     /* of its chunks */
     uint64_t op_count, byte_count;
-    struct replica_vector deps;            /* COMMIT_MERGED: what its parts depend on */
+    struct replica_vector deps; /* COMMIT_MERGED: what its parts depend on */
+    uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */
     uint64_t epoch;                        /* PREPARING and MINTING: of the configuration asked */

@@ -1,5 +1,5 @@
 /* A commit's round of prepares: voters are asked to hold the closure, and what they answer is weighed. */
-#include "quorum/quorum_writer.h"
+#include "quorum/quorum_group.h"
 
 #include "gossip/space.h"
 #include "replica/error.h"
@@ -22,11 +22,12 @@ void quorum_writer_prepare_send(struct commit *commit, const struct gossip_confi
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
+    replica_pack_array(&payload, 5);
     replica_pack_id(&payload, &commit->volume);
     replica_pack_uint(&payload, commit->epoch);
     replica_pack_uint(&payload, commit->config_phase);
     replica_pack_bin(&payload, commit->proposal.data, commit->proposal.size);
+    replica_pack_uint(&payload, commit->role);
     for (size_t i = 0; i < asked; i++)
         if (!commit->answers[i].ready)
             gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, &payload,
@@ -78,6 +79,9 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                           update);
         return 0; /* its fate stays open: it can be undeleted */
     }
+    if (commit->role == COMMIT_MERGED && commit->minting != volume->configuration.minting &&
+        !REPLICA_MUTANT(GROUP_MINT_BY_NEW_VOTERS))
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
     /* A first round is progress, and one with other voters. One that a voter has sent back to be prepared
      * again is none: that voter alone could keep the commit from its deadline for ever. */
     if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase == COMMIT_BUILDING)

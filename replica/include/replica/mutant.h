@@ -48,6 +48,23 @@
     X(RELOAD_WITHOUT_DRIVING, "what a reload shows is held by a majority first")                             \
     X(RELOAD_BEFORE_APPLIED, "a reload waits until what it must show is applied")                            \
     X(MINT_ANY_STAMP, "one wrong clock cannot use up all stamps")
+#define REPLICA_MUTANT_TABLE_GROUP(X)                                                                        \
+    X(GROUP_READY_BEFORE_SYNC, "a member says READY only after its journal is synced")                       \
+    X(GROUP_THAW_ON_SILENCE, "a READY member thaws only when a voter tells it to")                           \
+    X(GROUP_FORGET_ATTEMPT, "a READY member resumes its attempt after a restart")                            \
+    X(GROUP_HEAR_ANY_ROUND, "a member ignores news about its earlier rounds")                                \
+    X(GROUP_COMMIT_ALONE, "a view on which ranks wait refuses a plain commit")                               \
+    X(GROUP_MERGE_BEFORE_READY, "the parts are merged only when all members are READY")                      \
+    X(GROUP_MERGE_CONFLICTS, "different changes of one path fail the group")                                 \
+    X(GROUP_MERGE_WITHOUT_CAUSES, "the gatherer holds the parts' dependencies before it merges them")        \
+    X(GROUP_PREPARED_BEFORE_SYNC, "a voter syncs a merged commit before it says that it is ready")           \
+    X(GROUP_MINT_WITHOUT_VERDICT, "a merged commit is minted only after a verdict to commit")                \
+    X(GROUP_ABORT_AFTER_PROPOSING, "after it has proposed the verdict, the gatherer cannot abort")           \
+    X(GROUP_ABANDON_DECIDED, "a voter ignores ABANDON for a commit that has a verdict")                      \
+    X(GROUP_DRIVERS_COMPETE, "any voter may have a decided commit minted, whoever prepared it last")         \
+    X(GROUP_MINT_BY_NEW_VOTERS, "an attempt is minted only by the voters that it began with")                \
+    X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
+    X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \
     X(KEEP_BEYOND_CUT, "what ended actors have beyond the cut goes")                                         \
     X(KNOW_WHAT_NEVER_WAS, "an id whose only dot lay beyond the cut is unknown again")                       \
@@ -130,6 +147,7 @@
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \
+    REPLICA_MUTANT_TABLE_GROUP(X)                                                                            \
     REPLICA_MUTANT_TABLE_CHANGE(X)                                                                           \
     REPLICA_MUTANT_TABLE_SPREADING(X)                                                                        \
     REPLICA_MUTANT_TABLE_CONTROL(X)                                                                          \

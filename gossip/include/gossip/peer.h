@@ -82,6 +82,9 @@ enum gossip_peer_request_kind {
     /* → nothing, if this node is up to date and any other voter may be stopped now. UNAVAILABLE, with the
      * reason: not yet. BUSY: another check is running. REFUSED: this node is a cache */
     GOSSIP_PEER_READINESS,
+    /* view_options (only its volume, and its version: a commit or a time), mode, path (empty, or the position of the
+     * previous answer) → array [cut, parts]: that commit, and a page of its changes (replica/cut.h) */
+    GOSSIP_PEER_SHOW,
 };
 
 struct gossip_peer_request {

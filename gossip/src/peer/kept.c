@@ -11,16 +11,25 @@
  * seem not to be. */
 #include "peer/peer.h"
 
+#include "replica/layer.h"
 #include "replica/mutant.h"
 #include "replication/image.h"
 #include "replication/rescue.h"
 
 #include <assert.h>
 
+/* Committed versions are in the map, and in the layers of views that show a commit or a time. */
+static int is_in_version(const struct gossip_peer *peer, const struct replica_id *volume,
+                         const struct replica_content_id *content, bool *ret_is)
+{
+    const int rv = replica_map_refers(peer->map, volume, content, ret_is);
+    return rv != 0 || *ret_is ? rv : replica_layer_refers(peer->log, volume, content, ret_is);
+}
+
 int peer_kept_refers(const struct gossip_peer *peer, const struct replica_id *volume,
                      const struct replica_content_id *content, bool *ret_refers)
 {
-    int rv = replica_map_refers(peer->map, volume, content, ret_refers);
+    int rv = is_in_version(peer, volume, content, ret_refers);
     if (rv == 0 && !*ret_refers)
         rv = replica_view_table_refers(peer->views, volume, content, ret_refers);
     if (rv == 0 && !*ret_refers)
@@ -73,7 +82,7 @@ int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *con
     *ret_kept = PEER_KEPT_IN_USE;
     if (gossip_quorum_refers(&peer->quorum, NULL, content))
         return 0;
-    rv = replica_map_refers(peer->map, NULL, content, &refers);
+    rv = is_in_version(peer, NULL, content, &refers);
     if (rv != 0 || !refers) /* what nothing names is collection's */
         return rv;
     rv = replica_view_table_needs(peer->views, content, &refers);
@@ -82,6 +91,8 @@ int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *con
     if (rv != 0 || refers)
         return rv;
     rv = replica_map_reference_volumes(peer->map, content, is_kept_for, &naming);
+    if (rv == 0)
+        rv = replica_layer_each_volume(peer->log, content, is_kept_for, &naming);
     if (rv == 0)
         rv = peer_pins_keep(peer, content, &pinned);
     else if (rv > 0)

@@ -51,13 +51,15 @@ static struct peer_edit *next_edit(struct gossip_peer *peer)
             return &peer->edits[i];
 }
 
-static int close_some(const struct gossip_peer *peer, struct peer_edit *edit, struct replica_view *view,
+static int close_some(struct gossip_peer *peer, struct peer_edit *edit, struct replica_view *view,
                       struct gossip_update *update)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
     const int rv = options->flags & REPLICA_VIEW_RESCUE
                        ? replica_rewind_release(peer->log, &options->id, &edit->release, &update->log)
                        : 0;
+    if (options->flags & REPLICA_VIEW_LAYERED)
+        peer->quorum.layers.is_due = true;
     return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
 }
 
@@ -131,6 +133,25 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
         replica_buffer_close(&payload);
         return 0;
     }
+    return gossip_quorum_step(&peer->quorum, &e, update);
+}
+
+static int show_commit(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                       struct gossip_update *update)
+{
+    const struct gossip_peer_request *request = event->request;
+    const struct replica_view_options options = {.volume = request->view_options.volume,
+                                                 .flags = REPLICA_VIEW_READ_ONLY,
+                                                 .version = request->view_options.version};
+    const struct gossip_quorum_event e = {.kind = GOSSIP_QUORUM_EVENT_OPEN,
+                                          .time = event->time,
+                                          .batch = event->batch,
+                                          .token = request->token,
+                                          .timeout_ms = request->timeout_ms,
+                                          .options = &options,
+                                          .mode = request->mode,
+                                          .at_least = &request->at_least,
+                                          .show_after = &request->path};
     return gossip_quorum_step(&peer->quorum, &e, update);
 }
 
@@ -236,6 +257,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return control(peer, event, update);
     case GOSSIP_PEER_VIEW_OPEN:
         return open_view(peer, event, update);
+    case GOSSIP_PEER_SHOW:
+        return show_commit(peer, event, update);
     case GOSSIP_PEER_VIEW_CLOSE:
     case GOSSIP_PEER_VIEW_EDIT:
         return add_edit(peer, event, update);

@@ -1,4 +1,5 @@
 /* Routing inside the module, and what its parts share. */
+#include "quorum/quorum_cut.h"
 #include "quorum/quorum_group.h"
 
 #include "replica/error.h"
@@ -46,6 +47,7 @@ void gossip_quorum_close(struct gossip_quorum *quorum)
     quorum_group_close(quorum);
     free(quorum->commits);
     free(quorum->reloads);
+    replica_buffer_close(&quorum->layers.position);
     free(quorum->offers);
     free(quorum->offered);
     memset(quorum, 0, sizeof *quorum);
@@ -132,7 +134,8 @@ bool gossip_quorum_refers(const struct gossip_quorum *quorum, const struct repli
 static bool says_what_voters_say(uint8_t type)
 {
     return type == QUORUM_PREPARED || type == QUORUM_OUTCOME || type == QUORUM_REPLICATE ||
-           type == QUORUM_HELD || type == QUORUM_RETURN || type == QUORUM_HEARD || type == QUORUM_GROUP_NEWS;
+           type == QUORUM_HELD || type == QUORUM_CUT_PART || type == QUORUM_RETURN || type == QUORUM_HEARD ||
+           type == QUORUM_GROUP_NEWS;
 }
 
 static int route_message(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -159,6 +162,10 @@ static int route_message(struct gossip_quorum *quorum, const struct gossip_quoru
         return quorum_group_member_receive(quorum, event, update);
     case QUORUM_HELD:
         return quorum_reader_receive_held(quorum, event, update);
+    case QUORUM_CUT_ASK:
+        return quorum_cut_serve(quorum, event, update);
+    case QUORUM_CUT_PART:
+        return quorum_cut_receive_part(quorum, event, update);
     case QUORUM_REFUSED:
         return quorum_reader_receive_refusal(quorum, event, update);
     default:
@@ -172,8 +179,10 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     int rv;
     quorum->batch = event->batch;
     quorum->time = event->time;
-    if (event->kind == GOSSIP_QUORUM_EVENT_START)
+    if (event->kind == GOSSIP_QUORUM_EVENT_START) {
         quorum_amnesia_begin_life(quorum, event->time);
+        quorum->layers.is_due = true;
+    }
     switch (event->kind) {
     case GOSSIP_QUORUM_EVENT_MESSAGE:
         return route_message(quorum, event, update);
@@ -201,6 +210,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         rv = quorum_group_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_reader_event(quorum, event, update);
+    if (rv == 0 && event->kind == GOSSIP_QUORUM_EVENT_TIMER)
+        rv = quorum_cut_erase_unused(quorum, update);
     return rv;
 }
 

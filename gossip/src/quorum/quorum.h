@@ -56,8 +56,10 @@ enum quorum_message {
     /* … and back: volume, round, what it is known to have had, whether a dot of its own means something else
      * here, its own words */
     QUORUM_HEARD,
-    QUORUM_GROUP_JOIN, /* member → seats: struct group_join */
-    QUORUM_GROUP_NEWS, /* voter → member: struct group_news */
+    QUORUM_CUT_ASK = 16, /* reader → voter: volume, round, applied vector, cut */
+    QUORUM_CUT_PART,     /* voter → reader: volume, round, code, cut, part */
+    QUORUM_GROUP_JOIN,   /* member → seats: struct group_join */
+    QUORUM_GROUP_NEWS,   /* voter → member: struct group_news */
 };
 
 enum quorum_verdict {
@@ -79,7 +81,9 @@ struct commit;       /* quorum_writer.h */
 struct group;        /* quorum_group.h */
 struct group_member; /* quorum_group.h */
 
-enum reload_phase { RELOAD_ASKING, RELOAD_APPLYING }; /* quorum_reader.c draws them */
+struct cut_job; /* quorum_cut.h */
+
+enum reload_phase { RELOAD_ASKING, RELOAD_APPLYING, RELOAD_CUTTING }; /* quorum_reader.c draws them */
 
 /* One reload, or the opening of a view, which begins with one. */
 struct reload {
@@ -109,6 +113,7 @@ struct reload {
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */
     uint64_t retry_at_ms, retry_ms, progress_at_ms, progress_seq;
+    struct cut_job *cut; /* NULL: it is not for a commit or a time */
 };
 
 /* A content that a writer will probably commit soon: fetched ahead, and not collected until then. */
@@ -125,6 +130,13 @@ struct offered {
     struct replica_content_id content;
     struct replica_id volume;
     uint64_t at_ms;
+};
+
+/* The pass that erases unused layers: quorum_cut_erase.c. */
+struct quorum_layers {
+    bool is_due, is_passing;
+    struct replica_id view;
+    struct replica_buffer position; /* Not empty: that view's layer is being erased. */
 };
 
 #define QUORUM_CLOCKS 9 /* as many as a volume may have voters */
@@ -165,6 +177,7 @@ struct gossip_quorum {
     struct offered *offered;
     size_t offered_n, offered_capacity, offered_at; /* at: who is looked at next */
     uint64_t offers_look_ms;
+    struct quorum_layers layers;
 };
 
 void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum_options *options,
@@ -217,6 +230,7 @@ struct gossip_quorum_event {
     struct replica_blob blob;
     int code;
     struct replica_content_id content;
+    const struct replica_path *show_after; /* OPEN; not NULL: it is a GOSSIP_PEER_SHOW, which opens no view */
     const struct replica_message *commit_message; /* COMMIT; may be NULL */
     const struct replica_op_list *ops;            /* COMMIT; may be NULL */
     const struct gossip_group_call *group;        /* COMMIT; NULL unless it is a group commit */
@@ -308,6 +322,9 @@ void quorum_reader_end_fail(struct gossip_quorum *quorum, struct reload *reload,
 /* What the reload must show is applied here. */
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                            const struct attached_volume *attached, struct gossip_update *update);
+/* The second half of that, once the snapshot is set. The sub-path is resolved in map. */
+int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *reload,
+                                const struct replica_map *map, struct gossip_update *update);
 int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload,
                              const struct attached_volume *attached, struct gossip_update *update);
 

@@ -8,9 +8,11 @@
  *              by a majority yet, the voters are asked again with the join as target, and bring it to each
  *              other
  *   APPLYING   The deltas are pulled and applied here
+ *   CUTTING    follows if the view to open is of a commit or a time: quorum_cut.h
  *
  * Why the join must reach a majority: a later reload may ask another majority, and must not see less. If the
  * only holder of a dot vanishes before that, the next round begins with a new join. */
+#include "quorum/quorum_cut.h"
 #include "quorum/quorum_voter.h"
 
 #include "replica/error.h"
@@ -475,6 +477,9 @@ static int request(struct gossip_quorum *quorum, const struct gossip_quorum_even
     reload = add_reload(quorum, event, open, &entry->id);
     if (reload == NULL)
         return REPLICA_E_NOMEM;
+    rv = open ? quorum_cut_prepare(quorum, reload, entry, event->show_after, event->time, update) : 0;
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? rv : 0;
     rv = quorum_change_open(quorum, entry, update, &attached);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv, replica_error_text(rv), update);
@@ -531,6 +536,8 @@ static void expire(struct gossip_quorum *quorum, struct reload *reload, struct g
 static int check_time(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                       struct gossip_update *update)
 {
+    if (reload->phase == RELOAD_CUTTING)
+        return quorum_cut_continue(quorum, reload, time, update);
     if (time.now_ms >= reload->progress_at_ms + reload->timeout_ms) {
         expire(quorum, reload, update);
         return 0;

@@ -1,6 +1,6 @@
 /* How a reload ends: the snapshot moves, or a view is opened on it, and the caller hears what changed; or it
  * fails. */
-#include "quorum/quorum.h"
+#include "quorum/quorum_cut.h"
 
 #include "replica/error.h"
 #include "replica/resolve.h"
@@ -22,6 +22,7 @@ void quorum_reader_end_remove(struct gossip_quorum *quorum, struct reload *reloa
         at++;
     assert(at < quorum->reloads_n);
     quorum->reloads[at] = quorum->reloads[--quorum->reloads_n];
+    quorum_cut_free(quorum, reload);
     replica_buffer_close(&reload->own);
     free(reload);
 }
@@ -163,15 +164,14 @@ static int resolve_version(const struct gossip_quorum *quorum, const struct repl
 {
     switch (options->version.kind) {
     case REPLICA_VIEW_LATEST:
+    case REPLICA_VIEW_COMMIT:
+    case REPLICA_VIEW_TIME:
         if (replica_tag_is_reserved(options->sub))
             return REPLICA_E_NOTFOUND;
         return options->sub.size > 0 ? replica_resolve_sub(map, options->snapshot, options->sub, ret_root)
                                      : 0;
     case REPLICA_VIEW_TAG:
         return resolve_tag(quorum, options, map, ret_root);
-    case REPLICA_VIEW_COMMIT:
-    case REPLICA_VIEW_TIME:
-        break;
     }
     return REPLICA_E_INVALID;
 }
@@ -180,13 +180,12 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                            const struct attached_volume *attached, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    struct replica_resolved root = {.path = reload->options.sub};
-    struct replica_view_options options;
-    struct replica_view *view;
-    struct replica_buffer payload;
-    int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(reload->open);
+    if (reload->cut != NULL) {
+        quorum_cut_begin(reload, attached, update);
+        return 0;
+    }
     reload->options.snapshot = state->applied_seq;
     reload->options.vector = state->applied;
     if ((reload->options.sub.size > 0 || reload->options.version.kind != REPLICA_VIEW_LATEST) &&
@@ -194,7 +193,17 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
         update->again = true;
         return 0;
     }
-    rv = resolve_version(quorum, &reload->options, replica_volume_map(attached->volume), &root);
+    return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
+}
+
+int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *reload,
+                                const struct replica_map *map, struct gossip_update *update)
+{
+    struct replica_resolved root = {.path = reload->options.sub};
+    struct replica_view_options options;
+    struct replica_view *view;
+    struct replica_buffer payload;
+    int rv = resolve_version(quorum, &reload->options, map, &root);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,
                                root.reason[0] != '\0' ? root.reason : replica_error_text(rv), update);
@@ -214,7 +223,7 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 2);
     replica_pack_id(&payload, &reload->options.id);
-    replica_pack_uint(&payload, state->applied_seq);
+    replica_pack_uint(&payload, options.snapshot);
     gossip_update_answer(update, reload->token, 0, &payload, true);
     replica_buffer_close(&payload);
     quorum_reader_end_remove(quorum, reload);
@@ -225,9 +234,11 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
 static void choose_target(const struct reload *reload, const struct replica_volume_state *state,
                           const struct replica_view_options *view, struct gossip_snapshot *ret_target)
 {
-    if (reload->has_target && reload->target.apply_seq >= view->snapshot &&
-        reload->target.apply_seq <= state->applied_seq &&
-        replica_vector_covers(&state->applied, &reload->target.vector))
+    if (replica_view_is_cut(view))
+        *ret_target = (struct gossip_snapshot){.apply_seq = view->snapshot, .vector = view->vector};
+    else if (reload->has_target && reload->target.apply_seq >= view->snapshot &&
+             reload->target.apply_seq <= state->applied_seq &&
+             replica_vector_covers(&state->applied, &reload->target.vector))
         *ret_target = reload->target;
     else
         *ret_target = (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};

@@ -224,6 +224,13 @@ static void move_view(void *context)
         end_reload(reload, REPLICA_E_CANCELLED, NULL, 0);
 }
 
+static bool is_cut(const struct node_mount *mount)
+{
+    const struct replica_view *view =
+        replica_view_find(gossip_peer_views(node_get_peer(mount->node)), &mount->origin.view);
+    return view != NULL && replica_view_is_cut(&replica_view_info(view)->options);
+}
+
 static void prepare(struct mount_reload *reload)
 {
     struct node_mount *mount = reload->mount;
@@ -232,7 +239,7 @@ static void prepare(struct mount_reload *reload)
     reload->state = RELOAD_PREPARING;
     mount_cache_begin_change(mount);
     mount_anchor_update(mount, &reload->numbers);
-    if (volume != NULL) {
+    if (volume != NULL && !is_cut(mount)) {
         reload->target = (struct gossip_snapshot){.apply_seq = replica_volume_state(volume)->applied_seq,
                                                   .vector = replica_volume_state(volume)->applied};
         find_changes(reload, volume);

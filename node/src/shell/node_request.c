@@ -343,6 +343,7 @@ static int outcome_of(struct node *node, const struct node_open_request *open)
         return REPLICA_E_INDETERMINATE;
     case GOSSIP_PEER_RELOAD:
     case GOSSIP_PEER_VIEW_OPEN:
+    case GOSSIP_PEER_SHOW:
         return node->failed;
     default:
         return 0; /* the peer answers */

@@ -31,6 +31,7 @@ enum replica_view_flags {
     REPLICA_VIEW_OWNS = 1u << 5,     /* private; once its owner is gone, the volume is deleted first */
     REPLICA_VIEW_FIXED = 1u << 6,    /* it is never reloaded */
     REPLICA_VIEW_RESCUE = 1u << 7,   /* it keeps a state that the cluster has lost: replica/rewind.h */
+    REPLICA_VIEW_LAYERED = 1u << 8,  /* It reads a layer over its snapshot: replica/layer.h. */
 };
 
 enum replica_commit_state {
@@ -78,6 +79,11 @@ struct replica_view_options {
                1];                       /* for people and to attach again: "" or a name unique per volume */
     struct replica_view_version version; /* With a TAG, `sub` lies in the tag's tree (replica/view_sub.h). */
 };
+/* Whether a view shows a commit or a time (replica/cut.h). No reload moves it. */
+static inline bool replica_view_is_cut(const struct replica_view_options *options)
+{
+    return options->version.kind == REPLICA_VIEW_COMMIT || options->version.kind == REPLICA_VIEW_TIME;
+}
 /* Errors: INVALID (sub, label), EXISTS (id or label), NOSPACE (too many), NOMEM. */
 int replica_view_open(struct replica_views *views, const struct replica_view_options *options,
                       struct replica_kv_batch *log, struct replica_view **ret_view);

@@ -81,6 +81,12 @@ void view_refresh_own(struct replica_view *view)
     view->info.stamp = view->frozen.stamp;
 }
 
+static void attach_layer(struct replica_view *view)
+{
+    if (view->info.options.flags & REPLICA_VIEW_LAYERED)
+        replica_layer_init(&view->layer, view->views->log, view->views->map, &view->info.options.id);
+}
+
 int view_read(struct replica_view *view, const uint8_t *data, size_t n)
 {
     struct replica_view_options *options = &view->info.options;
@@ -134,6 +140,7 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
     options->flags = (uint32_t)flags;
     options->uid = (uint32_t)uid;
     view->info.commit = (enum replica_commit_state)commit;
+    attach_layer(view);
     view_refresh_own(view);
     return 0;
 }
@@ -304,6 +311,7 @@ int replica_view_open(struct replica_views *views, const struct replica_view_opt
         memcpy(view->sub, options->sub.text, options->sub.size);
     view->info.options.sub.text = view->sub;
     view->info.generation = view->generation = view->dirty_low = 1;
+    attach_layer(view);
     insert(views, view);
     view_save(view, log);
     view_index_fence(view, true, log);

@@ -16,6 +16,7 @@
 #define REPLICA_SRC_VIEW_H
 
 #include "map/map.h"
+#include "replica/layer.h"
 #include "replica/path_set.h"
 #include "replica/view.h"
 
@@ -96,6 +97,7 @@ struct replica_view {
     /* replica/view_unseen.h: the directories that the last commit removes, and those that are to be reported */
     struct replica_path_set removed, unseen;
     bool closing;
+    struct replica_layer layer; /* Zero without REPLICA_VIEW_LAYERED. */
 };
 
 /* A directory on its way. All of it is written into the stage, a generation that nobody sees, and becomes
@@ -160,7 +162,9 @@ int view_full_path(const struct replica_view *view, struct replica_path path,
 
 void view_record_key(const struct replica_view *view, const struct replica_target_name *name,
                      struct map_key *ret_key);
+/* The map in which the view's snapshot is read, and the volume's own, for any other state. */
 struct replica_map view_map(const struct replica_view *view);
+struct replica_map view_volume_map(const struct replica_view *view);
 /* The same for shown reads beneath the overlay: it shows a removed directory in which the overlay has a live path. */
 struct replica_map view_below_map(struct replica_view *view);
 /* The record of one generation. overlay: its key without that. Errors: NOTFOUND. */

@@ -425,7 +425,7 @@ int replica_view_list_at(struct replica_view *view, uint64_t apply_seq, struct r
                          struct replica_path after, size_t max, size_t *reads, bool *ret_more,
                          list_visit_fn visit, void *context)
 {
-    struct replica_map map = view_map(view);
+    struct replica_map map = view_volume_map(view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
     int rv = view_full_path(view, dir, text, &full);

@@ -310,7 +310,7 @@ int replica_view_lookup_sub(struct replica_view *view)
 int replica_view_lookup_by_commit(struct replica_view *view, struct replica_path path,
                                   const struct replica_id *commit, struct replica_version *ret_version)
 {
-    struct replica_map map = view_map(view);
+    struct replica_map map = view_volume_map(view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
     int rv = view_full_path(view, path, text, &full);
@@ -321,7 +321,7 @@ int replica_view_lookup_history(struct replica_view *view, struct replica_path p
                                 int (*visit)(void *context, const struct replica_version *version),
                                 void *context)
 {
-    struct replica_map map = view_map(view);
+    struct replica_map map = view_volume_map(view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
     int rv = view_full_path(view, path, text, &full);

@@ -80,8 +80,10 @@ void replica_view_picture_destroy(struct replica_view_picture **picture)
 static int set_snapshot(struct replica_view *view, uint64_t snapshot)
 {
     bool moved;
-    const int rv =
-        snapshot == view->info.options.snapshot ? 0 : replica_view_sub_follow_tag(view, snapshot, &moved);
+    int rv;
+    if (snapshot == view->info.options.snapshot || replica_view_is_cut(&view->info.options))
+        return 0;
+    rv = replica_view_sub_follow_tag(view, snapshot, &moved);
     if (rv == 0)
         view->info.options.snapshot = snapshot;
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

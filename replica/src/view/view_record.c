@@ -70,9 +70,17 @@ void view_record_key(const struct replica_view *view, const struct replica_targe
     map_key_append_target(ret_key, name);
 }
 
-struct replica_map view_map(const struct replica_view *view)
+struct replica_map view_volume_map(const struct replica_view *view)
 {
     return (struct replica_map){.kv = view->views->map, .volume = view->info.options.volume};
+}
+
+struct replica_map view_map(const struct replica_view *view)
+{
+    struct replica_map map = view_volume_map(view);
+    if (view->layer.kv.ops != NULL)
+        map.kv = (struct replica_kv *)&view->layer.kv; /* Reads do not change it. */
+    return map;
 }
 
 /* Generations that are asked for one by one. A get that finds nothing is cheap, while a seek that finds

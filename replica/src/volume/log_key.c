@@ -63,6 +63,18 @@ struct replica_log_key replica_log_key_order(const struct replica_id *volume, ui
     return key;
 }
 
+struct replica_log_key replica_log_key_summary(const struct replica_id *volume, uint64_t apply_seq)
+{
+    struct replica_log_key key = key_start(volume, 's');
+    key_append_u64(&key, apply_seq);
+    return key;
+}
+
+struct replica_log_key replica_log_key_start(const struct replica_id *volume)
+{
+    return key_start(volume, 't');
+}
+
 struct replica_log_key replica_log_key_proposal(const struct replica_id *volume,
                                                 const struct replica_id *commit)
 {

@@ -22,10 +22,12 @@ struct replica_log_key replica_log_key_order(const struct replica_id *volume, ui
 struct replica_log_key replica_log_key_proposal(const struct replica_id *volume,
                                                 const struct replica_id *commit); /* p */
 struct replica_log_key replica_log_key_minted(const struct replica_id *volume,
-                                              const struct replica_id *store);   /* m */
-struct replica_log_key replica_log_key_image(const struct replica_id *volume);   /* i */
-struct replica_log_key replica_log_key_history(const struct replica_id *volume); /* f */
-struct replica_log_key replica_log_key_rewound(const struct replica_id *volume); /* r */
+                                              const struct replica_id *store);                       /* m */
+struct replica_log_key replica_log_key_image(const struct replica_id *volume);                       /* i */
+struct replica_log_key replica_log_key_history(const struct replica_id *volume);                     /* f */
+struct replica_log_key replica_log_key_rewound(const struct replica_id *volume);                     /* r */
+struct replica_log_key replica_log_key_start(const struct replica_id *volume);                       /* t */
+struct replica_log_key replica_log_key_summary(const struct replica_id *volume, uint64_t apply_seq); /* s */
 /* Prefix `q`: a content that a commit needs. */
 struct replica_log_key replica_log_key_need(const struct replica_content_id *content,
                                             const struct replica_id *volume, const struct replica_id *commit);

@@ -176,6 +176,8 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
     if (rv == 0 && volume->state.applied_seq > volume->state.ordered_seq)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0)
+        rv = volume_places_load(volume);
+    if (rv == 0)
         rv = check_map(volume);
     if (rv != 0) {
         replica_volume_destroy(&volume);

@@ -46,6 +46,19 @@ struct volume_time {
     uint64_t seq, wall_ms;
 };
 
+/* volume_places.c */
+struct volume_places {
+    uint64_t start_seq;               /* Of the places up to this one, … */
+    struct replica_stamp start_stamp; /* … only the highest stamp is known. */
+    uint64_t known_seq;               /* The later places have summaries up to this one. */
+    struct volume_places_search {     /* For the highest stamp that the base covers. */
+        uint64_t base_seq;
+        struct replica_id next;
+        struct replica_stamp highest;
+        bool knows_floor;
+    } search;
+};
+
 struct replica_volume {
     struct replica_volume_state state;
     struct replica_kv *log;
@@ -73,6 +86,7 @@ struct replica_volume {
     uint64_t sweep_history_before;    /* history_bytes when it began */
     struct replica_volume_mark mark;
     struct replica_volume_job job;
+    struct volume_places places;
 };
 
 /* Writes into the map how far it has come. So a map that was lost, or is older than the log believes, is
@@ -100,6 +114,35 @@ int volume_ids_add(const struct replica_volume *volume, const struct replica_id 
                    const struct replica_dot *dot, struct replica_kv_batch *log);
 int volume_ids_remove(const struct replica_volume *volume, const struct replica_id *commit,
                       const struct replica_dot *dot, struct replica_kv_batch *log);
+bool volume_ids_is_covered(const struct volume_known *known, const struct replica_vector *vector);
+/* A scan over the known ids in their order, from `first` on. volume_ids_scan_close returns the error that ended it. */
+struct volume_ids_scan {
+    struct replica_kv_cursor *cursor;
+    struct replica_log_key first;
+    int error;
+    struct replica_stamp stamp; /* Of the id that volume_ids_scan_next has found. */
+    struct volume_known known;
+};
+int volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
+                         struct volume_ids_scan *ret_scan);
+bool volume_ids_scan_next(struct volume_ids_scan *scan);
+int volume_ids_scan_close(struct volume_ids_scan *scan);
+
+/* volume_places.c */
+int volume_places_load(struct replica_volume *volume);
+/* Moves the start after the sweep, a bounded piece per call: AGAIN until 0. The log may be cut only after 0. */
+int volume_places_advance(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log);
+/* False until volume_places_advance has dealt with places that have no summary. */
+bool volume_places_are_known(const struct replica_volume *volume);
+/* The delta at seq is leaving the log. delta is stripped of its ops. */
+void volume_places_keep_summary(struct replica_volume *volume, uint64_t seq, struct replica_delta *delta,
+                                struct replica_kv_batch *log);
+/* The delta at a place after the start, perhaps without its ops. It borrows from record. Errors: EXPIRED, CORRUPT, IO. */
+int volume_places_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
+                       uint64_t seq, struct replica_buffer *record, struct replica_delta *ret_delta);
+/* The highest stamp with that hlc. */
+struct replica_stamp volume_places_last_stamp(uint64_t hlc);
+
 /* volume_minted.c: marks a delta that this store mints (replica/proof.h); and keeps the newest mark of each
  * store, so that the store can be told what it once minted. */
 void volume_minted_prove(const struct replica_volume *volume, struct replica_delta *delta);

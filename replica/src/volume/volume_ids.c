@@ -115,6 +115,47 @@ int replica_volume_find_hlc(const struct replica_volume *volume, const struct re
     return rv;
 }
 
+bool volume_ids_is_covered(const struct volume_known *known, const struct replica_vector *vector)
+{
+    for (size_t i = 0; i < known->n; i++)
+        if (replica_vector_covers_dot(vector, &known->dots[i]))
+            return true;
+    return false;
+}
+
+int volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
+                         struct volume_ids_scan *ret_scan)
+{
+    const int rv = replica_kv_cursor_open(volume->log, &ret_scan->cursor);
+    ret_scan->first = replica_log_key_commit(&volume->state.id, first);
+    ret_scan->error = 0;
+    if (rv == 0)
+        replica_kv_cursor_seek(ret_scan->cursor, ret_scan->first.bytes, ret_scan->first.size);
+    return rv;
+}
+
+bool volume_ids_scan_next(struct volume_ids_scan *scan)
+{
+    const size_t prefix = scan->first.size - REPLICA_ID_SIZE;
+    const uint8_t *key, *value;
+    size_t n;
+    if (!replica_kv_cursor_within(scan->cursor, scan->first.bytes, prefix, REPLICA_ID_SIZE, &key, &n))
+        return false;
+    memcpy(scan->stamp.commit.bytes, key + prefix, REPLICA_ID_SIZE);
+    replica_kv_cursor_value(scan->cursor, &value, &n);
+    scan->error = volume_ids_decode(value, n, &scan->known);
+    if (scan->error != 0)
+        return false;
+    scan->stamp.hlc = scan->known.hlc;
+    replica_kv_cursor_next(scan->cursor);
+    return true;
+}
+
+int volume_ids_scan_close(struct volume_ids_scan *scan)
+{
+    return replica_kv_cursor_end(&scan->cursor, scan->error);
+}
+
 static bool do_the_same(const struct replica_delta *a, const struct replica_delta *b)
 {
     if (a->stamp_hlc != b->stamp_hlc || (a->ops == NULL) != (b->ops == NULL))

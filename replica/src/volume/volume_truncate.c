@@ -21,7 +21,8 @@
 
 /* Takes the oldest place out of the log. Errors: NOTFOUND, it has to stay, as somebody still needs it;
  * CORRUPT, IO, NOMEM. */
-static int cut_one(struct replica_volume *volume, const struct replica_vector *kept, uint64_t *ret_bytes)
+static int cut_one(struct replica_volume *volume, const struct replica_vector *kept, uint64_t *ret_bytes,
+                   struct replica_kv_batch *log)
 {
     struct replica_volume_state *state = &volume->state;
     struct replica_buffer record;
@@ -36,10 +37,12 @@ static int cut_one(struct replica_volume *volume, const struct replica_vector *k
         return REPLICA_E_NOTFOUND;
     replica_buffer_init(&record);
     rv = replica_volume_read(volume, NULL, &dot, &record);
-    if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) == 0)
+    if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) == 0) {
         *ret_bytes += replica_volume_bytes_of(&delta, record.size);
-    else if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        volume_places_keep_summary(volume, state->base_seq + 1, &delta, log);
+    } else if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
         rv = REPLICA_E_CORRUPT;
+    }
     replica_buffer_close(&record);
     if (rv == 0 && dot.actor.epoch > 1) { /* all of earlier epochs has its place before */
         const struct replica_vector before = {.since = dot.actor.epoch};
@@ -77,7 +80,7 @@ static int cut(struct replica_volume *volume, uint64_t bytes_max, uint64_t upto_
     for (size_t i = 0; i < PLACES_MAX && rv == 0 && state->base_seq < last; i++) {
         if (bytes >= goal && state->base_seq >= upto_seq)
             break;
-        rv = cut_one(volume, kept, &bytes);
+        rv = cut_one(volume, kept, &bytes, log);
         *reads += 2;
     }
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
@@ -203,6 +206,9 @@ static int clean(struct replica_volume *volume, size_t *reads, struct replica_kv
 int replica_volume_truncate(struct replica_volume *volume, uint64_t bytes_max, uint64_t upto_seq,
                             const struct replica_vector *kept, size_t *reads, struct replica_kv_batch *log)
 {
+    const int rv = volume_places_advance(volume, reads, log);
+    if (rv != 0)
+        return rv;
     if (volume->cleaning)
         return clean(volume, reads, log);
     return is_too_long(volume, bytes_max, upto_seq) ? cut(volume, bytes_max, upto_seq, kept, reads, log) : 0;

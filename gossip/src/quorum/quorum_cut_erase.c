@@ -1,0 +1,34 @@
+/* Erases the layers of closed views, and those that a failure or a restart has left unfinished. A pass over all layers follows
+ * each start, and each event that may have left one. */
+#include "quorum/quorum_cut.h"
+
+#include "replica/error.h"
+
+static bool is_used(const struct gossip_quorum *quorum, const struct replica_id *view)
+{
+    for (size_t i = 0; i < quorum->reloads_n; i++)
+        if (quorum->reloads[i]->cut != NULL && replica_id_equal(&quorum->reloads[i]->options.id, view))
+            return true;
+    return replica_view_find_to_close(quorum->views, view) != NULL;
+}
+
+int quorum_cut_erase_unused(struct gossip_quorum *quorum, struct gossip_update *update)
+{
+    struct quorum_layers *layers = &quorum->layers;
+    int rv = 0;
+    if (!layers->is_passing && layers->is_due) {
+        memset(&layers->view, 0, sizeof layers->view);
+        layers->is_passing = true;
+        layers->is_due = false;
+    }
+    if (layers->is_passing && layers->position.size == 0) {
+        rv = replica_layer_next(quorum->table->log, &layers->view, &layers->view);
+        layers->is_passing = rv == 0;
+        update->reads++;
+    }
+    if (layers->is_passing && !is_used(quorum, &layers->view))
+        rv = replica_layer_erase(quorum->table->log, &layers->view, &layers->position, &update->reads,
+                                 &update->log);
+    update->again = update->again || layers->is_passing || layers->is_due;
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_AGAIN ? 0 : rv;
+}

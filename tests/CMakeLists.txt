@@ -204,6 +204,8 @@ set(TIMED "^integration.(python|test_(cli_waiting|commits|full|hostile|limits|me
 
 # What the thread sanitizer looks at: tests that pass through a node's threads, with the programs that they need. The cores have none.
 set(THREADED "^unit.test_(node|client|contents|kv)|^integration.test_(bad_input|hostile_app)$")
+# These tests of the store start no threads of their own; test_contents_files covers the threads that hash a file.
+set(SINGLE_THREADED "^unit.test_(contents_(alike|crash|damage|lives|migrate|reader|shared|sources)|kv)$")
 add_custom_target(threaded)
 add_dependencies(threaded remora hostile)
 
@@ -226,7 +228,7 @@ foreach(test ${ALL_TESTS})
   else()
     set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT "LLVM_PROFILE_FILE=/dev/null")
   endif()
-  if(test MATCHES "${THREADED}")
+  if(test MATCHES "${THREADED}" AND NOT test MATCHES "${SINGLE_THREADED}")
     set_property(TEST ${test} APPEND PROPERTY LABELS threaded)
     string(REPLACE "unit." "" program ${test})
     if(TARGET ${program})

@@ -1,22 +1,35 @@
 /* Delta: array [volume, commit, deps, node, time_ms, op count, byte count, ops (bin) or content, carried
- * (array id, bin …), hlc, dot, proof, message]. A record without a message ends before it, so that every version
+ * (array id, bin …), hlc, dot, proof, message, tag]. A record ends before the last items that it lacks, so that every version
  * packs it to the same bytes: a proposal then has no proof either, nor has a delta of earlier versions. */
 #include "replica/delta.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <string.h>
 
 #define DELTA_ITEMS 12 /* a dot is two items; without the proof */
 
+#define TAG_ITEMS 3
+
+static void pack_tag_change(struct replica_buffer *out, const struct replica_tag_change *tag)
+{
+    replica_pack_array(out, TAG_ITEMS);
+    replica_pack_uint(out, tag->action);
+    replica_pack_cstr(out, tag->name);
+    replica_pack_stamp(out, &tag->base);
+}
+
 void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
 {
-    const bool has_message = delta->message_size > 0, has_proof = has_message || delta->dot.seq > 0;
+    const bool has_tag = delta->tag.action != REPLICA_TAG_NONE,
+               has_message = has_tag || delta->message_size > 0,
+               has_proof = has_message || delta->dot.seq > 0;
     assert(delta->carried_n <= REPLICA_CARRIED_MAX);
     assert(delta->message_size <= REPLICA_MESSAGE_MAX);
 
-    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message));
+    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message + has_tag));
     replica_pack_id(out, &delta->volume);
     replica_pack_id(out, &delta->commit);
     replica_vector_pack(out, &delta->deps);
@@ -41,6 +54,8 @@ void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *
         replica_proof_pack(out, &delta->proof);
     if (has_message)
         replica_pack_str(out, delta->message, delta->message_size);
+    if (has_tag)
+        pack_tag_change(out, &delta->tag);
 }
 
 static void read_ops(struct replica_pack_reader *reader, struct replica_delta *delta)
@@ -88,6 +103,25 @@ static void read_message(struct replica_pack_reader *reader, struct replica_delt
     delta->message_size = n;
 }
 
+/* An invalid item is ignored, like an invalid message. */
+static void read_tag_change(struct replica_pack_reader *reader, struct replica_tag_change *ret_tag)
+{
+    struct replica_pack_reader item = *reader;
+    struct replica_stamp base;
+    struct replica_path name;
+    uint64_t action;
+    size_t n;
+    replica_pack_skip(reader);
+    replica_pack_read_array(&item, SIZE_MAX, &n);
+    replica_pack_read_uint(&item, REPLICA_TAG_PART, &action);
+    replica_pack_read_str(&item, REPLICA_TAG_NAME_MAX, &name.text, &name.size);
+    replica_pack_read_stamp(&item, &base);
+    if (item.failed || n < TAG_ITEMS || action == REPLICA_TAG_NONE || !replica_tag_name_is_valid(name))
+        return;
+    *ret_tag = (struct replica_tag_change){.action = (enum replica_tag_action)action, .base = base};
+    memcpy(ret_tag->name, name.text, name.size);
+}
+
 int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_delta)
 {
     struct replica_pack_reader reader;
@@ -113,7 +147,9 @@ int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_d
         replica_proof_read(&reader, &ret_delta->proof);
     if (items > DELTA_ITEMS + 1)
         read_message(&reader, ret_delta);
-    for (size_t i = DELTA_ITEMS + 2; i < items && !reader.failed; i++)
+    if (items > DELTA_ITEMS + 2)
+        read_tag_change(&reader, &ret_delta->tag);
+    for (size_t i = DELTA_ITEMS + 3; i < items && !reader.failed; i++)
         replica_pack_skip(&reader);
     if (items < DELTA_ITEMS || replica_pack_reader_finish(&reader) != 0 ||
         replica_id_is_zero(&ret_delta->commit))

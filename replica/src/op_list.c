@@ -8,7 +8,7 @@
 void replica_op_list_close(struct replica_op_list *list)
 {
     replica_buffer_close(&list->bytes);
-    list->op_count = list->byte_count = 0;
+    *list = (struct replica_op_list){.op_count = 0};
 }
 
 int replica_op_list_add(struct replica_op_list *list, const struct replica_op *op)

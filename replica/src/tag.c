@@ -1,6 +1,7 @@
 #include "replica/tag.h"
 
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -8,6 +9,8 @@
 
 #define ID_DIGITS     (2 * (size_t)REPLICA_ID_SIZE)
 #define TARGET_PREFIX "../trees"
+#define TOTALS_XATTR  "user.totals"
+#define TOTALS_SIZE   16
 #define PATH_OF(text) ((struct replica_path){text, sizeof(text) - 1})
 
 static bool is_home(struct replica_path name)
@@ -110,16 +113,70 @@ bool replica_tag_of_tree(struct replica_path path, struct replica_id *ret_tree,
     return split_below(path, PATH_OF(REPLICA_TAG_TREES), &name, ret_below) && read_id(name, ret_tree);
 }
 
+/* Link objects */
+
+/* The other 80 bits of the id keep collisions among a billion objects below one in a million. */
+static const uint8_t OBJECT_PREFIX[] = {0x5f, 0x0c, 0x9a, 0xe1, 0xb7, 0xd3};
+
+struct replica_id replica_tag_object(const struct replica_id *tree, const struct replica_id *source)
+{
+    const struct replica_id both[] = {*tree, *source};
+    struct replica_hash hash;
+    struct replica_id object;
+    replica_merkle_hash_bytes(both, sizeof both, &hash);
+    memcpy(object.bytes, hash.bytes, sizeof object.bytes);
+    memcpy(object.bytes, OBJECT_PREFIX, sizeof OBJECT_PREFIX);
+    return object;
+}
+
+bool replica_tag_is_object(const struct replica_id *object)
+{
+    return memcmp(object->bytes, OBJECT_PREFIX, sizeof OBJECT_PREFIX) == 0;
+}
+
+bool replica_tag_is_target(const struct replica_target_name *name)
+{
+    return name->target == REPLICA_TARGET_OBJECT ? replica_tag_is_object(&name->object)
+                                                 : replica_tag_is_reserved(name->path);
+}
+
 /* Pointers */
 
-struct replica_entry replica_tag_pointer_entry(const struct replica_id *tree,
-                                               struct replica_tag_path *ret_target)
+int replica_tag_pointer_entry(const struct replica_id *tree, struct replica_tag_totals totals,
+                              struct replica_buffer *bytes, struct replica_entry *ret_entry)
 {
-    *ret_target = path_of_id(TARGET_PREFIX, tree);
-    return (struct replica_entry){.kind = REPLICA_KIND_SYMLINK,
-                                  .mode = 0777,
-                                  .target = ret_target->text,
-                                  .target_size = ret_target->size};
+    const struct replica_tag_path target = path_of_id(TARGET_PREFIX, tree);
+    uint8_t value[TOTALS_SIZE];
+    replica_u64_encode(totals.files, value);
+    replica_u64_encode(totals.bytes, value + 8);
+    replica_buffer_append(bytes, target.text, target.size);
+    replica_pack_array(bytes, 2);
+    replica_pack_cstr(bytes, TOTALS_XATTR);
+    replica_pack_bin(bytes, value, sizeof value);
+    if (bytes->failed)
+        return REPLICA_E_NOMEM;
+    *ret_entry = (struct replica_entry){.kind = REPLICA_KIND_SYMLINK,
+                                        .mode = 0777,
+                                        .target = (const char *)bytes->data,
+                                        .target_size = target.size,
+                                        .xattrs = bytes->data + target.size,
+                                        .xattrs_size = bytes->size - target.size};
+    return 0;
+}
+
+static int read_totals(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
+{
+    if (n == TOTALS_SIZE && replica_bytes_compare(name, name_n, TOTALS_XATTR, strlen(TOTALS_XATTR)) == 0)
+        *(struct replica_tag_totals *)context = (struct replica_tag_totals){
+            .files = replica_u64_decode(value), .bytes = replica_u64_decode(value + 8)};
+    return 0;
+}
+
+struct replica_tag_totals replica_tag_pointer_totals(const struct replica_entry *entry)
+{
+    struct replica_tag_totals totals = {0};
+    (void)replica_entry_each_xattr(entry, read_totals, &totals);
+    return totals;
 }
 
 bool replica_tag_pointer_read(const struct replica_entry *entry, struct replica_id *ret_tree)
@@ -156,4 +213,32 @@ int replica_tag_find(const struct replica_map *map, uint64_t apply_seq, const ch
     if (rv == 0)
         *ret_tree = tree;
     return rv;
+}
+
+struct tag_search {
+    const struct replica_id *tree;
+    char *name;
+};
+
+static int match_pointer(void *context, struct replica_path name, const struct replica_version *version)
+{
+    const struct tag_search *search = context;
+    struct replica_id tree;
+    if (!replica_tag_pointer_read(&version->entry, &tree) || !replica_id_equal(&tree, search->tree) ||
+        !replica_tag_name_is_valid(name))
+        return 0;
+    memcpy(search->name, name.text, name.size);
+    search->name[name.size] = '\0';
+    return 1;
+}
+
+int replica_tag_find_name(const struct replica_map *map, const struct replica_id *tree,
+                          char ret_name[REPLICA_TAG_NAME_MAX + 1])
+{
+    struct tag_search search = {tree, ret_name};
+    size_t reads = 0;
+    bool more;
+    const int rv = replica_map_list(map, PATH_OF(REPLICA_TAG_POINTERS), PATH_OF(""), UINT64_MAX, SIZE_MAX,
+                                    &reads, &more, match_pointer, &search);
+    return rv > 0 ? 0 : rv == 0 ? REPLICA_E_NOTFOUND : rv;
 }

@@ -8,12 +8,17 @@
  * A pin also keeps the targets of the symbolic links in its tree. Finding them takes a walk over the tree, so the node
  * reports them with the request. They are stored with the pin, which protects them from the first step after a restart.
  *
+ * The pin of a version has a reserved path (replica/pin_path.h).
+ *
  * While a volume is deleted, its pins rest: nobody could read what they keep, or name the volume to end
  * them. */
 #include "peer/peer.h"
 
 #include "replica/error.h"
+#include "replica/layer.h"
 #include "replica/map.h"
+#include "replica/pin_path.h"
+#include "replica/view_files.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -328,8 +333,34 @@ struct look {
     const struct gossip_peer *peer;
     const struct replica_content_id *content;
     const struct replica_id *volume;
+    const struct replica_map *map;
+    const struct peer_pin *pin; /* of a commit or a time */
     size_t names;
 };
+
+static bool is_target(const struct peer_pin *pin, struct replica_path name)
+{
+    return replica_path_set_covers(&pin->targets, pin->targets.n, name);
+}
+
+/* The pointer is read here, so that the files are protected from the moment at which the tag moves. */
+static bool is_in_tag(const struct look *look, const struct replica_pin_path *pin, struct replica_path name)
+{
+    struct replica_id tree, current;
+    struct replica_path below;
+    return replica_tag_of_tree(name, &tree, &below) && is_at_or_below(below, pin->path) &&
+           replica_tag_find(look->map, UINT64_MAX, pin->version, &current) == 0 &&
+           replica_id_equal(&tree, &current);
+}
+
+static bool keeps_name(const struct look *look, const struct peer_pin *pin, struct replica_path name)
+{
+    struct replica_pin_path parts;
+    if (!replica_tag_is_reserved(path_of(pin)))
+        return !replica_tag_is_reserved(name) && (is_at_or_below(name, path_of(pin)) || is_target(pin, name));
+    parts = replica_pin_path_split(path_of(pin));
+    return !parts.is_cut && (is_target(pin, name) || is_in_tag(look, &parts, name));
+}
 
 /* 1: yes, or there are too many to be sure. */
 static int is_name_pinned(void *context, struct replica_path name)
@@ -339,11 +370,31 @@ static int is_name_pinned(void *context, struct replica_path name)
     if (++look->names > NAMES_LOOKED_AT)
         return 1;
     for (size_t i = 0; i < pins->n; i++)
-        if (replica_id_equal(&pins->items[i]->volume, look->volume) &&
-            (is_at_or_below(name, path_of(pins->items[i])) ||
-             replica_path_set_covers(&pins->items[i]->targets, pins->items[i]->targets.n, name)))
+        if (replica_id_equal(&pins->items[i]->volume, look->volume) && keeps_name(look, pins->items[i], name))
             return 1;
     return 0;
+}
+
+static int is_name_in_cut(void *context, struct replica_path name)
+{
+    struct look *look = context;
+    return ++look->names > NAMES_LOOKED_AT ||
+           (!replica_tag_is_reserved(name) &&
+            (is_at_or_below(name, replica_pin_path_split(path_of(look->pin)).path) ||
+             is_target(look->pin, name)));
+}
+
+static int is_pinned_in_cut(struct look *look, const struct peer_pin *pin)
+{
+    struct replica_pin_path parts;
+    const struct replica_view *view;
+    if (!replica_id_equal(&pin->volume, look->volume) || !replica_tag_is_reserved(path_of(pin)))
+        return 0;
+    parts = replica_pin_path_split(path_of(pin));
+    view = parts.is_cut ? replica_pin_path_view(look->peer->views, look->volume, &parts) : NULL;
+    look->pin = pin;
+    look->names = 0;
+    return view == NULL ? 0 : replica_view_files_names(view, look->content, is_name_in_cut, look);
 }
 
 static int is_pinned_in(void *context, const struct replica_id *volume)
@@ -352,20 +403,26 @@ static int is_pinned_in(void *context, const struct replica_id *volume)
     const struct peer_pins *pins = &look->peer->pins;
     const struct attached_volume *attached = attached_volume_find(&look->peer->table, volume);
     size_t i = 0;
+    int rv;
     while (i < pins->n && !replica_id_equal(&pins->items[i]->volume, volume))
         i++;
     if (i == pins->n || attached == NULL || is_deleted(look->peer, volume))
         return 0;
     look->volume = volume;
     look->names = 0;
-    return replica_map_reference_current_names(replica_volume_map(attached->volume), look->content,
-                                               is_name_pinned, look);
+    look->map = replica_volume_map(attached->volume);
+    rv = replica_map_reference_current_names(look->map, look->content, is_name_pinned, look);
+    for (; rv == 0 && i < pins->n; i++)
+        rv = is_pinned_in_cut(look, pins->items[i]);
+    return rv;
 }
 
 int peer_pins_keep(const struct gossip_peer *peer, const struct replica_content_id *content, bool *ret_pinned)
 {
     struct look look = {.peer = peer, .content = content};
     int rv = peer->pins.n == 0 ? 0 : replica_map_reference_volumes(peer->map, content, is_pinned_in, &look);
+    if (rv == 0 && peer->pins.n > 0)
+        rv = replica_layer_each_volume(peer->log, content, is_pinned_in, &look);
     *ret_pinned = rv > 0;
     return rv > 0 ? 0 : rv;
 }

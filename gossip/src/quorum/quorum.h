@@ -37,7 +37,7 @@
 #define BUILD_OPS_MAX      1000 /* overlay records turned into ops, or moved by a reload, in one step */
 
 enum quorum_message {
-    QUORUM_PREPARE = 1, /* writer → voter: volume, epoch, phase, proposal */
+    QUORUM_PREPARE = 1, /* writer → voter: volume, epoch, phase, proposal, role, whether it has a stamp */
     /* voter → writer: volume, commit, epoch, phase, verdict, code, hlc, clock, dot, missing, arrived,
      * lacking */
     QUORUM_PREPARED,

@@ -20,7 +20,8 @@ struct verdict {
     uint64_t missing, arrived;           /* PENDING: contents, bytes */
     const struct replica_closure *stuck; /* PENDING, and nothing comes in any more; else NULL */
     uint64_t history_bytes;              /* REFUSED for lack of space: quorum_space_history_bytes */
-    bool carried; /* READY: all of the closure travels in the record, so nothing has to be kept for it */
+    bool
+        carried; /* READY: all of the closure travels in the record, so nothing has to be kept for it. The proposal that creates a tag must be, since it excludes rivals */
 };
 
 /* Names contents that this voter lacks while nothing comes in. If enough voters to decide lack the same one,
@@ -323,7 +324,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         remember_prepared(attached->voting, volume->configuration.epoch, &prepare->commit);
         answer_prepare(attached, volume, prepare,
                        (struct verdict){.verdict = QUORUM_VERDICT_READY,
-                                        .carried = !prepare->closure.outside && !is_only_copy},
+                                        .carried = !prepare->closure.outside && !is_only_copy &&
+                                                   prepare->closure.delta.tag.action != REPLICA_TAG_CREATE},
                        time, update);
         prepare->done = true;
     } else if (time.now_ms >= prepare->report_at_ms && prepare->no_space) {
@@ -372,14 +374,16 @@ static int ingest_carried(struct gossip_quorum *quorum, const struct replica_del
 
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
-                         const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
-                         struct gossip_update *update)
+                         const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
+                         struct gossip_time time, struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
     struct prepare *prepare = find_prepare(voting, &delta->commit);
     int rv = 0;
     if (prepare == NULL) {
         rv = refusal(volume, delta);
+        if (rv == 0 && !has_stamp)
+            rv = quorum_tag_check(attached, delta, update);
         if (rv == 0)
             rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);
         if (rv == 0)
@@ -441,6 +445,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     struct replica_delta delta;
     struct verdict verdict;
     uint64_t epoch, phase, role = COMMIT_PLAIN;
+    bool has_stamp = false;
     size_t n;
     int rv;
     replica_pack_read_uint(reader, UINT64_MAX, &epoch);
@@ -448,6 +453,8 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &record, &n);
     if (!reader->failed && reader->offset < reader->size) /* Earlier releases do not send this field. */
         replica_pack_read_uint(reader, COMMIT_MERGED, &role);
+    if (replica_pack_peek(reader) == REPLICA_PACK_BOOL) /* Nor this one. */
+        replica_pack_read_bool(reader, &has_stamp);
     if (reader->failed || replica_delta_decode(record, n, &delta) != 0 ||
         !replica_id_equal(&delta.volume, &attached->id) ||
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
@@ -458,7 +465,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
                       update);
     return rv != REPLICA_E_NOTFOUND ? rv
                                     : start_prepare(quorum, attached, volume, &delta, record, n,
-                                                    (enum commit_role)role, event->time, update);
+                                                    (enum commit_role)role, has_stamp, event->time, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

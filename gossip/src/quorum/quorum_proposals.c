@@ -35,6 +35,7 @@ struct kept {
     uint64_t ask_at_ms; /* 0: not set yet */
     bool releasing;
     bool is_part; /* A restart forgets this. */
+    struct replica_tag_change tag;
 };
 
 /* A proposal that was given up, being taken out in bounded pieces. */
@@ -59,8 +60,22 @@ static int add_kept(struct attached_voting *voting, const struct replica_delta *
     int rv = replica_grow(&voting->kept, voting->kept_n, &voting->kept_capacity, sizeof voting->kept[0]);
     if (rv == 0)
         voting->kept[voting->kept_n++] =
-            (struct kept){.commit = delta->commit, .writer = delta->node, .bytes = bytes};
+            (struct kept){.commit = delta->commit, .writer = delta->node, .bytes = bytes, .tag = delta->tag};
     return rv;
+}
+
+bool quorum_proposals_is_kept(const struct attached_voting *voting, const struct replica_id *commit)
+{
+    return find_kept(voting, commit) != NULL;
+}
+
+bool quorum_proposals_has_rival(const struct attached_voting *voting,
+                                const struct replica_tag_change *creation)
+{
+    for (size_t i = 0; i < voting->kept_n; i++)
+        if (!voting->kept[i].releasing && quorum_tag_is_rival(&voting->kept[i].tag, creation))
+            return true;
+    return false;
 }
 
 static uint64_t bytes_of(const struct replica_delta *delta, size_t n)

@@ -153,6 +153,10 @@ int quorum_proposals_release(struct attached_volume *attached, const struct repl
 int quorum_proposals_keep_again(struct attached_voting *voting, const uint8_t *proposal, size_t n);
 /* The id has a dot here. The proposal is not kept any more, and what it needed stays for the delta. */
 void quorum_proposals_minted(struct attached_voting *voting, const struct replica_id *commit);
+bool quorum_proposals_is_kept(const struct attached_voting *voting, const struct replica_id *commit);
+/* Whether quorum_tag_is_rival holds for a proposal that its writer has not given up. */
+bool quorum_proposals_has_rival(const struct attached_voting *voting,
+                                const struct replica_tag_change *creation);
 int quorum_proposals_load(struct attached_volume *attached);
 void quorum_proposals_close(struct attached_voting *voting);
 int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -166,6 +170,11 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
 int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_volume *attached,
                                  const struct gossip_volume *volume, struct gossip_time time,
                                  struct gossip_update *update);
+/* quorum_tag.c: whether a proposal without a stamp may create its tag. Errors: EXISTS (it may not), BUSY (this voter
+ * cannot tell yet), IO, CORRUPT, NOMEM. */
+int quorum_tag_check(const struct attached_volume *attached, const struct replica_delta *proposal,
+                     struct gossip_update *update);
+bool quorum_tag_is_rival(const struct replica_tag_change *kept, const struct replica_tag_change *creation);
 /* quorum_prepare.c */
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,

@@ -69,6 +69,7 @@ struct commit {
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
     struct replica_message message, later_message; /* of this commit, and of the next one */
+    struct replica_tag_change tag;                 /* of a given op list */
     bool withdrawn;                                /* its callers do not want it any more */
     bool again; /* it has ended: the next step begins the commit that `later` waits for, or frees this */
     struct replica_dot dot; /* once committed */

@@ -175,6 +175,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;
     delta->message_size = strlen(commit->message.text);
+    if (commit->is_given)
+        delta->tag = commit->tag;
     delta->op_count = commit->op_count;
     delta->byte_count = commit->byte_count;
     /* What former voters had minted is named by one number, `since`, however many they were. It says that the

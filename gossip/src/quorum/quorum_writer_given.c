@@ -33,6 +33,7 @@ int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view,
         return REPLICA_E_NOMEM;
     commit->op_count = ops->op_count;
     commit->byte_count = ops->byte_count;
+    commit->tag = ops->tag;
     commit->listed = commit->is_given = true;
     replica_view_commit_freeze_empty(view, id, commit->time_ms, &update->log);
     return 0;

@@ -22,12 +22,13 @@ void quorum_writer_prepare_send(struct commit *commit, const struct gossip_confi
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
+    replica_pack_array(&payload, 6);
     replica_pack_id(&payload, &commit->volume);
     replica_pack_uint(&payload, commit->epoch);
     replica_pack_uint(&payload, commit->config_phase);
     replica_pack_bin(&payload, commit->proposal.data, commit->proposal.size);
     replica_pack_uint(&payload, commit->role);
+    replica_pack_bool(&payload, !replica_stamp_is_zero(&commit->stamp));
     for (size_t i = 0; i < asked; i++)
         if (!commit->answers[i].ready)
             gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, &payload,
@@ -184,20 +185,35 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                                   update);
 }
 
+static gossip_seat_set find_dead_seats(const struct gossip_quorum *quorum, const struct commit *commit,
+                                       const struct gossip_configuration *configuration)
+{
+    struct gossip_seats seats;
+    const size_t asked = quorum_asked(configuration, &seats);
+    gossip_seat_set dead = 0;
+    for (size_t i = 0; i < asked; i++)
+        if (!commit->answers[i].any && !gossip_member_is_alive(quorum->member, &seats.stores[i]))
+            dead |= (gossip_seat_set)1 << i;
+    return dead;
+}
+
 static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
                          const struct gossip_volume *volume, const struct gossip_quorum_event *event,
                          struct gossip_update *update)
 {
     const struct gossip_configuration *configuration = &volume->configuration;
-    gossip_seat_set ready = 0;
+    gossip_seat_set ready = 0, refusing;
     int code = 0;
     assert(commit->phase == COMMIT_PREPARING);
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
         ready |= (gossip_seat_set)commit->answers[i].ready << i;
     if (quorum_decides(quorum, configuration, ready) || (REPLICA_MUTANT(MINT_BY_MINORITY) && ready > 0))
         return quorum_writer_mint(quorum, commit, configuration, event, update);
-    if (replica_stamp_is_zero(&commit->stamp) &&
-        gossip_configuration_blocked(configuration, collect_codes(commit, true, &code)))
+    refusing = collect_codes(commit, true, &code);
+    if (code ==
+        REPLICA_E_EXISTS) /* Rivals for a tag that have split the live voters would wait for each other. */
+        refusing |= find_dead_seats(quorum, commit, configuration);
+    if (replica_stamp_is_zero(&commit->stamp) && gossip_configuration_blocked(configuration, refusing))
         return fail_refused(quorum, commit, volume, code, update);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* What happens without a call: private views end with their connection, AUTO views are published every few
  * seconds. */
 #include "api/api_internal.h"
+#include "api/pin_keeper.h"
 #include "mount/mount.h"
 #include "process/log.h"
 
@@ -150,8 +151,9 @@ void background_sweep(struct node_api *api)
     for (size_t i = 0; i < replica_view_table_count(views);
          i++) { /* counted anew: a request may take its view away at once */
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        if (info->options.flags & REPLICA_VIEW_PRIVATE && info->commit == REPLICA_COMMIT_NONE &&
-            !api_view_owner_exists(api, &info->options.id) && !is_on_errand(api, &info->options.id) &&
+        if ((info->options.flags & REPLICA_VIEW_PRIVATE || api_pin_keeper_is_unused(api, &info->options)) &&
+            info->commit == REPLICA_COMMIT_NONE && !api_view_owner_exists(api, &info->options.id) &&
+            !is_on_errand(api, &info->options.id) &&
             (!(info->options.flags & REPLICA_VIEW_OWNS) || is_in_cluster(api))) {
             const struct gossip_volume *volume = owned_volume(api, info);
             start_errand(api, &info->options.id, volume != NULL ? API_ERRAND_DELETE : API_ERRAND_CLOSE,

@@ -68,6 +68,13 @@ void api_volume_evict(struct api_call *call);
 /* volume_check.c */
 void api_volume_check(struct api_call *call);
 
+/* tag_edit.c */
+void api_tag_edit_create(struct api_call *call);
+void api_tag_edit_delete(struct api_call *call);
+
+/* tag_list.c */
+void api_tag_list(struct api_call *call);
+
 /* mount.c */
 void api_mount_create(struct api_call *call);
 void api_mount_remove(struct api_call *call);
@@ -139,6 +146,10 @@ void api_volume_refresh(struct api_call *call, const struct gossip_volume *volum
 /* The same for the volume that the call names. What this node knows may be old: unless the caller asks for
  * just that (`local`), a majority says what is newest, or he is told that none did. */
 void api_volume_refresh_newest(struct api_call *call, void (*done)(struct api_call *call, int code));
+/* The same for a call that may name a version; it is answered if that does not exist. A commit or a time gets the view of
+ * replica/pin_path.h. */
+void api_volume_refresh_version(struct api_call *call, void (*done)(struct api_call *call, int code));
+const struct replica_view_version *api_volume_refresh_version_of(const struct api_call *call);
 void api_volume_refresh_fail(struct api_call *call, int code); /* answers with why it did not work */
 const struct replica_id *api_volume_refresh_of(const struct api_call *call); /* which volume */
 

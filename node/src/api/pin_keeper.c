@@ -8,10 +8,13 @@
 #include "api/pin_keeper.h"
 
 #include "api/api_internal.h"
+#include "api/methods.h"
+#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* After so long a look is due though nothing has changed: the disk may have lost something. */
 #define LOOK_AGAIN_MS 600000
@@ -207,6 +210,23 @@ const char *api_pin_keeper_problem(const struct node_api *api, const struct repl
 {
     const struct api_pin_keeper *keeper = find_keeper(api, volume);
     return keeper == NULL ? "" : keeper->problem;
+}
+
+bool api_pin_keeper_is_unused(const struct node_api *api, const struct replica_view_options *view)
+{
+    const struct gossip_peer *peer = node_get_peer(api->node);
+    if (!replica_pin_path_owns(view))
+        return false;
+    for (const struct api_call *call = api->calls; call != NULL; call = call->next)
+        if (call->method != NULL && call->method->run == api_volume_warm && replica_id_is_zero(&call->kept))
+            return false; /* It may be reading the view, or be about to pin it. */
+    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
+        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+        if (replica_id_equal(&pin.volume, &view->volume) &&
+            strcmp(replica_pin_path_split(pin.path).version, view->version.text) == 0)
+            return false;
+    }
+    return true;
 }
 
 void api_pin_keeper_close(struct node_api *api)

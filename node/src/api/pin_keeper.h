@@ -25,4 +25,7 @@ void api_pin_keeper_set_problem(struct node_api *api, const struct replica_id *v
 const char *api_pin_keeper_problem(const struct node_api *api, const struct replica_id *volume);
 void api_pin_keeper_close(struct node_api *api);
 
+/* Whether a view was opened to pin or warm a commit or a time (replica/pin_path.h), and is no longer needed. */
+bool api_pin_keeper_is_unused(const struct node_api *api, const struct replica_view_options *view);
+
 #endif

@@ -2,6 +2,8 @@
 #include "api/selection.h"
 
 #include "api/fs.h"
+#include "replica/pin_path.h"
+#include "replica/view_files.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -49,13 +51,33 @@ static int begin_selection(struct api_selection *selection, const struct replica
     return selection->paths == NULL || selection->targets == NULL ? REPLICA_E_NOMEM : 0;
 }
 
-static int resolve_now(const struct replica_map *map, struct replica_path path,
+/* Where the files of one path are read. */
+struct origin {
+    const struct replica_map *map; /* NULL: the volume, or the view, has gone */
+    struct replica_view *view;     /* of a commit or a time; otherwise NULL */
+    struct replica_path root;      /* the path in that view, or else in the map */
+};
+
+static struct origin find_origin(const struct api_call *call, const struct replica_id *volume,
+                                 struct replica_path path)
+{
+    const struct replica_pin_path pin = replica_pin_path_split(path);
+    struct replica_view *view =
+        pin.is_cut ? replica_pin_path_view(gossip_peer_views(api_peer(call)), volume, &pin) : NULL;
+    return (struct origin){.map = pin.is_cut && view == NULL ? NULL : map_of(call, volume),
+                           .view = view,
+                           .root = pin.is_cut ? pin.path : path};
+}
+
+static int resolve_now(const struct origin *origin, struct replica_path path,
                        struct replica_resolved *ret_resolved)
 {
     struct replica_version version;
     int code;
     replica_version_init(&version);
-    code = replica_resolve_in_map(map, UINT64_MAX, path, ret_resolved, &version);
+    code = origin->view != NULL
+               ? replica_resolve_in_view(origin->view, path, ret_resolved, &version)
+               : replica_resolve_in_map(origin->map, UINT64_MAX, path, ret_resolved, &version);
     replica_version_close(&version);
     return code;
 }
@@ -63,18 +85,40 @@ static int resolve_now(const struct replica_map *map, struct replica_path path,
 static int check_exists(struct api_call *call, const struct api_selection *selection,
                         struct replica_path path)
 {
-    const struct replica_map *map = map_of(call, &selection->volume);
+    const struct origin origin = find_origin(call, &selection->volume, path);
     struct replica_resolved resolved = {.links = 0};
+    struct replica_path below;
+    struct replica_id tree;
     int code;
     if (path.size == 0)
         return 0;
-    code = map == NULL ? REPLICA_E_NOTFOUND : resolve_now(map, path, &resolved);
-    if (code != 0)
-        api_fs_fail_resolve(call, path, &resolved, code);
+    code = origin.map == NULL ? REPLICA_E_NOTFOUND : resolve_now(&origin, origin.root, &resolved);
+    if (code == 0)
+        return 0;
+    if (replica_tag_of_tree(resolved.path, &tree, &below)) { /* The tag's pointer is no link of the user's. */
+        resolved.path = below;
+        resolved.links--;
+    }
+    api_fs_fail_resolve(call, replica_pin_path_split(path).path, &resolved, code);
     return code;
 }
 
-int api_selection_get_paths(struct api_call *call, struct api_path **ret_paths, size_t *ret_n)
+/* 0, or the call is answered. */
+static int move_into_version(struct api_call *call, const struct replica_view_version *version,
+                             struct api_path *path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path whole;
+    const int code = replica_pin_path_join(version, path->path, text, &whole);
+    if (code == 0)
+        api_fs_path_set(path, whole.text, whole.size);
+    else
+        api_fs_fail_path(call, path->path, code, NULL, 0);
+    return code;
+}
+
+int api_selection_get_paths(struct api_call *call, const struct replica_view_version *version,
+                            struct api_path **ret_paths, size_t *ret_n)
 {
     struct replica_pack_reader reader;
     struct api_path *paths;
@@ -102,6 +146,8 @@ int api_selection_get_paths(struct api_call *call, struct api_path **ret_paths, 
             api_call_fail(call, code, "%s: `paths` must be an array of strings", call->method->name);
         }
     }
+    for (size_t i = 0; (i < n || i == 0) && code == 0; i++)
+        code = move_into_version(call, version, &paths[i]);
     if (code != 0) {
         free(paths);
         return code;
@@ -112,13 +158,13 @@ int api_selection_get_paths(struct api_call *call, struct api_path **ret_paths, 
 }
 
 int api_selection_read(struct api_call *call, const struct replica_id *volume,
-                       struct api_selection *ret_selection)
+                       const struct replica_view_version *version, struct api_selection *ret_selection)
 {
     struct api_path *paths;
     size_t n;
     int code;
     *ret_selection = (struct api_selection){.n = 0};
-    code = api_selection_get_paths(call, &paths, &n);
+    code = api_selection_get_paths(call, version, &paths, &n);
     if (code != 0)
         return code;
     code = begin_selection(ret_selection, volume, n);
@@ -179,7 +225,7 @@ void api_selection_close(struct api_selection *selection)
 
 struct visiting {
     struct api_selection *selection;
-    const struct replica_map *map;
+    struct origin origin; /* of the path in hand */
     replica_map_file_fn visit;
     void *context;
 };
@@ -191,7 +237,7 @@ static int add_target(const struct visiting *visiting, struct replica_path path)
     struct replica_path_set *targets = &selection->targets[selection->at];
     const size_t bytes_before = targets->bytes;
     struct replica_resolved resolved;
-    int rv = resolve_now(visiting->map, path, &resolved);
+    int rv = resolve_now(&visiting->origin, path, &resolved);
     if (resolved.reason[0] != '\0') {
         if (selection->broken_links++ == 0)
             memcpy(selection->first_broken, resolved.reason, sizeof resolved.reason);
@@ -199,7 +245,7 @@ static int add_target(const struct visiting *visiting, struct replica_path path)
     }
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR || rv == REPLICA_E_TOOBIG)
         return 0; /* A pinned path need not exist. */
-    if (rv != 0 || lies_in(resolved.path, selection->paths[selection->at].path))
+    if (rv != 0 || lies_in(resolved.path, visiting->origin.root))
         return rv;
     rv = replica_path_set_add(targets, resolved.path);
     selection->targets_bytes += targets->bytes - bytes_before;
@@ -210,7 +256,7 @@ static int visit_entry(void *context, struct replica_path path, const struct rep
 {
     const struct visiting *visiting = context;
     const struct api_selection *selection = visiting->selection;
-    const struct replica_path root = selection->paths[selection->at].path;
+    const struct replica_path root = visiting->origin.root;
     if (selection->tree > 0 &&
         (lies_in(path, root) ||
          replica_path_set_covers(&selection->targets[selection->at], selection->tree - 1, path)))
@@ -226,12 +272,16 @@ static int walk_tree(struct visiting *visiting, size_t max, size_t *reads)
 {
     struct api_selection *selection = visiting->selection;
     const struct replica_path root =
-        selection->tree == 0 ? selection->paths[selection->at].path
+        selection->tree == 0 ? visiting->origin.root
                              : replica_path_set_at(&selection->targets[selection->at], selection->tree - 1);
     int rv = selection->tree == 0 && selection->position.size == 0 ? add_target(visiting, root) : 0;
-    return rv != 0 ? rv
-                   : replica_map_files(visiting->map, root, &selection->position, max, reads, visit_entry,
-                                       visiting);
+    if (rv != 0)
+        return rv;
+    if (visiting->origin.view != NULL)
+        return replica_view_files(visiting->origin.view, root, &selection->position, max, reads, visit_entry,
+                                  visiting);
+    return replica_map_files(visiting->origin.map, root, &selection->position, max, reads, visit_entry,
+                             visiting);
 }
 
 void api_selection_rewind(struct api_selection *selection)
@@ -244,13 +294,15 @@ void api_selection_rewind(struct api_selection *selection)
 int api_selection_step(const struct api_call *call, struct api_selection *selection,
                        replica_map_file_fn visit, void *context)
 {
-    struct visiting visiting = {selection, map_of(call, &selection->volume), visit, context};
+    struct visiting visiting = {.selection = selection, .visit = visit, .context = context};
     size_t entries = 0;
     assert(selection->at <= selection->n);
     while (selection->at < selection->n && entries < API_SELECTION_PAGE) {
         size_t reads = 0;
-        int rv = visiting.map == NULL ? REPLICA_E_NOTFOUND
-                                      : walk_tree(&visiting, API_SELECTION_PAGE - entries, &reads);
+        int rv;
+        visiting.origin = find_origin(call, &selection->volume, selection->paths[selection->at].path);
+        rv = visiting.origin.map == NULL ? REPLICA_E_NOTFOUND
+                                         : walk_tree(&visiting, API_SELECTION_PAGE - entries, &reads);
         if (rv != 0)
             return rv;
         entries += 1 + reads / 2; /* An entry takes two reads. */

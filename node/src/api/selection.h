@@ -3,7 +3,9 @@
  * depend on who looks.
  *
  * Symbolic links are followed: those in a path itself, and those below it. Each path has a set of targets, which are
- * walked after it, and whose links add further targets. A file is visited once per path, so cycles end by themselves. */
+ * walked after it, and whose links add further targets. A file is visited once per path, so cycles end by themselves.
+ *
+ * The paths of a version are those of replica/pin_path.h. Only a commit or a time is read through a view. */
 #ifndef NODE_API_SELECTION_H
 #define NODE_API_SELECTION_H
 
@@ -30,14 +32,15 @@ struct api_selection {
     struct replica_buffer position;
 };
 
-/* The param `paths`, malloc'ed and returned to the caller; without it one, the root. 0, or the call is
+/* The param `paths` within a version, malloc'ed and returned to the caller; without it one, the root. 0, or the call is
  * answered. */
-int api_selection_get_paths(struct api_call *call, struct api_path **ret_paths, size_t *ret_n);
+int api_selection_get_paths(struct api_call *call, const struct replica_view_version *version,
+                            struct api_path **ret_paths, size_t *ret_n);
 
 /* These paths in that volume; each has to lead to something. 0, or the call is answered. api_selection_close is called
  * in both cases. */
 int api_selection_read(struct api_call *call, const struct replica_id *volume,
-                       struct api_selection *ret_selection);
+                       const struct replica_view_version *version, struct api_selection *ret_selection);
 /* One path, whether it is there or not. Errors: NOMEM. */
 int api_selection_of(const struct replica_id *volume, struct replica_path path,
                      struct api_selection *ret_selection);

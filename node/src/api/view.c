@@ -135,10 +135,11 @@ void api_view_list(struct api_call *call)
     struct replica_pack_reader given;
     struct replica_buffer reply, items;
     struct replica_id after = {{0}}; /* no view has that id */
+    struct replica_view_version version = {.kind = REPLICA_VIEW_LATEST};
     bool sizes = false;
     size_t n = 0, at;
     if ((rescue == NULL && api_params_find(call, "volume", &given) &&
-         api_params_get_volume(call, "volume", &volume) != 0) ||
+         api_params_get_version(call, "volume", &volume, &version) != 0) ||
         api_params_get_bool(call, "sizes", &sizes) != 0)
         return;
     if (api_params_find(call, "after", &given) && replica_pack_read_id(&given, &after) != 0) {
@@ -152,6 +153,7 @@ void api_view_list(struct api_call *call)
         const bool is_rescue = (info->options.flags & REPLICA_VIEW_RESCUE) != 0;
         const struct replica_view_options *under;
         if ((volume != NULL && !replica_id_equal(&volume->id, &info->options.volume)) ||
+            (version.kind != REPLICA_VIEW_LATEST && strcmp(version.text, info->options.version.text) != 0) ||
             !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
         under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);

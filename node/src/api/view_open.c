@@ -126,6 +126,10 @@ static int read_opening(struct api_call *call, struct opening *opening, uint32_t
     int code = api_params_get_path(call, "sub", false, &opening->sub);
     if (code == 0)
         code = api_params_get_name(call, "label", false, opening->label, sizeof opening->label);
+    if (code == 0 && replica_tag_is_reserved((struct replica_path){opening->label, strlen(opening->label)})) {
+        code = REPLICA_E_INVALID;
+        api_call_fail(call, code, "view.open: this label is reserved; choose another one");
+    }
     if (code == 0)
         code = api_params_get_bool(call, "read_only", &read_only);
     if (code == 0)

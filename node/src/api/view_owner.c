@@ -2,6 +2,7 @@
  * did. */
 #include "api/api_internal.h"
 #include "mount/mount.h"
+#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <string.h>
@@ -37,7 +38,7 @@ void api_view_owner_drop(struct api_call *call, const struct replica_id *view)
 bool api_view_owner_allows(const struct api_call *call, const struct replica_view *view)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    if (call->session == NULL)
+    if (call->session == NULL || replica_pin_path_owns(options))
         return false;
     if (strncmp(options->label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0)
         return true; /* whoever may use the volume */

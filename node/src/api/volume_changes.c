@@ -42,7 +42,8 @@ static int pack_change(void *context, const struct replica_op *op)
     bool is_file = !op->tombstone && op->entry.kind == REPLICA_KIND_FILE;
     bool was_file =
         op->tombstone && op->entry.kind != REPLICA_KIND_DIRECTORY; /* or what else is no directory */
-    if (op->target != REPLICA_TARGET_PATH || changes->seen++ < changes->from)
+    if (op->target != REPLICA_TARGET_PATH || replica_tag_is_reserved(op->path) ||
+        changes->seen++ < changes->from)
         return 0;
     if (changes->n == changes->limit || changes->items.size > API_REPLY_MAX) {
         changes->more = true;

@@ -110,6 +110,7 @@ static int check_voters(struct api_call *call, const struct gossip_volume *volum
 
 void api_volume_evict(struct api_call *call)
 {
+    const struct replica_view_version latest = {.kind = REPLICA_VIEW_LATEST};
     const struct gossip_volume *volume;
     struct replica_pack_reader paths;
     struct evicting *evicting;
@@ -121,6 +122,6 @@ void api_volume_evict(struct api_call *call)
     evicting->call = call;
     evicting->selection.volume = volume->id;
     if (!api_params_find(call, "paths", &paths) ||
-        api_selection_read(call, &volume->id, &evicting->selection) == 0)
+        api_selection_read(call, &volume->id, &latest, &evicting->selection) == 0)
         evict_some(call);
 }

@@ -14,6 +14,12 @@ static void pack_commit_id(struct replica_buffer *out, const struct replica_id *
 
 /* volume.log */
 
+static const char *const TAG_ACTIONS[] = {[REPLICA_TAG_NONE] = "",
+                                          [REPLICA_TAG_CREATE] = "create",
+                                          [REPLICA_TAG_MOVE] = "move",
+                                          [REPLICA_TAG_DELETE] = "delete",
+                                          [REPLICA_TAG_PART] = "part"};
+
 struct log {
     struct api_call *call;
     struct replica_buffer items;
@@ -32,7 +38,7 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     }
     log->n++;
     gossip_token_format(&token, text);
-    replica_pack_map(&log->items, 8);
+    replica_pack_map(&log->items, 10);
     api_pack_uint(&log->items, "seq", apply_seq);
     api_pack_cstr(&log->items, "token", text);
     api_pack_key(&log->items, "commit");
@@ -43,6 +49,8 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     api_pack_uint(&log->items, "paths", delta->op_count);
     api_pack_uint(&log->items, "bytes", delta->byte_count);
     api_pack_cstr(&log->items, "state", committed ? "committed" : "pending");
+    api_pack_cstr(&log->items, "tag", delta->tag.name);
+    api_pack_cstr(&log->items, "tag_action", TAG_ACTIONS[delta->tag.action]);
     return 0;
 }
 

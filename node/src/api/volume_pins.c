@@ -2,6 +2,7 @@
 #include "api/fs.h"
 #include "api/pin_keeper.h"
 #include "api/selection.h"
+#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -14,7 +15,7 @@ struct unpinning {
     size_t n, at;
     uint64_t count;
     struct replica_id volume;
-    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    char name[VERSION_WORD_MAX + 1];
 };
 
 static void free_unpinning(void *state)
@@ -26,13 +27,16 @@ static void free_unpinning(void *state)
 /* It may be kept by the pin of a directory above. */
 static void fail_not_pinned(struct api_call *call, const struct unpinning *unpinning)
 {
-    const struct replica_path path = unpinning->paths[unpinning->at].path;
+    const struct replica_pin_path wanted = replica_pin_path_split(unpinning->paths[unpinning->at].path);
+    const struct replica_path path = wanted.path;
     const struct gossip_peer *peer = api_peer(call);
     for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-        if (replica_id_equal(&pin.volume, &unpinning->volume) && replica_path_is_below(path, pin.path)) {
+        const struct replica_pin_path parts = replica_pin_path_split(pin.path);
+        if (replica_id_equal(&pin.volume, &unpinning->volume) && strcmp(parts.version, wanted.version) == 0 &&
+            replica_path_is_below(path, parts.path)) {
             api_call_fail(call, REPLICA_E_NOTFOUND, "/%.*s is pinned as a part of /%.*s: unpin that",
-                          (int)path.size, path.text, (int)pin.path.size, pin.path.text);
+                          (int)path.size, path.text, (int)parts.path.size, parts.path.text);
             return;
         }
     }
@@ -84,15 +88,16 @@ static void unpin_next(struct api_call *call)
 void api_volume_pins_remove(struct api_call *call)
 {
     const struct gossip_volume *volume;
+    struct replica_view_version version;
     struct unpinning *unpinning;
-    if (api_params_get_volume(call, "name", &volume) != 0)
+    if (api_params_get_version(call, "name", &volume, &version) != 0)
         return;
     unpinning = api_call_new_state(call, sizeof *unpinning, free_unpinning);
     if (unpinning == NULL)
         return;
     unpinning->volume = volume->id;
-    strcpy(unpinning->name, volume->name);
-    if (api_selection_get_paths(call, &unpinning->paths, &unpinning->n) == 0)
+    version_word_format(volume->name, &version, unpinning->name);
+    if (api_selection_get_paths(call, &version, &unpinning->paths, &unpinning->n) == 0)
         unpin_next(call);
 }
 
@@ -139,13 +144,14 @@ static int count(void *context, struct replica_path path, const struct replica_e
 static void pack_pin(struct api_call *call, const struct gossip_volume *volume)
 {
     struct listing *listing = call->state;
-    const struct replica_path path = listing->pins[listing->at].path.path;
+    const struct replica_pin_path pin = replica_pin_path_split(listing->pins[listing->at].path.path);
     const char *problem =
         listing->present < listing->bytes ? api_pin_keeper_problem(call->api, &volume->id) : "";
-    replica_pack_map(&listing->items, problem[0] != '\0' ? 6 : 5);
+    replica_pack_map(&listing->items, problem[0] != '\0' ? 7 : 6);
     api_pack_cstr(&listing->items, "volume", volume->name);
+    api_pack_cstr(&listing->items, "at", pin.version);
     api_pack_key(&listing->items, "path");
-    replica_pack_str(&listing->items, path.text, path.size);
+    replica_pack_str(&listing->items, pin.path.text, pin.path.size);
     api_pack_uint(&listing->items, "files", listing->files);
     api_pack_uint(&listing->items, "bytes", listing->bytes);
     api_pack_uint(&listing->items, "present", listing->present);

@@ -1,27 +1,43 @@
 /* Bringing this node's copy of a volume up to what a majority holds. For that a private view that nobody owns
  * is opened at the newest state; the next sweep (background.c) closes it. */
 #include "api/methods.h"
+#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The state of a call until the copy is as new as it can be. */
 struct refresh {
     void (*done)(struct api_call *call, int code);
     struct replica_id volume;
+    struct replica_view_version version;
 };
 
 static void on_refreshed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     const struct refresh *refresh = call->state;
     (void)context;
-    (void)result;
-    (void)n;
-    refresh->done(call, code);
+    if (code == REPLICA_E_EXISTS) /* Another call has opened the view of this version meanwhile. */
+        code = 0;
+    if (code != 0 && refresh->version.kind != REPLICA_VIEW_LATEST)
+        api_call_fail_answer(call, NULL, code, result, n);
+    else
+        refresh->done(call, code);
 }
 
-void api_volume_refresh(struct api_call *call, const struct gossip_volume *volume,
-                        enum gossip_reload_mode mode, void (*done)(struct api_call *call, int code))
+static void label_cut(struct replica_view_options *options)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path root;
+    (void)replica_pin_path_join(&options->version, (struct replica_path){"", 0}, text, &root);
+    memcpy(options->label, root.text, root.size);
+    options->flags &= ~(uint32_t)REPLICA_VIEW_PRIVATE;
+}
+
+static void begin_refresh(struct api_call *call, const struct gossip_volume *volume,
+                          const struct replica_view_version *version, enum gossip_reload_mode mode,
+                          void (*done)(struct api_call *call, int code))
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .mode = mode};
     struct refresh *refresh;
@@ -36,7 +52,31 @@ void api_volume_refresh(struct api_call *call, const struct gossip_volume *volum
     request.view_options.flags = REPLICA_VIEW_PRIVATE | REPLICA_VIEW_READ_ONLY;
     request.view_options.uid = call->uid;
     request.view_options.sub = (struct replica_path){"", 0};
+    request.view_options.version = refresh->version = *version;
+    if (version->kind == REPLICA_VIEW_COMMIT || version->kind == REPLICA_VIEW_TIME)
+        label_cut(&request.view_options);
     api_request(call, &request, on_refreshed, NULL);
+}
+
+void api_volume_refresh(struct api_call *call, const struct gossip_volume *volume,
+                        enum gossip_reload_mode mode, void (*done)(struct api_call *call, int code))
+{
+    begin_refresh(call, volume, &(struct replica_view_version){.kind = REPLICA_VIEW_LATEST}, mode, done);
+}
+
+void api_volume_refresh_version(struct api_call *call, void (*done)(struct api_call *call, int code))
+{
+    struct replica_view_version version;
+    const struct gossip_volume *volume;
+    bool local = false;
+    if (api_params_get_version(call, "name", &volume, &version) == 0 &&
+        api_params_get_bool(call, "local", &local) == 0)
+        begin_refresh(call, volume, &version, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM, done);
+}
+
+const struct replica_view_version *api_volume_refresh_version_of(const struct api_call *call)
+{
+    return &((const struct refresh *)call->state)->version;
 }
 
 const struct replica_id *api_volume_refresh_of(const struct api_call *call)

@@ -16,6 +16,7 @@
 #include "process/log.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
+#include "shell/node_names.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -33,7 +34,7 @@
 
 struct warming {
     struct api_call *call;
-    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    char name[VERSION_WORD_MAX + 1];
     struct api_selection selection;
     bool pins, waits;
     bool holds_targets; /* FINDING has run once, and the targets of links are protected */
@@ -106,22 +107,15 @@ static void succeed(struct warming *warming)
     api_call_end(call);
 }
 
-static int keep_name(void *context, struct replica_path name)
-{
-    struct api_path *path = context;
-    api_fs_path_set(path, name.text, name.size);
-    return 1;
-}
-
-/* Any name of it. */
+/* Any name of it, without the slash before an ordinary path. */
 static void find_name(const struct warming *warming, const struct replica_content_id *content,
                       struct api_path *ret_path)
 {
-    const struct replica_volume *volume =
-        gossip_peer_volume(api_peer(warming->call), &warming->selection.volume);
-    api_fs_path_set(ret_path, "", 0);
-    if (volume != NULL)
-        (void)replica_map_reference_current_names(replica_volume_map(volume), content, keep_name, ret_path);
+    char name[NODE_NAMES_TEXT];
+    const char *shown;
+    node_names_of_content(api_peer(warming->call), &warming->selection.volume, content, name);
+    shown = name + (name[0] == '/');
+    api_fs_path_set(ret_path, shown, strnlen(shown, REPLICA_PATH_MAX));
 }
 
 static void fail_for(struct warming *warming, const struct replica_content_id *content, int code,
@@ -140,17 +134,17 @@ static void fail_for(struct warming *warming, const struct replica_content_id *c
 static void on_complete(struct api_call *call, int code)
 {
     struct warming *warming = call->state;
-    struct api_path path;
+    char name[NODE_NAMES_TEXT];
     if (code != 0 && code != REPLICA_E_ABSENT) {
         api_call_fail(call, code, "%s: what was fetched could not be synced: %s", warming->name,
                       replica_error_text(code));
     } else if (warming->absent > 1) {
-        find_name(warming, &warming->first_absent, &path);
+        node_names_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
         api_call_fail(
             call, REPLICA_E_ABSENT,
-            "no node that could be reached has the bytes of /%s, nor those of %llu other %s; all else "
+            "no node that could be reached has the bytes of %s, nor those of %llu other %s; all else "
             "is here",
-            path.text, (unsigned long long)warming->absent - 1,
+            name, (unsigned long long)warming->absent - 1,
             replica_plural(warming->absent - 1, "file", "files"));
     } else if (warming->absent > 0) {
         fail_for(warming, &warming->first_absent, REPLICA_E_ABSENT, NULL, 0);
@@ -514,7 +508,7 @@ static void find(struct api_call *call)
 
 /* Beginning */
 
-static int read_params(struct warming *warming)
+static int read_params(struct warming *warming, const struct replica_view_version *version)
 {
     struct api_call *call = warming->call;
     const struct replica_id *volume = &warming->selection.volume;
@@ -522,14 +516,14 @@ static int read_params(struct warming *warming)
     struct replica_id id = *volume;
     int code;
     if (entry != NULL)
-        strcpy(warming->name, entry->name);
+        version_word_format(entry->name, version, warming->name);
     warming->waits = true;
     warming->pins = strcmp(call->method->name, "volume.pin") == 0;
     code = api_params_get_bool(call, "wait", &warming->waits);
     if (code != 0)
         return code;
     if (replica_id_is_zero(&call->kept))
-        return api_selection_read(call, &id, &warming->selection);
+        return api_selection_read(call, &id, version, &warming->selection);
     code = api_selection_of_pins(call, &id, &warming->selection);
     if (code != 0)
         api_call_fail(call, code, NULL);
@@ -539,6 +533,7 @@ static int read_params(struct warming *warming)
 static void on_refreshed(struct api_call *call, int code)
 {
     const struct replica_id id = *api_volume_refresh_of(call);
+    const struct replica_view_version version = *api_volume_refresh_version_of(call);
     const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &id);
     struct warming *warming;
     if (code != 0 || volume == NULL) {
@@ -552,7 +547,7 @@ static void on_refreshed(struct api_call *call, int code)
     warming->is_strangers = replica_id_is_zero(&call->kept) && !api_is_own(call);
     warming->selection.volume = id;
     warming->seq = replica_volume_state(volume)->applied_seq;
-    if (read_params(warming) != 0)
+    if (read_params(warming, &version) != 0)
         return;
     if (replica_id_is_zero(&call->kept)) /* what is pinned need not be held */
         for (size_t i = 0; i < warming->selection.n; i++)
@@ -563,5 +558,5 @@ static void on_refreshed(struct api_call *call, int code)
 
 void api_volume_warm(struct api_call *call)
 {
-    api_volume_refresh_newest(call, on_refreshed);
+    api_volume_refresh_version(call, on_refreshed);
 }

@@ -47,7 +47,8 @@ static bool is_named(const struct cli_args *args, const char *volume)
     size_t n = strlen(volume);
     for (size_t i = 0; i < args->words_n + args->given_n; i++) {
         const char *word = i < args->words_n ? args->words[i] : args->given[i - args->words_n].text;
-        if (word != NULL && strncmp(word, volume, n) == 0 && (word[n] == '\0' || word[n] == ':'))
+        if (word != NULL && strncmp(word, volume, n) == 0 &&
+            (word[n] == '\0' || word[n] == ':' || word[n] == '@'))
             return true;
     }
     return false;

@@ -215,6 +215,14 @@ static const struct cli_option LOG[] = {
     END,
 };
 
+static const struct cli_option TAG[] = {
+    {'l', "list", CLI_FLAG, NULL, "list the tags (the default without NAME)"},
+    {'d', "delete", CLI_FLAG, NULL, "delete the tag"},
+    {'f', "force", CLI_FLAG, NULL, "move the tag if it already exists"},
+    LOCAL,
+    END,
+};
+
 static const struct cli_option TOP[] = {
     {0, "interval", CLI_SECONDS, "S", "seconds between refreshes (default 1)"},
     {0, "once", CLI_FLAG, NULL, "print one screen and exit"},
@@ -407,6 +415,15 @@ const struct cli_verb CLI_VERBS[] = {
      "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"
      "again. No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
      RESTORE, 2, -1, cli_verb_restore},
+    {"tag", "VOL[@X] [NAME]", "save a version of a volume under a name, or list or delete tags",
+     "A tag is an immutable copy of the volume's latest committed tree, or of the version X. It copies no\n"
+     "file data, and keeps its data whatever the retention. Read it as VOL@NAME, wherever a volume is "
+     "read.\n\n"
+     "NAME consists of 1 to 128 letters, digits, \".\", \"_\", \"+\" or \"-\", starts with a letter or a "
+     "digit,\n"
+     "and cannot look like a commit ID or a time. The list has only names if standard output is not a\n"
+     "terminal.",
+     TAG, 1, 2, cli_verb_tag},
     {"version", "", "print the version", NULL, NULL, 0, 0, cli_verb_version},
     {"help", "[COMMAND...]", "show this overview, or the help for a command", NULL, NULL, 0, 2,
      cli_verb_help},

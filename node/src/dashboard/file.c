@@ -208,7 +208,7 @@ static void on_over(void *context)
 
 void dashboard_file_serve(struct dashboard_visitor *visitor, struct node_http_request *request)
 {
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    char volume[VERSION_WORD_MAX + 1];
     struct download *download;
     if (!dashboard_serve_volume_of(request, volume))
         return;

@@ -70,8 +70,7 @@ void dashboard_serve_answer(struct node_http_request *request, const struct dash
 void dashboard_serve_pack(struct replica_buffer *out, const struct dashboard_answer *answer);
 
 /* The argument `volume`. False: it is missing, and the request is answered. */
-bool dashboard_serve_volume_of(struct node_http_request *request,
-                               char ret_volume[GOSSIP_VOLUME_NAME_MAX + 1]);
+bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volume[VERSION_WORD_MAX + 1]);
 
 /* methods.c: GET /api/METHOD?… */
 void dashboard_methods_serve(struct dashboard_visitor *visitor, struct node_http_request *request,

@@ -32,6 +32,7 @@ static const struct method {
     {"volume.log", false, false, {{"name", TEXT}, {"local", SWITCH}, {"before", NUMBER}, {"limit", NUMBER}}},
     {"volume.changes", false, false, {{"name", TEXT}, {"seq", NUMBER}, {"from", NUMBER}, {"limit", NUMBER}}},
     {"volume.history", false, false, {{"name", TEXT}, {"local", SWITCH}, {"path", TEXT}, {"limit", NUMBER}}},
+    {"tag.list", false, false, {{"name", TEXT}, {"local", SWITCH}, {"after", TEXT}}},
     {"fs.list", true, true, {{"path", TEXT}, {"after", TEXT}, {"limit", NUMBER}}},
     {"fs.stat", true, false, {{"path", TEXT}, {"at", TEXT}, {"follow", SWITCH}}},
 };
@@ -40,7 +41,7 @@ struct query {
     struct dashboard_visitor *visitor; /* held */
     struct node_http_request *request;
     const struct method *method;
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    char volume[VERSION_WORD_MAX + 1];
     struct dashboard_opening *opening; /* NULL: none is under way */
     uint64_t call;                     /* 0: likewise */
 };

@@ -125,7 +125,7 @@ static bool copy_argument(struct node_http_request *request, const char *name, c
 
 void dashboard_restore_serve(struct dashboard_visitor *visitor, struct node_http_request *request)
 {
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    char volume[VERSION_WORD_MAX + 1];
     struct restoring *restoring;
     const char *text;
     size_t n;

@@ -60,11 +60,11 @@ void dashboard_serve_refusal(struct node_http_request *request, unsigned status,
     reply_json(request, status, &answer);
 }
 
-bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volume[GOSSIP_VOLUME_NAME_MAX + 1])
+bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volume[VERSION_WORD_MAX + 1])
 {
     const char *text;
     size_t n;
-    if (!node_http_request_argument(request, "volume", &text, &n) || !gossip_volume_name_valid(text, n)) {
+    if (!node_http_request_argument(request, "volume", &text, &n) || !version_word_is_valid(text, n)) {
         dashboard_serve_refusal(request, 400, "INVALID", "`volume` is missing, or no volume has such a name");
         return false;
     }

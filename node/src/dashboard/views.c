@@ -11,7 +11,7 @@
 
 struct dashboard_opening {
     struct dashboard_visitor *visitor; /* held */
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    char volume[VERSION_WORD_MAX + 1];
     enum dashboard_view_kind kind;
     dashboard_opened_fn opened; /* NULL: cancelled */
     void *context;

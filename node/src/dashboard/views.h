@@ -3,6 +3,7 @@
 #ifndef NODE_DASHBOARD_VIEWS_H
 #define NODE_DASHBOARD_VIEWS_H
 
+#include "config/version_word.h"
 #include "dashboard/calls.h"
 #include "gossip/control.h"
 
@@ -12,8 +13,8 @@
 struct dashboard_visitor;
 
 struct dashboard_view {
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1]; /* "": this place is free */
-    struct replica_id id;                    /* zero: none is open */
+    char volume[VERSION_WORD_MAX + 1]; /* "": this place is free */
+    struct replica_id id;              /* zero: none is open */
     uint64_t used_ms;
     uint64_t alone_until_ms; /* no majority of its voters answered: what this node knows must do */
 };

@@ -19,6 +19,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "shell/node.h"
+#include "shell/node_names.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -85,23 +86,20 @@ static void log_no_space(const struct node_file_fetch *fetch)
     struct node_files *files = fetch->file->files;
     const struct replica_id *id = &fetch->file->origin.volume;
     const struct gossip_peer *peer = node_get_peer(files->node);
-    const struct replica_volume *volume = gossip_peer_volume(peer, id);
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
-    char path[REPLICA_PATH_MAX + 1], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
+    char path[NODE_NAMES_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
     uint64_t now_ms = node_now_ms();
     if (fetch->fetching->n == UINT64_MAX || fetch->fetching->ahead ||
         (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS))
         return;
     files->refused_ms = now_ms;
-    if (volume == NULL ||
-        replica_map_reference_any_name(replica_volume_map(volume), &fetch->content, path) != 0)
-        path[0] = '\0';
+    node_names_of_content(peer, id, &fetch->content, path);
     node_space_explain(files->node, fetch->content.length, fetch->fetching->n >= fetch->content.length, text,
                        sizeof text);
     node_space_name_pins(files->node, pins, sizeof pins);
-    snprintf(files->refused, sizeof files->refused, "no room for /%s of volume %s: %s%s%s", path,
+    snprintf(files->refused, sizeof files->refused, "no room for %s of volume %s: %s%s%s", path,
              record == NULL ? "" : record->name, text, pins[0] != '\0' ? "; pinned: " : "", pins);
-    node_log(NODE_LOG_WARNING, "read_refused", "volume=%s path=\"/%s\" text=\"%s\"",
+    node_log(NODE_LOG_WARNING, "read_refused", "volume=%s path=\"%s\" text=\"%s\"",
              record == NULL ? "" : record->name, path, files->refused);
 }
 

@@ -7,7 +7,8 @@
 #include <string.h>
 
 /* One part in so many of the cache is left to other data. */
-#define SPARE_PART 10
+#define SPARE_PART    10
+#define TAG_NAMES_MAX 32 /* of one content, that a miss reads in search of an ordinary name */
 
 struct prefetch {
     struct node *node;
@@ -17,7 +18,9 @@ struct prefetch {
 
 struct name {
     char text[REPLICA_PATH_MAX + 1];
-    size_t size; /* 0: there is none, or there are several */
+    size_t size;    /* 0: there is none, or there are several */
+    size_t in_tags; /* names in the trees of tags so far */
+    bool is_in_tag; /* `text` is one of them */
 };
 
 const struct replica_map *prefetch_map(struct node *node, const struct replica_id *volume)
@@ -32,14 +35,19 @@ uint64_t prefetch_capacity(struct node *node)
     return limit - limit / SPARE_PART;
 }
 
-/* A content with several names does not tell which directory the program reads. */
+/* A content with several names does not tell which directory the program reads. Its copies in tags do not count as
+ * further names: one of them is used only if the content has no other. */
 static int keep_only_name(void *context, struct replica_path path)
 {
     struct name *name = context;
-    if (name->size > 0) {
+    const bool is_in_tag = replica_tag_is_reserved(path);
+    if (is_in_tag && (name->in_tags++ > 0 || name->size > 0))
+        return name->in_tags == TAG_NAMES_MAX;
+    if (name->size > 0 && !name->is_in_tag) {
         name->size = 0;
         return 1;
     }
+    name->is_in_tag = is_in_tag;
     memcpy(name->text, path.text, path.size);
     name->size = path.size;
     return 0;
@@ -54,8 +62,8 @@ void prefetch_note_miss(struct prefetch *prefetch, const struct replica_id *volu
     struct name name;
     if (map == NULL || (is_small ? offset > 0 : prefetch_series_touch(prefetch->series, content)))
         return;
-    name.size = 0;
-    if (replica_map_reference_current_names(map, content, keep_only_name, &name) != 0 || name.size == 0)
+    name.size = name.in_tags = 0;
+    if (replica_map_reference_current_names(map, content, keep_only_name, &name) < 0 || name.size == 0)
         return;
     miss.path = (struct replica_path){name.text, name.size};
     if (is_small)

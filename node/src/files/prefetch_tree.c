@@ -294,8 +294,10 @@ static bool find_root(const struct prefetch_trees *trees, const struct prefetch_
                       struct replica_path *ret_root)
 {
     struct replica_path directory = miss->path, name;
+    const size_t top =
+        replica_tag_is_reserved(directory) ? REPLICA_TAG_ROOT_SIZE : 0; /* A pass stays in one tag. */
     bool is_found = false;
-    while (directory.size > 0) {
+    while (directory.size > top) {
         replica_path_split(directory, &directory, &name);
         if (is_spread(trees, &miss->volume, directory)) {
             *ret_root = directory;

@@ -1,5 +1,6 @@
 /* This node's own sheet. */
 #include "overview/inside.h"
+#include "shell/node_names.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,12 +8,12 @@
 /* A name for people. It lies in the map, or this node does not know it yet. */
 static void find_path(const struct gossip_peer *peer, struct node_sheet_transfer *transfer)
 {
-    const struct replica_volume *volume = gossip_peer_volume(peer, &transfer->swarm.volume);
-    char path[REPLICA_PATH_MAX + 1];
+    char name[NODE_NAMES_TEXT];
+    const char *path;
+    node_names_of_content(peer, &transfer->swarm.volume, &transfer->swarm.content, name);
+    path = name + (name[0] == '/');
     transfer->path[0] = '\0';
-    if (volume != NULL &&
-        replica_map_reference_any_name(replica_volume_map(volume), &transfer->swarm.content, path) == 0 &&
-        strlen(path) <= NODE_SHEET_PATH_MAX)
+    if (strlen(path) <= NODE_SHEET_PATH_MAX)
         memcpy(transfer->path, path, strlen(path) + 1);
 }
 

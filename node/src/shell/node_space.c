@@ -18,6 +18,7 @@
 #include "replica/disk.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -383,14 +384,16 @@ void node_space_name_pins(struct node *node, char *ret_text, size_t n)
     for (size_t i = 0; i < gossip_peer_pins(node->peer); i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(node->peer, i);
         const struct gossip_volume *volume = gossip_control_volume(control, &pin.volume);
+        const struct replica_pin_path parts = replica_pin_path_split(pin.path);
         if (pin.rests || volume == NULL)
             continue;
         if (named == PINS_NAMED || strlen(volume->name) + pin.path.size + OTHERS_TEXT > n - at) {
             others++;
             continue;
         }
-        at += (size_t)snprintf(ret_text + at, n - at, "%s%s /%.*s", named > 0 ? ", " : "", volume->name,
-                               (int)pin.path.size, pin.path.text);
+        at += (size_t)snprintf(ret_text + at, n - at, "%s%s%s%s /%.*s", named > 0 ? ", " : "", volume->name,
+                               parts.root.size > 0 ? "@" : "", parts.version, (int)parts.path.size,
+                               parts.path.text);
         named++;
     }
     if (others > 0)

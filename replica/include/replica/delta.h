@@ -25,6 +25,24 @@ struct replica_message {
     char text[REPLICA_MESSAGE_MAX + 1];
 };
 
+#define REPLICA_TAG_NAME_MAX 128
+
+enum replica_tag_action {
+    REPLICA_TAG_NONE,
+    REPLICA_TAG_CREATE, /* writes the pointer; voters refuse it if the name is taken */
+    REPLICA_TAG_MOVE,   /* writes the pointer, whether the name is taken or not */
+    REPLICA_TAG_DELETE,
+    REPLICA_TAG_PART, /* only writes or removes a part of a tree */
+};
+
+/* What a commit does to a tag (replica/tag.h). It is in the record, so that voters and the log need not read the ops. */
+struct replica_tag_change {
+    enum replica_tag_action action;
+    char name[REPLICA_TAG_NAME_MAX + 1];
+    struct replica_stamp
+        base; /* the version of the pointer that the writer saw, perhaps a tombstone; zero: none */
+};
+
 enum replica_target { REPLICA_TARGET_PATH = 0, REPLICA_TARGET_OBJECT = 1 };
 
 /* One change: target becomes entry, or (tombstone) ceases to be. */
@@ -68,6 +86,7 @@ struct replica_delta {
     struct replica_content_id ops_content; /* else the content that holds it */
     const char *message; /* The writer's message: untrusted text without a NUL, not terminated. */
     size_t message_size; /* 0: there is none. */
+    struct replica_tag_change tag;
     size_t carried_n;
     struct replica_carried carried[REPLICA_CARRIED_MAX];
     /* of a delta, zero in a proposal */

@@ -55,7 +55,8 @@ struct replica_target_name {
     struct replica_id object;
 };
 
-/* Running totals of a volume, a field of its head record; maintained by apply. */
+/* Running totals of a volume, a field of its head record; maintained by apply. Nodes compare `inodes` and `state_hash`,
+ * so these include tags (replica/tag.h), as they do in releases that know no tags. The others do not. */
 struct replica_totals {
     /* live files, directories, link objects … : names, objects counted once; one that was removed while
      * others gave it a name, not until it is written again */
@@ -154,7 +155,7 @@ int replica_map_walk(const struct replica_map *map, struct replica_buffer *posit
                      size_t *reads, replica_map_walk_fn visit, void *context);
 
 /* The files and symbolic links at path and below it, as they are now, name by name: one with several names
- * comes with each.
+ * comes with each. A walk from the root skips the tags (replica/tag.h).
  * position and reads as above; visit is called at most max (> 0) times, path's own included. It borrows, and
  * its first non-zero result ends it there and is returned: that name comes again. AGAIN until 0. */
 typedef int (*replica_map_file_fn)(void *context, struct replica_path path,

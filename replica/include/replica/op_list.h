@@ -10,7 +10,8 @@
 struct replica_op_list {
     struct replica_buffer bytes; /* the packed ops; sorted after replica_op_list_finish */
     uint64_t op_count;
-    uint64_t byte_count; /* the total size of the files that the ops write */
+    uint64_t byte_count;           /* the total size of the files that the ops write */
+    struct replica_tag_change tag; /* for the commit's record */
 };
 
 /* Frees the memory and leaves an empty list. */

@@ -17,7 +17,6 @@
 #define REPLICA_TAG_TREES    REPLICA_TAG_HOME "/trees"
 #define REPLICA_TAG_PENDING  REPLICA_TAG_HOME "/pending"
 
-#define REPLICA_TAG_NAME_MAX 128
 /* The length of REPLICA_TAG_TREES "/ID". */
 #define REPLICA_TAG_ROOT_SIZE (sizeof REPLICA_TAG_TREES + 2 * (size_t)REPLICA_ID_SIZE)
 
@@ -43,11 +42,24 @@ struct replica_tag_path replica_tag_pointer_path(const char *name);
 struct replica_tag_path replica_tag_tree_path(const struct replica_id *tree);
 struct replica_tag_path replica_tag_pending_path(const struct replica_id *tree);
 
-/* The entry of a pointer to a tree. It borrows its target from ret_target. */
-struct replica_entry replica_tag_pointer_entry(const struct replica_id *tree,
-                                               struct replica_tag_path *ret_target);
+/* What a tree holds, counted by name: entries that are not directories, and the sizes of the files. */
+struct replica_tag_totals {
+    uint64_t files, bytes;
+};
+
+/* The entry of a pointer to a tree. It borrows from `bytes`, which is empty at first. Errors: NOMEM. */
+int replica_tag_pointer_entry(const struct replica_id *tree, struct replica_tag_totals totals,
+                              struct replica_buffer *bytes, struct replica_entry *ret_entry);
 /* The reverse. False: the entry is not a pointer. */
 bool replica_tag_pointer_read(const struct replica_entry *entry, struct replica_id *ret_tree);
+/* Zero if the entry has none. */
+struct replica_tag_totals replica_tag_pointer_totals(const struct replica_entry *entry);
+
+/* The id that the copy of a link object has in a tree. Such ids share a prefix, because objects have no path. */
+struct replica_id replica_tag_object(const struct replica_id *tree, const struct replica_id *source);
+bool replica_tag_is_object(const struct replica_id *object);
+/* Whether a target is a reserved path or such an object. */
+bool replica_tag_is_target(const struct replica_target_name *name);
 
 /* Whether path is the pointer of a tag. ret_name is borrowed from path. */
 bool replica_tag_of_pointer(struct replica_path path, struct replica_path *ret_name);
@@ -59,5 +71,8 @@ bool replica_tag_of_tree(struct replica_path path, struct replica_id *ret_tree,
  * IO, NOMEM. */
 int replica_tag_find(const struct replica_map *map, uint64_t apply_seq, const char *name,
                      struct replica_id *ret_tree);
+/* The reverse, in the latest state; it reads all pointers. Errors: the same. */
+int replica_tag_find_name(const struct replica_map *map, const struct replica_id *tree,
+                          char ret_name[REPLICA_TAG_NAME_MAX + 1]);
 
 #endif

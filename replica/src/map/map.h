@@ -118,6 +118,15 @@ int map_reference_owners(struct replica_kv *kv, char prefix, const struct replic
 int map_reference_each(const struct replica_map *map, const struct replica_content_id *content,
                        int (*visit)(void *context, struct replica_path path), void *context);
 
+/* As replica_map_reference_current_names, for the state of `map` at seq. The references are read from kv, under that prefix. */
+int map_reference_names_at(struct replica_kv *kv, char prefix, const struct replica_map *map, uint64_t seq,
+                           const struct replica_content_id *content, replica_map_name_fn visit,
+                           void *context);
+/* As replica_map_files, at seq. */
+int map_files_at(const struct replica_map *map, uint64_t seq, struct replica_path path,
+                 struct replica_buffer *position, size_t max, size_t *reads, replica_map_file_fn visit,
+                 void *context);
+
 /* Adds to *n about how many names are live below path at seq, and stops once there are more than max. */
 int map_below_count(const struct replica_map *map, struct replica_path path, uint64_t seq, uint64_t max,
                     uint64_t *n);

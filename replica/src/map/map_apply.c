@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <string.h>
@@ -87,7 +88,7 @@ void map_apply_count(struct replica_totals *totals, const struct replica_target_
     if (entry->kind == REPLICA_KIND_LINK)
         return; /* its object counts */
     totals->inodes += one;
-    if (entry->kind == REPLICA_KIND_DIRECTORY)
+    if (entry->kind == REPLICA_KIND_DIRECTORY || replica_tag_is_target(name))
         return;
     totals->files += one;
     if (entry->kind == REPLICA_KIND_FILE)
@@ -404,7 +405,8 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
         put_links(map, apply, op, &name, existed ? &before : NULL, pending);
         if (existed && !before.tombstone) {
             map_apply_count(totals, &name, &before.stamp, &before.entry, false);
-            if (op->tombstone || !map_apply_keeps_bytes(&before.entry, &op->entry))
+            if ((op->tombstone || !map_apply_keeps_bytes(&before.entry, &op->entry)) &&
+                !replica_tag_is_target(&name))
                 totals->history_bytes += before.entry.size;
         }
         if (!op->tombstone)
@@ -412,7 +414,7 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
         if (op->target == REPLICA_TARGET_PATH && op->path.size > 0)
             rv = map_apply_run_add(run, op->path, !op->tombstone - (existed && !before.tombstone),
                                    write_children, &counting);
-    } else if (!op->tombstone) {
+    } else if (!op->tombstone && !replica_tag_is_target(&name)) {
         totals->history_bytes += op->entry.size;
     }
     if (rv == 0 && pending->failed)

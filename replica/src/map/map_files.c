@@ -2,26 +2,27 @@
 #include "map/map.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <string.h>
 
 /* What a name leads to: of a link its object's version. *ret_is: it exists, and is a file or a symbolic link. */
-static int follow_to_file(const struct replica_map *map, struct replica_kv_cursor *cursor,
+static int follow_to_file(const struct replica_map *map, uint64_t seq, struct replica_kv_cursor *cursor,
                           struct replica_version *version, bool *ret_is)
 {
     int rv = 0;
     *ret_is = !version->tombstone;
     if (*ret_is && version->entry.kind == REPLICA_KIND_LINK) {
         struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = version->entry.object};
-        rv = map_get_at(map, cursor, &name, MAP_NOW, version); /* a removed one is shown by this name still */
+        rv = map_get_at(map, cursor, &name, seq, version); /* a removed one is shown by this name still */
     }
     *ret_is = *ret_is && rv == 0 &&
               (version->entry.kind == REPLICA_KIND_FILE || version->entry.kind == REPLICA_KIND_SYMLINK);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int visit_path(const struct replica_map *map, struct replica_kv_cursor *cursor,
+static int visit_path(const struct replica_map *map, uint64_t seq, struct replica_kv_cursor *cursor,
                       struct replica_path path, replica_map_file_fn visit, void *context)
 {
     struct replica_target_name name = {.target = REPLICA_TARGET_PATH, .path = path};
@@ -29,9 +30,9 @@ static int visit_path(const struct replica_map *map, struct replica_kv_cursor *c
     bool is = false;
     int rv;
     replica_version_init(&version);
-    rv = map_get_at(map, cursor, &name, MAP_NOW, &version);
+    rv = map_get_at(map, cursor, &name, seq, &version);
     if (rv == 0)
-        rv = follow_to_file(map, cursor, &version, &is);
+        rv = follow_to_file(map, seq, cursor, &version, &is);
     if (rv == 0 && is)
         rv = visit(context, path, &version.entry);
     replica_version_close(&version);
@@ -40,19 +41,22 @@ static int visit_path(const struct replica_map *map, struct replica_kv_cursor *c
 
 /* Names below a directory are keyed by their parent: the directory itself, which 00 follows, or one that goes
  * on with a slash. Between the two lie those of its neighbours, as "a-b" beside "a". */
-enum place { BEFORE, WITHIN, BEHIND };
+enum place { BEFORE, WITHIN, BEHIND, RESERVED };
 
 static enum place place_of(const struct map_key *base, bool root, const uint8_t *key, size_t n)
 {
     if (n < base->size + MAP_VERSION_SIZE || memcmp(key, base->bytes, base->size) != 0)
         return BEHIND;
+    if (root && n >= base->size + sizeof REPLICA_TAG_HOME &&
+        memcmp(key + base->size, REPLICA_TAG_HOME "/", sizeof REPLICA_TAG_HOME) == 0)
+        return RESERVED;
     if (root || key[base->size] == 0 || key[base->size] == '/')
         return WITHIN;
     return key[base->size] < '/' ? BEFORE : BEHIND;
 }
 
 /* One name at the cursor, which is then at the next one; position: there. */
-static int visit_at(const struct replica_map *map, struct replica_kv_cursor *cursor,
+static int visit_at(const struct replica_map *map, uint64_t seq, struct replica_kv_cursor *cursor,
                     struct replica_buffer *position, replica_map_file_fn visit, void *context)
 {
     char text[REPLICA_PATH_MAX + 1];
@@ -68,7 +72,7 @@ static int visit_at(const struct replica_map *map, struct replica_kv_cursor *cur
     map_key_append(&next, key, n - MAP_VERSION_SIZE);
     rv = map_key_parse_target(next.bytes + head, next.size - head, text, &name);
     if (rv == 0)
-        rv = visit_path(map, cursor, name.path, visit, context);
+        rv = visit_path(map, seq, cursor, name.path, visit, context);
     if (rv != 0)
         return rv;
     map_key_append(&next, "\x01", 1); /* versions go on with 00 and their place */
@@ -78,9 +82,9 @@ static int visit_at(const struct replica_map *map, struct replica_kv_cursor *cur
     return rv;
 }
 
-int replica_map_files(const struct replica_map *map, struct replica_path path,
-                      struct replica_buffer *position, size_t max, size_t *reads, replica_map_file_fn visit,
-                      void *context)
+int map_files_at(const struct replica_map *map, uint64_t seq, struct replica_path path,
+                 struct replica_buffer *position, size_t max, size_t *reads, replica_map_file_fn visit,
+                 void *context)
 {
     struct replica_kv_cursor *cursor;
     struct map_key base;
@@ -94,7 +98,7 @@ int replica_map_files(const struct replica_map *map, struct replica_path path,
     map_key_append(&base, path.text, path.size);
     if (position->size == 0 && path.size > 0) {
         /* A file may have others below it: two writers did not know of each other. */
-        rv = visit_path(map, cursor, path, visit, context);
+        rv = visit_path(map, seq, cursor, path, visit, context);
         (*reads) += 2;
         looked_at++;
     }
@@ -114,16 +118,24 @@ int replica_map_files(const struct replica_map *map, struct replica_path path,
         if (looked_at >= max) {
             rv = REPLICA_E_AGAIN;
         } else if (place == WITHIN) {
-            rv = visit_at(map, cursor, position, visit, context);
+            rv = visit_at(map, seq, cursor, position, visit, context);
         } else {
             struct map_key below = base;
-            map_key_append(&below, "/", 1);
+            const char *next = place == RESERVED ? REPLICA_TAG_HOME "0" : "/"; /* "0" follows "/". */
+            map_key_append(&below, next, strlen(next));
             replica_buffer_clear(position);
             rv = replica_buffer_append(position, below.bytes, below.size);
             replica_kv_cursor_seek(cursor, below.bytes, below.size);
         }
     }
     return replica_kv_cursor_end(&cursor, rv);
+}
+
+int replica_map_files(const struct replica_map *map, struct replica_path path,
+                      struct replica_buffer *position, size_t max, size_t *reads, replica_map_file_fn visit,
+                      void *context)
+{
+    return map_files_at(map, MAP_NOW, path, position, max, reads, visit, context);
 }
 
 int replica_map_files_seek(const struct replica_map *map, struct replica_path path,

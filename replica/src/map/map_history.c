@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -290,7 +291,7 @@ static int each_target(const struct replica_map *map, const struct map_key *pref
         if (n <= prefix->size || memcmp(key, prefix->bytes, prefix->size) != 0)
             break;
         rv = map_key_parse_target(key + prefix->size, n - prefix->size, text, &name);
-        if (rv == 0 && name.target == REPLICA_TARGET_PATH)
+        if (rv == 0 && name.target == REPLICA_TARGET_PATH && !replica_tag_is_reserved(name.path))
             rv = commit == NULL ? visit_lost(map, &name, visit, context)
                                 : visit_loss(map, &name, commit, visit, context);
     }

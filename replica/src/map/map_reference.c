@@ -3,6 +3,7 @@
 #include "map/map.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <string.h>
@@ -107,20 +108,28 @@ int map_reference_each(const struct replica_map *map, const struct replica_conte
     return replica_kv_cursor_end(&cursor, rv);
 }
 
+#define TAG_NAMES_MAX 32 /* paths in tags that are passed over in search of an ordinary one */
+
+struct naming {
+    char *text;
+    size_t n;
+};
+
 static int take_name(void *context, struct replica_path path)
 {
-    char *text = context;
+    struct naming *naming = context;
     assert(path.size <= REPLICA_PATH_MAX);
-    memcpy(text, path.text, path.size);
-    text[path.size] = '\0';
-    return 1;
+    memcpy(naming->text, path.text, path.size);
+    naming->text[path.size] = '\0';
+    return ++naming->n > TAG_NAMES_MAX || !replica_tag_is_reserved(path);
 }
 
 int replica_map_reference_any_name(const struct replica_map *map, const struct replica_content_id *content,
                                    char *ret_text)
 {
-    int rv = map_reference_each(map, content, take_name, ret_text);
-    return rv == 1 ? 0 : rv == 0 ? REPLICA_E_NOTFOUND : rv;
+    struct naming naming = {.text = ret_text};
+    const int rv = map_reference_each(map, content, take_name, &naming);
+    return rv < 0 ? rv : naming.n > 0 ? 0 : REPLICA_E_NOTFOUND;
 }
 
 int map_reference_owners(struct replica_kv *kv, char prefix, const struct replica_content_id *content,
@@ -160,6 +169,7 @@ int replica_map_reference_volumes(struct replica_kv *kv, const struct replica_co
 
 struct names {
     const struct replica_map *map;
+    uint64_t seq;
     const struct replica_content_id *content;
     replica_map_name_fn visit;
     void *context;
@@ -178,12 +188,12 @@ static int visit_target(struct names *names, const struct replica_target_name *n
     bool has;
     int rv;
     replica_version_init(&version);
-    rv = replica_map_get(names->map, name, MAP_NOW, &version);
+    rv = replica_map_get(names->map, name, names->seq, &version);
     has = rv == 0 && version.entry.kind == REPLICA_KIND_FILE &&
           version.entry.blob.kind == REPLICA_BLOB_CONTENT &&
           replica_content_id_equal(&version.entry.blob.content, names->content);
     if (has && name->target == REPLICA_TARGET_OBJECT)
-        rv = map_show_each_link(names->map, &name->object, MAP_NOW, visit_link, names);
+        rv = map_show_each_link(names->map, &name->object, names->seq, visit_link, names);
     else if (has && !version.tombstone)
         rv = names->visit(names->context, name->path);
     replica_version_close(&version);
@@ -202,22 +212,21 @@ static size_t target_size(const uint8_t *target, size_t n)
     return end == NULL ? 0 : (size_t)(end - target);
 }
 
-int replica_map_reference_current_names(const struct replica_map *map,
-                                        const struct replica_content_id *content, replica_map_name_fn visit,
-                                        void *context)
+int map_reference_names_at(struct replica_kv *kv, char prefix, const struct replica_map *map, uint64_t seq,
+                           const struct replica_content_id *content, replica_map_name_fn visit, void *context)
 {
-    struct names names = {.map = map, .content = content, .visit = visit, .context = context};
+    struct names names = {.map = map, .seq = seq, .content = content, .visit = visit, .context = context};
     const size_t head = 1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE;
     struct map_key at = {.size = 0};
     struct replica_kv_cursor *cursor;
     uint8_t id[REPLICA_CONTENT_ID_SIZE];
     const uint8_t *key;
     size_t n;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
+    int rv = replica_kv_cursor_open(kv, &cursor);
     if (rv != 0)
         return rv;
     replica_content_id_encode(content, id);
-    map_key_append(&at, "r", 1);
+    map_key_append(&at, &prefix, 1);
     map_key_append(&at, id, sizeof id);
     map_key_append(&at, map->volume.bytes, sizeof map->volume.bytes);
     replica_kv_cursor_seek(cursor, at.bytes, at.size);
@@ -238,4 +247,11 @@ int replica_map_reference_current_names(const struct replica_map *map,
         replica_kv_cursor_seek(cursor, at.bytes, at.size);
     }
     return replica_kv_cursor_end(&cursor, rv);
+}
+
+int replica_map_reference_current_names(const struct replica_map *map,
+                                        const struct replica_content_id *content, replica_map_name_fn visit,
+                                        void *context)
+{
+    return map_reference_names_at(map->kv, 'r', map, MAP_NOW, content, visit, context);
 }

@@ -4,6 +4,7 @@
 #include "map/map.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <string.h>
@@ -99,6 +100,15 @@ static int forget_superseded(struct sweeping *sweeping, const uint8_t *key, size
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+static bool is_of_tag(const uint8_t *key, size_t n)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    return map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name) == 0 &&
+           replica_tag_is_target(&name);
+}
+
 /* Whether a version can go. superseded: the place from which on another one counted; UINT64_MAX: it still
  * counts */
 static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
@@ -111,7 +121,7 @@ static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n
         return sweep_newest(sweeping, key, n, version);
     if (superseded <= sweep->contents_seq) {
         rv = forget_superseded(sweeping, key, n, version);
-    } else if (!version->tombstone && version->entry.size > 0) {
+    } else if (!version->tombstone && version->entry.size > 0 && !is_of_tag(key, n)) {
         rv = key[0] == 'e' ? shares_bytes(sweeping, version, &shares) : 0;
         sweep->history_bytes += shares ? 0 : version->entry.size;
     }

@@ -10,7 +10,7 @@
 A node must run on the same machine (`remora node`). docs/python.md is the manual.
 """
 
-from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, VolumeInfo, Warmth
+from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .volume import Volume
 
@@ -25,6 +25,7 @@ __all__ = [
     "Invalid",
     "LogEntry",
     "Pin",
+    "Tag",
     "Unavailable",
     "Volume",
     "VolumeInfo",

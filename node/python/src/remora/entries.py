@@ -108,6 +108,22 @@ class Pin:
 
 
 @dataclass(frozen=True)
+class Tag:
+    """A tag. `commit`, `time` and `node` describe the commit that created or last moved it."""
+
+    name: str
+    commit: str
+    time: datetime
+    node: str
+    files: int
+    size: int
+
+    @classmethod
+    def of(cls, tag: dict[str, Any]) -> Tag:
+        return cls(tag["tag"], tag["commit"], _time_of(tag["time_ms"]), tag["node"], tag["files"], tag["size"])
+
+
+@dataclass(frozen=True)
 class Commit:
     """The result of a commit. `lost` lists the paths that another writer committed concurrently. The older of the
     two versions is kept in the volume's history (`remora log VOL PATH`). `unseen` lists the directories that the commit

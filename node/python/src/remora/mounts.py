@@ -91,7 +91,7 @@ def list_views(socket_path: str, volume: str) -> list[dict[str, Any]]:
 
 def _mountable_views(socket_path: str, volume: str, writable: bool) -> set[bytes]:
     """A view without a label belongs to one connection, and this package never mounts its own views."""
-    views = list_views(socket_path, volume)
+    views = [view for view in list_views(socket_path, volume) if bool(view.get("at")) == ("@" in volume)]
     return {view["view"] for view in views if view["label"] and not (writable and view["read_only"])}
 
 

@@ -7,6 +7,7 @@ restart discards uncommitted changes, and the next call reports that once.
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import posixpath
 import threading
@@ -151,6 +152,8 @@ class View:
                 yield temporary
 
     def _check_refusal(self) -> None:
+        if "@" in self.options["volume"]:
+            raise OSError(errno.EROFS, f"{self.options['volume']} is a version, and versions are read-only")
         if self._refusal is not None:
             raise PermissionError(*self._refusal.args)
 

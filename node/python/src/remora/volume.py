@@ -17,6 +17,7 @@ from typing import IO, Any, Callable, Union, cast
 from . import commits, entries, groups, mounts, settings, streams, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
+from .tags import at, check_version, delete_tag, tag, tags, volume_of
 from .twin import Call, iterator_method, method
 from .upload import BatchUpload
 from .view import LIST_MAX, View, call, list_volumes
@@ -90,11 +91,12 @@ class Volume:
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
         path = socket or default_socket()
-        if create_if_missing:
+        if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
             known = call(path, "volume.create", name=name, if_missing=True, **wanted)
         else:
-            known = call(path, "volume.info", name=name, local=True)
+            known = call(path, "volume.info", name=volume_of(name), local=True)
+            check_version(path, name)
         if version is not None and known["version"] != version:
             raise Conflict(f"the volume {name} has version {known['version']}, not {version}")
         return Volume(name, path)
@@ -115,7 +117,7 @@ class Volume:
 
             volume = remora.Volume.from_name("data").hydrate()
         """
-        call(self._socket, "volume.info", name=self.name)
+        call(self._socket, "volume.info", name=volume_of(self.name))
         return self
 
     # Publishing
@@ -404,7 +406,7 @@ class Volume:
         return [
             entries.Pin(path=pin["path"], files=pin["files"], size=pin["bytes"], present=pin["present"])
             for pin in call(self._socket, "volume.pins")["pins"]
-            if pin["volume"] == self.name
+            if (pin["volume"], pin.get("at", "")) == self.name.partition("@")[::2]
         ]
 
     @method
@@ -425,6 +427,11 @@ class Volume:
         """
         return int(call(self._socket, "volume.evict", name=self.name, **self._at(paths))["bytes"])
 
+    at = method(at)
+    tag = method(tag)
+    tags = method(tags)
+    delete_tag = method(delete_tag)
+
     # The volume itself
 
     @method
@@ -433,7 +440,7 @@ class Volume:
 
             print(volume.info().size)
         """
-        return entries.VolumeInfo.of(call(self._socket, "volume.info", name=self.name))
+        return entries.VolumeInfo.of(call(self._socket, "volume.info", name=volume_of(self.name)))
 
     @method
     def configure(self, *, history: settings.History = None, free_history: bool | None = None) -> None:
@@ -452,7 +459,7 @@ class Volume:
             for commit in volume.log(limit=10):
                 print(commit.time, commit.node, commit.paths)
         """
-        answer = call(self._socket, "volume.log", name=self.name, limit=min(limit, LIST_MAX))
+        answer = call(self._socket, "volume.log", name=volume_of(self.name), limit=min(limit, LIST_MAX))
         return [entries.LogEntry.of(commit) for commit in answer["commits"]]
 
     def with_mount_options(

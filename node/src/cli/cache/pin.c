@@ -11,7 +11,8 @@ static void print_pin(struct cli *cli, const struct replica_pack_reader *pin)
     uint64_t files = cli_result_number(pin, "files"), bytes = cli_result_number(pin, "bytes"),
              present = cli_result_number(pin, "present");
     char volume[NAME_TEXT], path[REPLICA_PATH_MAX + 1], all[CLI_SIZE_TEXT], here[CLI_SIZE_TEXT + 8] = "all";
-    char problem[PROBLEM_TEXT];
+    char problem[PROBLEM_TEXT], at[NAME_TEXT];
+    cli_result_label(pin, "at", at, sizeof at);
     cli_result_text(pin, "problem", problem, sizeof problem);
     cli_result_text(pin, "volume", volume, sizeof volume);
     cli_result_text(pin, "path", path, sizeof path);
@@ -20,8 +21,8 @@ static void print_pin(struct cli *cli, const struct replica_pack_reader *pin)
     cli_format_size(bytes, all);
     if (present < bytes)
         cli_format_size(present, here);
-    printf("%10s  %10s here  %8llu %-5s  %s:/%s\n", all, here, (unsigned long long)files,
-           replica_plural(files, "file", "files"), volume, path);
+    printf("%10s  %10s here  %8llu %-5s  %s%s%s:/%s\n", all, here, (unsigned long long)files,
+           replica_plural(files, "file", "files"), volume, at[0] != '\0' ? "@" : "", at, path);
     if (problem[0] == '\0')
         return;
     fflush(stdout);

@@ -20,17 +20,30 @@ struct listing {
     bool more, cut; /* cut: there were earlier ones */
 };
 
+/* "3 paths  1.5K", or what the commit does to a tag. */
+static void describe_commit(const struct replica_pack_reader *commit, char *ret_text, size_t size)
+{
+    const uint64_t paths = cli_result_number(commit, "paths");
+    char tag[TEXT], action[TEXT], bytes[CLI_SIZE_TEXT];
+    cli_result_label(commit, "tag", tag, sizeof tag);
+    cli_result_label(commit, "tag_action", action, sizeof action);
+    cli_format_size(cli_result_number(commit, "bytes"), bytes);
+    if (tag[0] != '\0')
+        snprintf(ret_text, size, "%s%s tag %s", action, strcmp(action, "part") == 0 ? " of" : "d", tag);
+    else
+        snprintf(ret_text, size, "%8llu %-5s  %10s", (unsigned long long)paths,
+                 replica_plural(paths, "path", "paths"), bytes);
+}
+
 static void print_commit(const struct replica_pack_reader *commit)
 {
-    uint64_t paths = cli_result_number(commit, "paths");
-    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], bytes[CLI_SIZE_TEXT];
+    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], what[3 * TEXT];
     cli_result_text(commit, "commit", id, sizeof id);
     cli_result_text(commit, "node", node, sizeof node);
     cli_result_text(commit, "state", state, sizeof state);
     cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
-    cli_format_size(cli_result_number(commit, "bytes"), bytes);
-    printf("%s  %-16s  %8llu %-5s  %10s%s  %s\n", time, node, (unsigned long long)paths,
-           replica_plural(paths, "path", "paths"), bytes, strcmp(state, "pending") == 0 ? "  (pending)" : "",
+    describe_commit(commit, what, sizeof what);
+    printf("%s  %-16s  %26s%s  %s\n", time, node, what, strcmp(state, "pending") == 0 ? "  (pending)" : "",
            id);
 }
 

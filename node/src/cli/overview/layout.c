@@ -144,9 +144,12 @@ static void fill_feeds(const struct model_transfer *transfer, char ret_text[TEXT
 static void fill_transfer(const struct layout *layout, const struct model *model, size_t i, struct row *row)
 {
     const struct model_transfer *transfer = &model->transfers[i];
+    const size_t volume_n = strlen(transfer->volume);
     double done = transfer->size == 0 ? 1 : (double)transfer->present / (double)transfer->size;
     (void)layout;
-    if (transfer->path[0] != '\0')
+    if (strncmp(transfer->path, transfer->volume, volume_n) == 0 && transfer->path[volume_n] == '@')
+        snprintf(row->texts[0], TEXT_MAX, "%s", transfer->path); /* VOL@TAG:/PATH */
+    else if (transfer->path[0] != '\0')
         snprintf(row->texts[0], TEXT_MAX, "%s/%s", transfer->volume, transfer->path);
     else
         snprintf(row->texts[0], TEXT_MAX, "%s %.12s", transfer->volume, transfer->content);

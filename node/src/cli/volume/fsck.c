@@ -5,6 +5,8 @@
 #include "cli/paths/entry.h"
 #include "cli/paths/ids.h"
 #include "cli/paths/walk.h"
+#include "cli/volume/tag.h"
+#include "config/version_word.h"
 #include "replica/plural.h"
 
 #include <stdlib.h>
@@ -14,18 +16,25 @@ struct fsck {
     struct cli *cli;
     struct cli_json json;
     bool keeps;            /* this node votes for the volume: all of it must be here */
+    bool may_have_tags;    /* False for an older node, which has no tag.list. */
     struct cli_ids seen;   /* contents, by the first half of their ids */
     uint64_t files, bytes; /* well in the end */
     uint64_t absent;       /* files that are not here, and need not be */
     uint64_t healed, lost;
     uint64_t inodes, commits; /* of fsck */
     bool misfit;
-    size_t rescued; /* copies that this node keeps of commits that the voters have lost */
+    char tag[VERSION_WORD_MAX + 1]; /* "VOL@TAG" while the files of a tag are verified */
+    size_t rescued;                 /* copies that this node keeps of commits that the voters have lost */
 };
 
 static void tell(struct fsck *fsck, const char *path, bool healed, const char *reason)
 {
+    char name[VERSION_WORD_MAX + REPLICA_PATH_MAX + 3];
     *(healed ? &fsck->healed : &fsck->lost) += 1;
+    if (fsck->tag[0] != '\0') {
+        snprintf(name, sizeof name, "%s:/%s", fsck->tag, path);
+        path = name;
+    }
     if (fsck->cli->json) {
         cli_json_begin(&fsck->json, '{');
         cli_json_pair_text(&fsck->json, "path", path);
@@ -36,6 +45,8 @@ static void tell(struct fsck *fsck, const char *path, bool healed, const char *r
     cli_progress_hide(&fsck->cli->progress);
     if (healed)
         printf("%s: was damaged here, and was fetched from another holder\n", cli_path_shown(path));
+    else if (fsck->tag[0] != '\0')
+        printf("%s: %s\n", path, reason);
     else
         printf("%s\n", reason);
 }
@@ -52,7 +63,7 @@ static int verify(struct fsck *fsck, const char *path, const struct remora_entry
     bool damaged = false;
     int error;
     if (!entry->complete && !fsck->keeps) {
-        fsck->absent++;
+        fsck->absent += fsck->tag[0] == '\0';
         return 0;
     }
     cli_progress_file(&cli->progress, path, entry->size);
@@ -107,6 +118,23 @@ static int verify_below(struct fsck *fsck, const char *path)
     return code;
 }
 
+/* A tag may hold the only reference to some data. A tag that was deleted meanwhile is skipped. */
+static int verify_tag(void *context, const struct replica_pack_reader *tag)
+{
+    struct fsck *fsck = context;
+    struct cli *cli = fsck->cli;
+    char name[REPLICA_TAG_NAME_MAX + 1];
+    int error = remora_view_close(cli->remora, &cli->view);
+    cli_result_label(tag, "tag", name, sizeof name);
+    snprintf(fsck->tag, sizeof fsck->tag, "%.*s@%s", GOSSIP_VOLUME_NAME_MAX, cli->args.words[0], name);
+    if (error == 0 || error == REPLICA_E_NOTFOUND)
+        error =
+            remora_view_open(cli->remora, fsck->tag, NULL, NULL, REMORA_READ_ONLY | REMORA_LOCAL, &cli->view);
+    if (error != 0)
+        return error == REPLICA_E_NOTFOUND ? 0 : cli_call_fail(cli, error, fsck->tag);
+    return verify_below(fsck, "");
+}
+
 /* A method about the volume that the verb names. */
 static int call_named(struct cli *cli, const char *method, struct cli_result *ret_result)
 {
@@ -124,12 +152,13 @@ static int call_named(struct cli *cli, const char *method, struct cli_result *re
 
 static int find_kept(struct fsck *fsck)
 {
-    struct replica_pack_reader map;
+    struct replica_pack_reader map, features;
     struct cli_result result;
     int code = call_named(fsck->cli, "volume.info", &result);
     if (code == 0) {
         cli_result_reader(&result, &map);
         fsck->keeps = cli_result_bool(&map, "kept");
+        fsck->may_have_tags = cli_result_array(&map, "features", &features) > 0;
     }
     cli_result_close(&result);
     return code;
@@ -215,6 +244,8 @@ static int run(struct cli *cli, const char *path, bool all)
         cli_json_begin(&fsck.json, '[');
     }
     code = verify_below(&fsck, path);
+    if (code == 0 && path[0] == '\0' && fsck.may_have_tags)
+        code = cli_tag_each(cli, cli->args.words[0], verify_tag, &fsck);
     if (code == 0 || cli->json)
         sum_up(&fsck, all);
     cli_ids_close(&fsck.seen);

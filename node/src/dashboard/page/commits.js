@@ -7,6 +7,8 @@ import { head, place } from "./volume.js";
 
 const PAGE = 100;
 const CHANGES = 200;
+/** @type {Record<string, string>} */
+const TAG_ACTIONS = { create: "created", move: "moved", delete: "deleted", part: "part of" };
 
 /** @param {any} change */
 function changeText(change) {
@@ -70,7 +72,7 @@ export function commits(store, name) {
   /** @param {any} commit */
   function item(commit) {
     const changes = h("div.changes", null, h("p.quiet", null, "Reading …"));
-    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.node)), h("span", null, plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), commit.state === "pending" && h("em", null, "pending"));
+    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.node)), h("span", null, commit.tag ? `${TAG_ACTIONS[commit.tag_action]} tag ${shown(commit.tag)}` : plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), commit.state === "pending" && h("em", null, "pending"));
     return h("li", null, h("details", { ontoggle: (/** @type {Event} */ event) => /** @type {HTMLDetailsElement} */ (event.target).open && showChanges(commit, changes, 0) }, summary, changes));
   }
 

@@ -151,6 +151,10 @@ export function file(store, volume, path, entry, placeOf) {
 
   async function start() {
     get.hidden = true;
+    if (volume.includes("@")) {
+      if (entry === null) say(about, "This path does not exist in this version."); // A version has no history.
+      return;
+    }
     try {
       const found = await loadHistory();
       if (entry === null) say(about, found.length === 0 ? "This path does not exist, and has no earlier versions." : "This path was deleted. The history has these versions:");

@@ -20,8 +20,9 @@ export function crumbs(volume, path) {
   return h("nav.crumbs", { "aria-label": "Path" }, h("ol", null, h("li", null, h("a", { href: place(volume, ""), "aria-current": path === "" ? "page" : null }, volume)), ...items));
 }
 
-/** The head of all pages of a volume. @param {import("./main.js").Store} store @param {string} name @param {"files" | "commits"} current */
+/** The head of all pages of a volume. @param {import("./main.js").Store} store @param {string} name @param {"files" | "commits" | "tags"} current */
 export function head(store, name, current) {
+  const [base, version] = name.split("@");
   const facts = h("p.quiet");
   const element = h(
     "div.head",
@@ -30,8 +31,9 @@ export function head(store, name, current) {
     h(
       "nav.tabs",
       { "aria-label": "Volume sections" },
-      h("a", { href: place(name, ""), "aria-current": current === "files" ? "page" : null }, "Files"),
-      h("a", { href: `#/commits/${encode(name)}`, "aria-current": current === "commits" ? "page" : null }, "Commits"),
+      h("a", { href: place(base, ""), "aria-current": current === "files" && version === undefined ? "page" : null }, "Files"),
+      h("a", { href: `#/commits/${encode(base)}`, "aria-current": current === "commits" ? "page" : null }, "Commits"),
+      h("a", { href: `#/tags/${encode(base)}`, "aria-current": current === "tags" ? "page" : null }, "Tags"),
     ),
     facts,
   );
@@ -39,6 +41,7 @@ export function head(store, name, current) {
     element,
     update() {
       const volume = statusOf(store, name);
+      if (version !== undefined) say(facts, `A read-only version of ${base}`);
       if (volume === null) return;
       const last = volume.last_commit_ms ? `, last commit ${ago(volume.last_commit_ms, store.now())}` : "";
       const voters = `${alive(volume.voters)} of ${plural(volume.voters.length, "voter")} alive${lack(volume) === "stopped" ? ": showing this node's local state" : ""}`;
@@ -73,6 +76,7 @@ function updateRow(element, entry) {
 
 /** @param {import("./main.js").Store} store @param {string} name @param {string} path @returns {import("./main.js").View} */
 export function volume(store, name, path) {
+  const base = name.split("@")[0];
   const top = head(store, name, "files");
   const { element, body } = table("Files", [["Name"], ["Size", "number"], ["Changed", "number"], ["On this node"]]);
   const message = h("p.quiet", { role: "status" });
@@ -98,7 +102,7 @@ export function volume(store, name, path) {
     if (on && loading === "asked") return;
     const mine = ++loads;
     loading = known ? "known" : "asked";
-    const applied = statusOf(store, name)?.applied ?? -1;
+    const applied = statusOf(store, base)?.applied ?? -1;
     const from = jump.value === "" ? null : jump.value;
     try {
       const answer = await call("fs.list", { volume: name, path, limit: PAGE, after: on ? entries.at(-1).name : from, known });
@@ -152,7 +156,7 @@ export function volume(store, name, path) {
     title: path === "" ? name : `${shown(path.split("/").at(-1) ?? "")} in ${name}`,
     element: h("section.in-volume", null, top.element, path !== "" && crumbs(name, path), content),
     update() {
-      const applied = statusOf(store, name)?.applied ?? seen;
+      const applied = statusOf(store, base)?.applied ?? seen;
       top.update();
       if (leaf !== null) {
         leaf.update();

@@ -1,0 +1,68 @@
+"""The methods of `Volume` for tags and versions (docs/versions.md)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from .entries import Tag
+from .view import View, call
+
+if TYPE_CHECKING:
+    from .volume import Volume
+
+
+def volume_of(name: str) -> str:
+    """Returns the VOL of "VOL" or "VOL@X"."""
+    return name.partition("@")[0]
+
+
+def check_version(socket_path: str, name: str) -> None:
+    """Raises the node's error if `name` is a version that does not exist."""
+    if "@" in name:
+        view = View(socket_path, volume=name)
+        view.attach()
+        view.close()
+
+
+def at(self: Volume, version: str) -> Volume:
+    """Returns a read-only handle to a version of the volume: a tag, a commit id, or a time such as
+    "20270131T120000Z". `Volume.from_name("models@production")` does the same. A handle to a tag follows the tag when
+    it moves, except inside `hold()`. Raises FileNotFoundError if there is no such version.
+
+        with volume.at("production").open("config.json") as file:
+            config = json.load(file)
+    """
+    name = f"{volume_of(self.name)}@{version}"
+    check_version(self._socket, name)
+    return type(self)(name, self._socket, self._mount_options)
+
+
+def tag(self: Volume, name: str, *, force: bool = False) -> None:
+    """Saves the latest commit, or this handle's version, under a name. The tag copies no file data and excludes
+    uncommitted changes. Raises FileExistsError if the tag exists, unless `force` moves it.
+
+        volume.tag("v7")
+        volume.at("v7").tag("production", force=True)
+    """
+    call(self._socket, "tag.create", name=self.name, tag=name, force=force)
+
+
+def tags(self: Volume) -> list[Tag]:
+    """Returns the volume's tags, sorted by name.
+
+        names = [tag.name for tag in volume.tags()]
+    """
+    found: list[Tag] = []
+    while True:
+        answer = call(self._socket, "tag.list", name=volume_of(self.name), after=found[-1].name if found else "")
+        found += map(Tag.of, answer["tags"])
+        if not answer["more"] or not answer["tags"]:
+            return found
+
+
+def delete_tag(self: Volume, name: str) -> None:
+    """Deletes a tag. Raises FileNotFoundError if it does not exist.
+
+        volume.delete_tag("v6")
+    """
+    call(self._socket, "tag.delete", name=volume_of(self.name), tag=name)

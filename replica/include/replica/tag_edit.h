@@ -1,0 +1,50 @@
+/* tag_edit: the op lists that create, move or delete a tag (replica/tag.h).
+ *
+ * An edit yields one list after the other, to be committed in that order through one view:
+ *
+ *   the new tree ──▶ the pointer ──▶ the removal of every tree that no pointer names
+ *
+ * All of it is one list if it fits. The list with the pointer makes the edit take effect, and the later ones only free
+ * space. While a tree is incomplete, an entry in REPLICA_TAG_PENDING keeps other edits from removing it.
+ *
+ * The views are borrowed and must not change, so a node uses readers (replica/view_reader.h) on a worker. Pure. */
+#ifndef REPLICA_TAG_EDIT_H
+#define REPLICA_TAG_EDIT_H
+
+#include "replica/op_list.h"
+#include "replica/view.h"
+
+#define REPLICA_TAGS_MAX 10000 /* of one volume; every edit reads all pointers */
+/* An incomplete tree that has not grown for this long is abandoned. A writer gives up after half of it. */
+#define REPLICA_TAG_ABANDONED_MS ((uint64_t)24 * 3600 * 1000)
+/* A list ends once it has this size, which leaves room for the ops of one more name and the pointer. */
+#define REPLICA_TAG_LIST_SIZE (REPLICA_OPS_SIZE_MAX - ((size_t)1 << 20))
+
+struct replica_tag_edit_options {
+    struct replica_view
+        *base; /* a view of the whole volume, without an overlay; the ops build on its snapshot */
+    struct replica_view *source;    /* what the tag is to show; NULL for REPLICA_TAG_DELETE */
+    enum replica_tag_action action; /* CREATE, MOVE or DELETE */
+    const char *name;               /* valid; copied */
+    struct replica_id tree;         /* random */
+    uint64_t now_ms;  /* for the age of incomplete trees; it must not be ahead of the voters' clocks */
+    size_t list_size; /* at most REPLICA_TAG_LIST_SIZE */
+};
+
+struct replica_tag_edit;
+
+/* Errors: EXISTS (CREATE of a name that exists), NOTFOUND (DELETE of one that does not), LIMIT (REPLICA_TAGS_MAX),
+ * CORRUPT, IO, NOMEM. */
+int replica_tag_edit_new(const struct replica_tag_edit_options *options, struct replica_tag_edit **ret_edit);
+void replica_tag_edit_destroy(struct replica_tag_edit **edit);
+
+/* Adds the ops for up to max (> 0) names to `list`, which is empty at the start of each list. Returns AGAIN until the
+ * list is finished and can be committed. The list that holds the pointer has the edit's action in list->tag, and the
+ * others have REPLICA_TAG_PART. An empty list ends the edit.
+ * Errors: TOOBIG (a path would be too long in the tree), CORRUPT, IO, NOMEM. */
+int replica_tag_edit_step(struct replica_tag_edit *edit, size_t max, struct replica_op_list *list);
+
+/* The totals of the new tree so far. */
+struct replica_tag_totals replica_tag_edit_totals(const struct replica_tag_edit *edit);
+
+#endif

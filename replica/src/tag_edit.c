@@ -1,0 +1,442 @@
+#include "replica/tag_edit.h"
+
+#include "replica/error.h"
+#include "replica/hlc.h"
+#include "replica/tree.h"
+#include "view/view.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct id_set {
+    struct replica_id *items;
+    size_t n, capacity;
+};
+
+struct replica_tag_edit {
+    struct replica_tag_edit_options options;
+    struct replica_map map;
+    uint64_t snapshot;
+    struct replica_tag_change change;
+    enum { EDIT_COPYING, EDIT_POINTING, EDIT_REMOVING } phase;
+    struct replica_op_list *list; /* of the step in progress */
+
+    struct replica_tree_compare *source;
+    struct replica_tag_totals totals;
+    bool is_pending; /* An earlier list has written the tree's entry in REPLICA_TAG_PENDING. */
+
+    struct id_set named;     /* trees that pointers name after the edit; sorted */
+    struct id_set garbage;   /* trees to remove, the last one first */
+    struct map_key position; /* in the last of them; size 0: its removal has not begun */
+
+    /* A hash table of the link objects that the current list has an op for. Zero marks a free slot. */
+    struct replica_id *objects;
+    size_t objects_n, objects_capacity;
+};
+
+static int compare_ids(const void *a, const void *b)
+{
+    return replica_id_compare(a, b);
+}
+
+static int add_id(struct id_set *set, const struct replica_id *id)
+{
+    const int rv = replica_grow(&set->items, set->n, &set->capacity, sizeof *set->items);
+    if (rv == 0)
+        set->items[set->n++] = *id;
+    return rv;
+}
+
+/* Link objects */
+
+static struct replica_id *find_slot(struct replica_id *slots, size_t capacity,
+                                    const struct replica_id *object)
+{
+    size_t at = replica_u64_decode(object->bytes + REPLICA_ID_SIZE - 8) % capacity;
+    while (!replica_id_is_zero(&slots[at]) && !replica_id_equal(&slots[at], object))
+        at = (at + 1) % capacity;
+    return &slots[at];
+}
+
+static int grow_objects(struct replica_tag_edit *edit)
+{
+    const size_t capacity = 2 * edit->objects_capacity + 63;
+    struct replica_id *slots = calloc(capacity, sizeof *slots);
+    if (slots == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; i < edit->objects_capacity; i++)
+        if (!replica_id_is_zero(&edit->objects[i]))
+            *find_slot(slots, capacity, &edit->objects[i]) = edit->objects[i];
+    free(edit->objects);
+    edit->objects = slots;
+    edit->objects_capacity = capacity;
+    return 0;
+}
+
+/* A list may have only one op for an object, however many names it has. A later list may repeat that op. */
+static int add_object_op(struct replica_tag_edit *edit, const struct replica_op *op)
+{
+    struct replica_id *slot;
+    if (2 * edit->objects_n >= edit->objects_capacity && grow_objects(edit) != 0)
+        return REPLICA_E_NOMEM;
+    slot = find_slot(edit->objects, edit->objects_capacity, &op->object);
+    if (!replica_id_is_zero(slot))
+        return 0;
+    *slot = op->object;
+    edit->objects_n++;
+    return replica_op_list_add(edit->list, op);
+}
+
+/* Copying */
+
+static int put_entry(struct replica_tag_edit *edit, struct replica_path path,
+                     const struct replica_entry *entry)
+{
+    return replica_op_list_add(edit->list, &(struct replica_op){.path = path, .entry = *entry});
+}
+
+static int copy_entry(void *context, const struct replica_tree_change *change)
+{
+    struct replica_tag_edit *edit = context;
+    const struct replica_version *version = change->after;
+    const struct replica_tag_path root = replica_tag_tree_path(&edit->options.tree);
+    struct replica_op object = {.target = REPLICA_TARGET_OBJECT, .entry = version->entry};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    int rv = replica_path_join(replica_tag_path_of(&root), change->path, text, &path);
+    if (rv != 0)
+        return rv;
+    edit->totals.files += version->entry.kind != REPLICA_KIND_DIRECTORY;
+    edit->totals.bytes += version->entry.kind == REPLICA_KIND_FILE ? version->entry.size : 0;
+    if (replica_id_is_zero(&version->object))
+        return put_entry(edit, path, &version->entry);
+    /* The source's object can still be written, so the tree needs one of its own. */
+    object.object = replica_tag_object(&edit->options.tree, &version->object);
+    rv = add_object_op(edit, &object);
+    return rv != 0 ? rv
+                   : put_entry(edit, path,
+                               &(struct replica_entry){.kind = REPLICA_KIND_LINK, .object = object.object});
+}
+
+/* Each list rewrites the entry, so that its stamp tells when the tree last grew. */
+static int mark_pending(struct replica_tag_edit *edit)
+{
+    const struct replica_tag_path path = replica_tag_pending_path(&edit->options.tree);
+    edit->is_pending = true;
+    return put_entry(edit, replica_tag_path_of(&path), &(struct replica_entry){.kind = REPLICA_KIND_FILE});
+}
+
+/* The pointer */
+
+static int put_pointer(struct replica_tag_edit *edit)
+{
+    const struct replica_tag_path pointer = replica_tag_pointer_path(edit->change.name),
+                                  pending = replica_tag_pending_path(&edit->options.tree);
+    struct replica_op op = {.path = replica_tag_path_of(&pointer),
+                            .base = edit->change.base,
+                            .tombstone = edit->change.action == REPLICA_TAG_DELETE};
+    struct replica_buffer bytes;
+    int rv = 0;
+    replica_buffer_init(&bytes);
+    if (!op.tombstone)
+        rv = replica_tag_pointer_entry(&edit->options.tree, edit->totals, &bytes, &op.entry);
+    if (rv == 0)
+        rv = replica_op_list_add(edit->list, &op);
+    replica_buffer_close(&bytes);
+    if (rv == 0 && edit->is_pending)
+        rv = replica_op_list_add(
+            edit->list, &(struct replica_op){.path = replica_tag_path_of(&pending), .tombstone = true});
+    edit->list->tag = edit->change;
+    edit->phase = EDIT_REMOVING;
+    return rv;
+}
+
+/* Removing */
+
+static int get_live(const struct replica_tag_edit *edit, const struct replica_target_name *name,
+                    struct replica_version *ret_version)
+{
+    const int rv = replica_map_get(&edit->map, name, edit->snapshot, ret_version);
+    return rv == 0 && ret_version->tombstone ? REPLICA_E_NOTFOUND : rv;
+}
+
+static int remove_if_live(struct replica_tag_edit *edit, const struct replica_target_name *name)
+{
+    struct replica_op op = {
+        .target = name->target, .path = name->path, .object = name->object, .tombstone = true};
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = get_live(edit, name, &version);
+    op.base = version.stamp;
+    replica_version_close(&version);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return op.target == REPLICA_TARGET_OBJECT ? add_object_op(edit, &op)
+                                              : replica_op_list_add(edit->list, &op);
+}
+
+/* The root goes first, so that replica_tag_find never finds a partial tree. */
+static int remove_root(struct replica_tag_edit *edit, const struct replica_id *tree)
+{
+    const struct replica_tag_path root = replica_tag_tree_path(tree),
+                                  pending = replica_tag_pending_path(tree);
+    const struct replica_target_name names[] = {view_name_of(replica_tag_path_of(&root)),
+                                                view_name_of(replica_tag_path_of(&pending))};
+    const int rv = remove_if_live(edit, &names[0]);
+    return rv != 0 ? rv : remove_if_live(edit, &names[1]);
+}
+
+/* Removes the path of the record at the cursor, which is its newest version in the snapshot. */
+static int remove_record(struct replica_tag_edit *edit, struct replica_kv_cursor *cursor,
+                         struct replica_version *version)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    const uint8_t *key, *value;
+    size_t n, value_n;
+    int rv;
+    replica_kv_cursor_key(cursor, &key, &n);
+    replica_kv_cursor_value(cursor, &value, &value_n);
+    rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+    if (rv == 0)
+        rv = map_version_decode(value, value_n, version);
+    if (rv != 0 || version->tombstone)
+        return rv;
+    rv = replica_op_list_add(
+        edit->list, &(struct replica_op){.path = name.path, .base = version->stamp, .tombstone = true});
+    if (rv != 0 || version->entry.kind != REPLICA_KIND_LINK || !replica_tag_is_object(&version->entry.object))
+        return rv;
+    return remove_if_live(edit, &(struct replica_target_name){.target = REPLICA_TARGET_OBJECT,
+                                                              .object = version->entry.object});
+}
+
+static bool is_full(const struct replica_tag_edit *edit)
+{
+    return edit->list->bytes.size >= edit->options.list_size;
+}
+
+/* Reads the records directly, because all paths below a root lie together and views do not show them. */
+static int remove_some(struct replica_tag_edit *edit, size_t max)
+{
+    const struct replica_id *tree = &edit->garbage.items[edit->garbage.n - 1];
+    const struct replica_tag_path root = replica_tag_tree_path(tree);
+    struct map_newest newest = {.found = {.size = 0}};
+    struct replica_kv_cursor *cursor;
+    struct replica_version version;
+    struct map_key prefix;
+    const uint8_t *key;
+    size_t n;
+    int rv = edit->position.size == 0 ? remove_root(edit, tree) : 0;
+    if (rv != 0 || (rv = replica_kv_cursor_open(edit->map.kv, &cursor)) != 0)
+        return rv;
+    map_key_start(&prefix, 'e', &edit->map.volume);
+    map_key_append(&prefix, "\x01", 1);
+    map_key_append(&prefix, root.text, root.size);
+    if (edit->position.size == 0)
+        edit->position = prefix;
+    replica_version_init(&version);
+    replica_kv_cursor_seek(cursor, edit->position.bytes, edit->position.size);
+    for (; rv == 0 && max > 0 && !is_full(edit); max--, replica_kv_cursor_next(cursor)) {
+        if (!map_newest_find(&newest, cursor, &prefix, edit->snapshot, &key, &n)) {
+            edit->garbage.n--;
+            edit->position.size = 0;
+            break;
+        }
+        edit->position.size = 0;
+        map_key_append(&edit->position, key, n - MAP_VERSION_SIZE);
+        map_key_append(&edit->position, "\x01", 1); /* after all versions of this path */
+        rv = remove_record(edit, cursor, &version);
+    }
+    replica_version_close(&version);
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
+/* Finding the trees that no pointer names */
+
+static int note_pointer(void *context, struct replica_path name, const struct replica_version *version)
+{
+    struct replica_tag_edit *edit = context;
+    struct replica_id tree;
+    if (replica_bytes_compare(name.text, name.size, edit->change.name, strlen(edit->change.name)) == 0 ||
+        !replica_tag_pointer_read(&version->entry, &tree))
+        return 0;
+    return add_id(&edit->named, &tree);
+}
+
+static int is_growing(const struct replica_tag_edit *edit, const struct replica_id *tree, bool *ret_is)
+{
+    const struct replica_tag_path path = replica_tag_pending_path(tree);
+    const struct replica_target_name name = view_name_of(replica_tag_path_of(&path));
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = get_live(edit, &name, &version);
+    *ret_is =
+        rv == 0 && replica_hlc_to_ms(version.stamp.hlc) + REPLICA_TAG_ABANDONED_MS > edit->options.now_ms;
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A complete tree comes with its pointer. If no pointer names it in the snapshot, that pointer has been superseded or has
+ * lost a race, and can never win again. */
+static int note_tree(void *context, struct replica_path name, const struct replica_version *version)
+{
+    struct replica_tag_edit *edit = context;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path, below;
+    struct replica_id tree;
+    bool grows;
+    int rv = replica_path_join((struct replica_path){REPLICA_TAG_TREES, strlen(REPLICA_TAG_TREES)}, name,
+                               text, &path);
+    (void)version;
+    if (rv != 0 || !replica_tag_of_tree(path, &tree, &below) ||
+        (edit->named.n > 0 &&
+         bsearch(&tree, edit->named.items, edit->named.n, sizeof tree, compare_ids) != NULL))
+        return rv;
+    rv = is_growing(edit, &tree, &grows);
+    return rv != 0 || grows ? rv : add_id(&edit->garbage, &tree);
+}
+
+static int list_all(struct replica_tag_edit *edit, const char *dir,
+                    int (*visit)(void *context, struct replica_path name,
+                                 const struct replica_version *version))
+{
+    size_t reads = 0;
+    bool more;
+    const int rv =
+        replica_map_list(&edit->map, (struct replica_path){dir, strlen(dir)}, (struct replica_path){"", 0},
+                         edit->snapshot, SIZE_MAX, &reads, &more, visit, edit);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int find_garbage(struct replica_tag_edit *edit)
+{
+    const int rv = list_all(edit, REPLICA_TAG_POINTERS, note_pointer);
+    if (rv == 0 && edit->named.n > 0)
+        qsort(edit->named.items, edit->named.n, sizeof *edit->named.items, compare_ids);
+    return rv != 0 ? rv : list_all(edit, REPLICA_TAG_TREES, note_tree);
+}
+
+/* The edit */
+
+static int read_pointer(struct replica_tag_edit *edit, bool *ret_exists)
+{
+    const struct replica_tag_path path = replica_tag_pointer_path(edit->change.name);
+    const struct replica_target_name name = view_name_of(replica_tag_path_of(&path));
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = replica_map_get(&edit->map, &name, edit->snapshot, &version);
+    *ret_exists = rv == 0 && !version.tombstone;
+    if (rv == 0)
+        edit->change.base = version.stamp;
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int begin_edit(struct replica_tag_edit *edit)
+{
+    const enum replica_tag_action action = edit->change.action;
+    const struct replica_tree nothing = {.path = {"", 0}},
+                              source = {.view = edit->options.source, .path = {"", 0}};
+    bool exists;
+    int rv = read_pointer(edit, &exists);
+    if (rv == 0 && action == REPLICA_TAG_CREATE && exists)
+        return REPLICA_E_EXISTS;
+    if (rv == 0 && action == REPLICA_TAG_DELETE && !exists)
+        return REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        rv = find_garbage(edit);
+    if (rv == 0 && !exists && edit->named.n >= REPLICA_TAGS_MAX)
+        return REPLICA_E_LIMIT;
+    if (rv != 0 || action == REPLICA_TAG_DELETE)
+        return rv;
+    edit->phase = EDIT_COPYING;
+    return replica_tree_compare_new(&nothing, &source, nothing.path, &edit->source);
+}
+
+int replica_tag_edit_new(const struct replica_tag_edit_options *options, struct replica_tag_edit **ret_edit)
+{
+    struct replica_tag_edit *edit = calloc(1, sizeof *edit);
+    int rv;
+    assert(replica_tag_name_is_valid((struct replica_path){options->name, strlen(options->name)}));
+    assert((options->source == NULL) == (options->action == REPLICA_TAG_DELETE));
+    assert(options->list_size <= REPLICA_TAG_LIST_SIZE);
+    if (edit == NULL)
+        return REPLICA_E_NOMEM;
+    edit->options = *options;
+    edit->map = view_map(options->base);
+    edit->snapshot = replica_view_info(options->base)->options.snapshot;
+    edit->change.action = options->action;
+    memcpy(edit->change.name, options->name, strlen(options->name));
+    edit->phase = EDIT_POINTING;
+    rv = begin_edit(edit);
+    if (rv != 0) {
+        replica_tag_edit_destroy(&edit);
+        return rv;
+    }
+    *ret_edit = edit;
+    return 0;
+}
+
+void replica_tag_edit_destroy(struct replica_tag_edit **edit)
+{
+    if (*edit == NULL)
+        return;
+    replica_tree_compare_destroy(&(*edit)->source);
+    free((*edit)->named.items);
+    free((*edit)->garbage.items);
+    free((*edit)->objects);
+    free(*edit);
+    *edit = NULL;
+}
+
+static int copy_some(struct replica_tag_edit *edit, size_t max)
+{
+    int rv = REPLICA_E_AGAIN;
+    for (; rv == REPLICA_E_AGAIN && max > 0 && !is_full(edit); max--)
+        rv = replica_tree_compare_step(edit->source, 1, copy_entry, edit);
+    if (rv == 0)
+        edit->phase = EDIT_POINTING;
+    return rv == REPLICA_E_AGAIN ? 0 : rv;
+}
+
+static int finish_list(struct replica_tag_edit *edit)
+{
+    struct replica_op_list *list = edit->list;
+    const int rv = edit->phase == EDIT_COPYING ? mark_pending(edit) : 0;
+    if (list->tag.action == REPLICA_TAG_NONE) {
+        list->tag = edit->change;
+        list->tag.action = REPLICA_TAG_PART;
+    }
+    list->byte_count = 0; /* The commit writes no file data. */
+    free(edit->objects);
+    edit->objects = NULL;
+    edit->objects_n = edit->objects_capacity = 0;
+    return rv != 0 ? rv : replica_op_list_finish(list);
+}
+
+int replica_tag_edit_step(struct replica_tag_edit *edit, size_t max, struct replica_op_list *list)
+{
+    int rv = 0;
+    assert(max > 0);
+    edit->list = list;
+    if (edit->phase == EDIT_COPYING)
+        rv = copy_some(edit, max);
+    else if (edit->phase == EDIT_REMOVING && edit->garbage.n > 0)
+        rv = remove_some(edit, max);
+    if (rv == 0 && edit->phase == EDIT_POINTING)
+        rv = put_pointer(edit);
+    if (rv != 0)
+        return rv;
+    return is_full(edit) || (edit->phase == EDIT_REMOVING && edit->garbage.n == 0) ? finish_list(edit)
+                                                                                   : REPLICA_E_AGAIN;
+}
+
+struct replica_tag_totals replica_tag_edit_totals(const struct replica_tag_edit *edit)
+{
+    return edit->totals;
+}

@@ -1,0 +1,271 @@
+"""Tags, and VOL@TAG wherever a volume is read (docs/versions.md)."""
+import concurrent.futures
+import contextlib
+import errno
+import json
+import os
+import subprocess
+import unittest
+
+import remora
+
+RESERVED = ".remora~5f0c9ae1b7d3"
+LARGE = 200_000  # bytes: more than a commit's record carries
+needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
+
+
+def data_of(word):
+    return (word.encode() * LARGE)[:LARGE]
+
+
+def put(node, path, data, volume="v"):
+    node.cli("put", "-f", volume, "-", path, input=data)
+
+
+def answer(node, *arguments):
+    return json.loads(node.cli(*arguments, "--json").stdout)
+
+
+def tags(node):
+    return node.cli("tag", "v", "--list").stdout.decode().split()
+
+
+def tree(node, version):
+    """Returns every path of a version with its attributes and data."""
+    found = {}
+    with node.api() as api:
+        view, waiting = api.view(version, read_only=True), [""]
+        while waiting:
+            directory = waiting.pop()
+            for entry in api.call("fs.list", view=view, path=directory)["entries"]:
+                path = f"{directory}/{entry['name']}"
+                data = api.read(view, path) if entry["kind"] == "file" else entry.get("target")
+                found[path] = (entry["kind"], entry["mode"], entry["mtime_ns"], entry["links"], data)
+                if entry["kind"] == "directory":
+                    waiting.append(path)
+    return found
+
+
+def fill(node):
+    node.cli("volume", "create", "v")
+    with node.api() as api:
+        view = api.view("v")
+        api.write(view, "model/weights", data_of("one"))
+        api.write(view, "model/same", data_of("same"))
+        api.write(view, "config", b"first")
+        api.call("fs.mkdir", view=view, path="empty")
+        api.call("fs.link", view=view, **{"from": "model/weights", "to": "linked"})
+        api.call("fs.put", view=view, entries=[{"path": "latest", "kind": "symlink", "target": "model"}])
+        api.commit(view)
+
+
+def change(node):
+    with node.api() as api:
+        view = api.view("v")
+        api.call("fs.write", view=view, path="model/weights", offset=0, data=data_of("two"))
+        api.call("fs.remove", view=view, path="config")
+        api.write(view, "new", b"second")
+        api.commit(view)
+
+
+class OneNode(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        fill(self.node)
+        self.first = tree(self.node, "v")
+        self.node.cli("tag", "v", "stable")
+        change(self.node)
+
+    def refused(self, text, *arguments, code=2, **options):
+        self.assertIn(text, self.node.cli(*arguments, check=code, **options).stderr.decode())
+
+    @contextlib.contextmanager
+    def mounted(self, version):
+        path = os.path.join(self.at, "mount")
+        self.node.cli("mount", version, path)
+        try:
+            yield path
+        finally:
+            self.node.cli("umount", path)
+
+    def test_every_reading_command_takes_a_tag(self):
+        node = self.node
+        self.assertEqual(tree(node, "v@stable"), self.first)
+        self.assertEqual(node.cli("ls", "v@stable").stdout.split(), [b"config", b"empty", b"latest", b"linked", b"model"])
+        for words in (["v@stable", "/config"], ["v@stable:/config"], ["remora://v@stable/config"]):
+            self.assertEqual(node.cli("cat", *words).stdout, b"first")
+        self.assertEqual(node.cli("cat", "v@stable", "/latest/weights").stdout, data_of("one"))
+        self.assertIn(b"config", node.cli("stat", "v@stable", "/config").stdout)
+        self.assertEqual(int(node.cli("du", "-s", "v@stable").stdout.split()[0]), 2 * LARGE + len("first"))
+        node.cli("get", "v@stable", "/", f"{self.at}/got")
+        self.assertTrue(os.path.samefile(f"{self.at}/got/linked", f"{self.at}/got/model/weights"))
+        node.cli("checkout", "v@stable:model", f"{self.at}/out")
+        with open(f"{self.at}/out/weights", "rb") as file:
+            self.assertEqual(file.read(), data_of("one"))
+
+    def test_a_tag_is_moved_copied_listed_and_deleted(self):
+        node = self.node
+        inodes = answer(node, "volume", "info", "v")["inodes"]
+        node.cli("tag", "v@stable", "previous")
+        self.refused("v@stable already exists", "tag", "v", "stable")
+        node.cli("tag", "v", "stable", "--force")
+        self.assertEqual(tree(node, "v@stable"), tree(node, "v"))
+        self.assertEqual(tree(node, "v@previous"), self.first)
+        listed = answer(node, "tag", "v")["tags"]
+        self.assertEqual([(tag["tag"], tag["files"]) for tag in listed], [("previous", 5), ("stable", 5)])
+        node.cli("tag", "v", "--delete", "previous")
+        self.assertEqual(tags(node), ["stable"])
+        self.assertEqual(answer(node, "volume", "info", "v")["inodes"], inodes, "a tree was left behind")
+        log = answer(node, "log", "v")["commits"]
+        self.assertEqual([(commit["tag_action"], commit["tag"]) for commit in log[:4]],
+                         [("delete", "previous"), ("move", "stable"), ("create", "previous"), ("", "")])
+        self.assertIn(b"moved tag stable", node.cli("log", "v").stdout)
+
+    def test_tags_do_not_count_as_files_or_history(self):
+        def figures():
+            info = answer(self.node, "volume", "info", "v")
+            return info["size"], info["files"], info["history_size"], answer(self.node, "warm", "v")["files"]
+
+        before = figures()
+        for arguments in (["second"], ["stable", "--force"], ["second", "--delete"]):
+            self.node.cli("tag", "v", *arguments)
+            self.assertEqual(figures(), before)
+        self.node.cli("volume", "fsck", "v")
+
+    def test_bad_input_changes_nothing(self):
+        before = answer(self.node, "log", "v")
+        for name in ("3f9a", "3F9A12C4", "a" * 40):
+            self.refused("looks like a commit id", "tag", "v", name)
+        for name in ("20270131T120000Z", "20270131T12", "2027-01-31"):
+            self.refused("looks like a time", "tag", "v", name)
+        for name in ("a/b", ".x", "a@b", "a:b", "x" * 129, "\x1b[2J", "ü"):
+            self.refused("not a valid tag name", "tag", "v", name)
+        self.refused('no tag "absent"', "tag", "v@absent", "other", code=1)
+        self.refused('no tag "absent"', "tag", "v", "--delete", "absent", code=1)
+        self.refused('no tag "absent"', "ls", "v@absent", code=1)
+        self.refused('no volume "w"', "ls", "w@stable", code=1)
+        self.refused("is not a version", "ls", "v@")
+        self.refused("not a valid time", "ls", "v@20270230T120000Z")
+        self.refused("name of the tag is missing", "tag", "v@stable")
+        self.refused("cannot be combined", "tag", "v", "stable", "--delete", "--force")
+        self.refused("whole volume", "volume", "info", "v@stable")
+        self.refused("read-only", "run", "-v", f"v@stable:{self.at}:rw", "true")
+        for words in (["put", "v@stable", "-", "/x"], ["rm", "v@stable", "/config"], ["mkdir", "v@stable:/d"],
+                      ["mv", "v@stable", "/config", "/c"], ["cp", "v@stable", "/config", "/c"]):
+            result = self.node.cli(*words, check=None, input=b"x")
+            self.assertNotEqual(result.returncode, 0)
+            self.assertIn(b"versions are read-only", result.stderr, words)
+        self.assertEqual(answer(self.node, "log", "v"), before)
+
+    def test_the_reserved_name_cannot_be_reached(self):
+        node = self.node
+        self.refused("No such file", "ls", "v", f"/{RESERVED}/tags", code=1)
+        self.refused("reserved", "mkdir", "v", f"/{RESERVED}")
+        self.refused("reserved", "mv", "v", "/empty", f"/model/{RESERVED}")
+        self.refused("reserved", "warm", "v", f"/{RESERVED}", code=1)
+        with node.api() as api:
+            view = api.view("v")
+            links = {"in": f"{RESERVED}/tags/stable", "out": "../..", "up": "model/../.."}
+            api.call("fs.put", view=view, entries=[{"path": k, "kind": "symlink", "target": v} for k, v in links.items()])
+            api.commit(view)
+            node.cli("tag", "v", "links")
+            for volume, sub in (("v", RESERVED), ("v", "in"), ("v@links", "in"), ("v@links", "out"), ("v@links", "up")):
+                with self.assertRaises(remora.ApiError, msg=(volume, sub)):
+                    api.view(volume, sub=sub)
+        self.refused("dangling", "cat", "v", "/in/config", code=1)
+        self.refused("leads out", "cat", "v@links", "/out/tags/stable/config")
+        for version in ("v", "v@links"):
+            self.assertEqual(answer(node, "warm", version)["broken_links"], 3)
+
+    def test_a_reload_follows_the_tag_and_survives_its_deletion(self):
+        node = self.node
+        with node.api() as api:
+            view = api.view("v@stable", sub="latest", label="server")
+            put(node, "/model/other", b"x")
+            self.assertEqual([api.reload(view)[key] for key in ("changed", "more")], [[], False])
+            node.cli("tag", "v", "stable", "--force")
+            self.assertEqual(api.read(view, "weights"), data_of("one"))
+            api.reload(view)
+            node.cli("tag", "v", "stable", "--delete")
+        node.kill()
+        node.start().wait_cluster()
+        with node.api() as api:
+            with self.assertRaisesRegex(remora.ApiError, "NOTFOUND.*was deleted"):
+                api.reload(view)
+            self.assertEqual(api.read(view, "weights"), data_of("two"))
+            listed = [one for one in api.call("view.list")["views"] if one["label"] == "server"]
+            self.assertEqual([(one["at"], one["sub"]) for one in listed], [("stable", "model")])
+
+    @needs_fuse
+    def test_a_mount_follows_its_tag_and_survives_a_restart(self):
+        node = self.node
+        with self.mounted("v@stable") as path:
+            with self.assertRaises(OSError) as caught:
+                os.mkdir(f"{path}/d")
+            self.assertEqual(caught.exception.errno, errno.EROFS)
+            with open(f"{path}/model/same", "rb") as same, open(f"{path}/model/weights", "rb") as old:
+                same.read()
+                node.cli("tag", "v", "stable", "--force")
+                self.assertTrue(os.path.exists(f"{path}/config"))
+                node.cli("reload", path)
+                self.assertEqual(sorted(os.listdir(path)), ["empty", "latest", "linked", "model", "new"])
+                self.assertEqual(old.read(), data_of("one"))
+                with open(f"{path}/model/same", "rb") as again:
+                    self.assertTrue(os.path.sameopenfile(same.fileno(), again.fileno()))
+                    cached = subprocess.run(["fincore", "-nbo", "RES", again.name], capture_output=True, check=True)
+                    self.assertGreaterEqual(int(cached.stdout), LARGE)
+            put(node, "/new", b"third")
+            for end in (node.kill, node.stop):
+                end()
+                node.start().wait_cluster()
+                node.cli("wait", "--mount", path)
+                with open(f"{path}/new", "rb") as file:
+                    self.assertEqual(file.read(), b"second")
+
+    @needs_fuse
+    def test_run_and_the_mount_setting_take_a_tag_and_mounts_hide_the_reserved_name(self):
+        node = self.node
+        place = os.path.join(self.at, "place")
+        os.mkdir(place)
+        self.assertEqual(node.cli("run", "-v", f"v@stable:{place}", "cat", f"{place}/config").stdout, b"first")
+        with self.mounted("v") as path:
+            self.assertFalse(os.path.lexists(f"{path}/{RESERVED}"))
+            for create in (os.mkdir, os.mknod, lambda to: os.rename(f"{path}/new", to), lambda to: os.link(f"{path}/new", to)):
+                self.assertRaises(OSError, create, f"{path}/{RESERVED}")
+        node.stop()
+        node.arguments = ["--mount", f"remora://v@stable/model:{place}"]
+        node.start().cli("wait", "--mount", place)
+        with open(f"{place}/weights", "rb") as file:
+            self.assertEqual(file.read(), data_of("one"))
+        node.cli("umount", place)
+
+
+class ManyNodes(unittest.TestCase):
+    def test_of_concurrent_creations_one_succeeds_and_moves_never_mix_trees(self):
+        with remora.Cluster(3) as cluster, concurrent.futures.ThreadPoolExecutor(3) as pool:
+            cluster[1].cli("volume", "create", "v")
+            for node in cluster.nodes:
+                put(node, f"/{node.name}", data_of(node.name))
+                node.cli("tag", "v", node.name)
+            sources = [tree(node, f"v@{node.name}") for node in cluster.nodes]
+
+            def race(name, *options):
+                return list(pool.map(lambda node: node.cli("tag", f"v@{node.name}", name, *options, check=None).returncode,
+                                     cluster.nodes))
+
+            for number in range(remora.scale(5, 100)):
+                codes = race(f"race{number}")
+                self.assertEqual(codes.count(0), 1, codes)
+                self.assertEqual(tree(cluster[1], f"v@race{number}"), sources[codes.index(0)])
+                cluster[2].cli("tag", "v", "--delete", f"race{number}")
+                self.assertEqual(race("moved", "--force"), [0, 0, 0])
+                seen = [tree(node, "v@moved") for node in cluster.nodes]
+                self.assertIn(seen[0], sources)
+                self.assertEqual(seen, [seen[0]] * 3)
+            for name in tags(cluster[1]):
+                cluster[1].cli("tag", "v", "--delete", name)
+            self.assertEqual(answer(cluster[1], "volume", "info", "v")["inodes"], 3, "the trees of losers were left behind")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -83,37 +83,6 @@ static int build(struct replica_tree_copy_options options, struct replica_op_lis
     return rv != 0 ? rv : replica_op_list_finish(ret_ops);
 }
 
-static void apply_list(struct fixture *fixture, const struct replica_op_list *ops)
-{
-    const struct replica_volume_state *state = replica_volume_state(fixture->volume);
-    const struct replica_actor actor = support_actor(1, 1);
-    const struct replica_delta delta = {.volume = support_id(9, 9),
-                                        .commit = support_id(2, ++fixture->commits),
-                                        .deps = state->applied,
-                                        .node = support_id(1, 1),
-                                        .op_count = ops->op_count,
-                                        .ops = ops->bytes.data,
-                                        .ops_size = ops->bytes.size};
-    struct replica_vector committed = state->committed;
-    struct replica_buffer proposal = {0}, record = {0};
-    struct replica_dot dot;
-    uint64_t counted = 0;
-    bool rose;
-    assert_int_equal(replica_ops_each(delta.ops, delta.ops_size, count_op, &counted), 0);
-    assert_int_equal(counted, ops->op_count);
-    replica_delta_pack(&proposal, &delta);
-    assert_int_equal(replica_volume_mint(fixture->volume, &actor, proposal.data, proposal.size,
-                                         state->hlc_high + 1, &fixture->log, &dot, &record),
-                     0);
-    assert_int_equal(replica_volume_hold(fixture->volume, &dot), 0);
-    assert_int_equal(replica_vector_set(&committed, &actor, dot.seq), 0);
-    assert_int_equal(done(fixture, replica_volume_commit(fixture->volume, &committed, &fixture->log, &rose)),
-                     0);
-    apply_volume(fixture);
-    replica_buffer_close(&proposal);
-    replica_buffer_close(&record);
-}
-
 /* Commits the copy and reloads the target's view. Returns the number of ops, or an error. */
 static int copy_with(struct fixture *fixture, struct replica_tree_copy_options options)
 {

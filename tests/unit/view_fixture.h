@@ -5,6 +5,7 @@
 
 #include "memory_contents.h"
 #include "replica/kv_memory.h"
+#include "replica/op_list.h"
 #include "replica/view.h"
 #include "replica/volume.h"
 #include "replica_support.h"
@@ -319,6 +320,38 @@ static inline void publish(struct fixture *fixture, struct replica_view *view)
     assert_int_equal(done(fixture, replica_view_commit_done(view, &stamp, &dot, &fixture->log)), 0);
     apply_volume(fixture);
     replica_buffer_close(&ops);
+    replica_buffer_close(&proposal);
+    replica_buffer_close(&record);
+}
+
+/* Commits an op list that no view has written. */
+static inline void apply_list(struct fixture *fixture, const struct replica_op_list *ops)
+{
+    const struct replica_volume_state *state = replica_volume_state(fixture->volume);
+    const struct replica_actor actor = support_actor(1, 1);
+    const struct replica_delta delta = {.volume = support_id(9, 9),
+                                        .commit = support_id(2, ++fixture->commits),
+                                        .deps = state->applied,
+                                        .node = support_id(1, 1),
+                                        .op_count = ops->op_count,
+                                        .ops = ops->bytes.data,
+                                        .ops_size = ops->bytes.size};
+    struct replica_vector committed = state->committed;
+    struct replica_buffer proposal = {0}, record = {0};
+    struct replica_dot dot;
+    uint64_t counted = 0;
+    bool rose;
+    assert_int_equal(replica_ops_each(delta.ops, delta.ops_size, count_op, &counted), 0);
+    assert_int_equal(counted, ops->op_count);
+    replica_delta_pack(&proposal, &delta);
+    assert_int_equal(replica_volume_mint(fixture->volume, &actor, proposal.data, proposal.size,
+                                         state->hlc_high + 1, &fixture->log, &dot, &record),
+                     0);
+    assert_int_equal(replica_volume_hold(fixture->volume, &dot), 0);
+    assert_int_equal(replica_vector_set(&committed, &actor, dot.seq), 0);
+    assert_int_equal(done(fixture, replica_volume_commit(fixture->volume, &committed, &fixture->log, &rose)),
+                     0);
+    apply_volume(fixture);
     replica_buffer_close(&proposal);
     replica_buffer_close(&record);
 }

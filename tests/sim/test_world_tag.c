@@ -1,0 +1,328 @@
+/* Tags in a cluster: exclusive creation (gossip/src/quorum/quorum_tag.c), views of tags, and pins of versions. */
+#include "world_support.h"
+
+#include "peer/peer.h"
+#include "quorum/quorum.h"
+#include "replica/error.h"
+#include "replica/pin_path.h"
+#include "replica/tag_edit.h"
+
+#include <stdio.h>
+
+#define WRITER 3 /* the two caches */
+#define RIVAL  4
+#define LARGE  (2 * GOSSIP_CARRIED_MAX)
+
+enum { PASS, DROP, HOLD };
+
+struct tagging {
+    struct replica_id view;
+    struct replica_op_list ops;
+};
+
+static void begin_cluster(struct test_three *three, uint64_t seed)
+{
+    test_three_default(three, seed, 5 /* nodes */);
+    test_publish(three, 0, "file", "first");
+}
+
+/* Builds the op list of a tag "t" on the latest state. */
+static void prepare_tag(struct test_three *three, size_t node, enum replica_tag_action action,
+                        struct tagging *ret_tagging)
+{
+    struct replica_tag_edit_options options = {
+        .action = action, .name = "t", .list_size = REPLICA_TAG_LIST_SIZE};
+    struct replica_tag_edit *edit;
+    *ret_tagging = (struct tagging){.ops = {.op_count = 0}};
+    assert_int_equal(world_view_open(three->world, node, &three->volume, &ret_tagging->view), 0);
+    options.base = world_view_find(three->world, node, &ret_tagging->view);
+    options.source = action == REPLICA_TAG_DELETE ? NULL : options.base;
+    options.tree = ret_tagging->view;
+    assert_int_equal(replica_tag_edit_new(&options, &edit), 0);
+    while (replica_tag_edit_step(edit, 100, &ret_tagging->ops) == REPLICA_E_AGAIN)
+        continue;
+    replica_tag_edit_destroy(&edit);
+}
+
+static struct world_call *start_tag(struct test_three *three, size_t node, struct tagging *tagging)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = tagging->view, .ops = &tagging->ops};
+    struct world_call *call = world_call_request(three->world, node, &request);
+    replica_op_list_close(&tagging->ops);
+    return call;
+}
+
+static int commit_tag(struct test_three *three, size_t node, struct tagging *tagging)
+{
+    return world_call_wait(three->world, start_tag(three, node, tagging));
+}
+
+static int change_tag(struct test_three *three, size_t node, enum replica_tag_action action)
+{
+    struct tagging tagging;
+    prepare_tag(three, node, action, &tagging);
+    return commit_tag(three, node, &tagging);
+}
+
+static void at_most_one_of_concurrent_creations_succeeds(void **state)
+{
+    size_t winners = 0;
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct world_call *calls[2];
+        struct tagging taggings[2];
+        struct test_three three;
+        size_t succeeded = 0;
+        begin_cluster(&three, seed);
+        if (seed % 2 ==
+            0) /* The two others may be split between the rivals, which must not wait for the deadline. */
+            world_node_crash(three.world, 2, false);
+        for (size_t i = 0; i < 2; i++)
+            prepare_tag(&three, WRITER + i, REPLICA_TAG_CREATE, &taggings[i]);
+        for (size_t i = 0; i < 2; i++)
+            calls[i] = start_tag(&three, WRITER + i, &taggings[i]);
+        for (size_t i = 0; i < 2; i++) {
+            const int code = world_call_wait(three.world, calls[i]);
+            assert_true(code == 0 || code == REPLICA_E_EXISTS);
+            succeeded += code == 0;
+        }
+        assert_in_range(succeeded, seed % 2, 1);
+        winners += succeeded;
+        test_three_end(&three);
+    }
+    assert_true(winners > 10);
+}
+
+static int drop_type(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)from;
+    (void)to;
+    return module == GOSSIP_MODULE_QUORUM && type == *(const uint8_t *)context ? DROP : PASS;
+}
+
+static int drop_mint_of_writer(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)to;
+    return from == WRITER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT ? DROP : PASS;
+}
+
+/* The voters lose power in between, so that they must read the proposal from their logs, and prepare it again. */
+static void a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit(void **state)
+{
+    struct tagging first, second;
+    struct world_call *stamped;
+    struct test_three three;
+    (void)state;
+    begin_cluster(&three, 1);
+    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &first);
+    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &second);
+    world_network_set_filter(three.world, drop_mint_of_writer, NULL);
+    world_link_cut(three.world, WRITER, 2);
+    stamped = start_tag(&three, WRITER, &first);
+    while (replica_view_info(world_view_find(three.world, WRITER, &first.view))->commit !=
+           REPLICA_COMMIT_STAMPED)
+        world_run_for(three.world, 1);
+    for (size_t voter = 0; voter < 3; voter++) {
+        world_node_crash(three.world, voter, false);
+        world_node_boot(three.world, voter);
+    }
+    assert_int_equal(commit_tag(&three, RIVAL, &second), REPLICA_E_EXISTS);
+    assert_int_equal(change_tag(&three, RIVAL, REPLICA_TAG_MOVE), 0);
+    world_link_mend(three.world, WRITER, 2);
+    world_link_cut(three.world, WRITER,
+                   0); /* It now needs the voter that has the tag, and has never seen the proposal. */
+    world_network_set_filter(three.world, NULL, NULL);
+    assert_int_equal(world_call_wait(three.world, stamped), 0);
+    test_three_end(&three);
+}
+
+static bool is_stored_everywhere(void *context)
+{
+    const struct test_three *three = context;
+    for (size_t voter = 0; voter < 3; voter++) {
+        const struct replica_volume_state *volume =
+            replica_volume_state(world_volume(three->world, voter, &three->volume));
+        if (replica_vector_covers(&volume->applied, &volume->stored))
+            return false;
+    }
+    return true;
+}
+
+static void a_stored_creation_blocks_another_before_and_after_it_is_applied(void **state)
+{
+    uint8_t acks = QUORUM_HELD;
+    struct tagging first, second, third;
+    struct world_call *call;
+    struct test_three three;
+    (void)state;
+    begin_cluster(&three, 1);
+    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &first);
+    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &second);
+    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &third);
+    world_run_for(three.world, 1000);
+    world_network_set_filter(three.world, drop_type, &acks);
+    call = start_tag(&three, WRITER, &first);
+    assert_true(world_run_until(three.world, is_stored_everywhere, &three, 1000));
+    assert_int_equal(commit_tag(&three, RIVAL, &second), REPLICA_E_EXISTS);
+    world_network_set_filter(three.world, NULL, NULL);
+    assert_int_equal(world_call_wait(three.world, call), 0);
+    world_run_for(three.world, 2000);
+    assert_int_equal(commit_tag(&three, RIVAL, &third), REPLICA_E_EXISTS);
+    test_three_end(&three);
+}
+
+static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state)
+{
+    struct tagging again;
+    struct test_three three;
+    (void)state;
+    begin_cluster(&three, 1);
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    world_run_for(three.world, 2000);
+    world_link_isolate(three.world, 2);
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_DELETE), 0);
+    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &again);
+    world_link_isolate(three.world, 1);
+    world_link_rejoin(three.world, 2);
+    assert_int_equal(commit_tag(&three, WRITER, &again), 0);
+    test_three_end(&three);
+}
+
+/* Views and pins */
+
+static int open_version(struct test_three *three, enum replica_view_version_kind kind, const char *text,
+                        const char *label, struct replica_id *ret_view)
+{
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_OPEN,
+        .view_options = {
+            .volume = three->volume, .sub = {"", 0}, .flags = REPLICA_VIEW_READ_ONLY, .version.kind = kind}};
+    int code;
+    strcpy(request.view_options.version.text, text);
+    strcpy(request.view_options.label, label);
+    code = world_call_wait(three->world, world_call_request(three->world, RIVAL, &request));
+    if (code == 0)
+        *ret_view =
+            replica_view_info(replica_view_find_label(gossip_peer_views(world_peer(three->world, RIVAL)),
+                                                      &three->volume, label))
+                ->options.id;
+    return code;
+}
+
+static int reload_view(struct test_three *three, const struct replica_id *view)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .view = *view};
+    return world_call_wait(three->world, world_call_request(three->world, RIVAL, &request));
+}
+
+static struct replica_entry entry_in(struct test_three *three, const struct replica_id *view,
+                                     struct replica_stamp *ret_stamp)
+{
+    struct replica_version version;
+    struct replica_entry entry;
+    replica_version_init(&version);
+    assert_int_equal(replica_view_lookup(world_view_find(three->world, RIVAL, view),
+                                         (struct replica_path){"file", 4}, &version),
+                     0);
+    entry = version.entry;
+    if (ret_stamp != NULL)
+        *ret_stamp = version.stamp;
+    replica_version_close(&version);
+    return entry;
+}
+
+static void a_reload_resolves_the_tag_again(void **state)
+{
+    struct test_three three;
+    struct replica_id view;
+    (void)state;
+    begin_cluster(&three, 1);
+    assert_int_equal(open_version(&three, REPLICA_VIEW_TAG, "t", "reader", &view), REPLICA_E_NOTFOUND);
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    assert_int_equal(open_version(&three, REPLICA_VIEW_TAG, "t", "reader", &view), 0);
+    test_publish(&three, 0, "file", "the second");
+    assert_int_equal(reload_view(&three, &view), 0);
+    assert_int_equal(entry_in(&three, &view, NULL).size, strlen("first"));
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_MOVE), 0);
+    assert_int_equal(reload_view(&three, &view), 0);
+    world_node_crash(three.world, RIVAL, false);
+    world_node_boot(three.world, RIVAL);
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_DELETE), 0);
+    assert_int_equal(reload_view(&three, &view), REPLICA_E_NOTFOUND);
+    assert_int_equal(entry_in(&three, &view, NULL).size, strlen("the second"));
+    test_three_end(&three);
+}
+
+static struct replica_content_id publish_large(struct test_three *three, uint64_t seed,
+                                               struct replica_stamp *ret_stamp)
+{
+    static uint8_t bytes[LARGE];
+    test_fill(bytes, sizeof bytes, seed);
+    assert_int_equal(world_edit_put(three->world, 0, &three->views[0], "file", bytes, sizeof bytes), 0);
+    assert_int_equal(world_view_commit(three->world, 0, &three->views[0]), 0);
+    assert_int_equal(world_view_reload(three->world, RIVAL, &three->views[RIVAL]), 0);
+    return entry_in(three, &three->views[RIVAL], ret_stamp).blob.content;
+}
+
+static void pin_path(struct test_three *three, const char *path)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_PIN, .volume = three->volume, .path = {path, strlen(path)}};
+    assert_int_equal(world_call_wait(three->world, world_call_request(three->world, RIVAL, &request)), 0);
+}
+
+static bool is_pinned(struct test_three *three, const struct replica_content_id *content)
+{
+    bool pinned;
+    assert_int_equal(world_view_reload(three->world, RIVAL, &three->views[RIVAL]), 0);
+    assert_int_equal(peer_pins_keep(world_peer(three->world, RIVAL), content, &pinned), 0);
+    return pinned;
+}
+
+static void a_pin_keeps_the_data_of_its_own_version_only(void **state)
+{
+    char commit[2 * REPLICA_ID_SIZE + 1], root[REPLICA_VIEW_LABEL_MAX + 1];
+    struct replica_content_id first, second;
+    struct replica_stamp stamp;
+    struct test_three three;
+    struct replica_id view;
+    (void)state;
+    begin_cluster(&three, 1);
+    first = publish_large(&three, 1, &stamp);
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    second = publish_large(&three, 2, NULL);
+    pin_path(&three, "");
+    pin_path(&three, REPLICA_TAG_POINTERS "/t/other");
+    assert_true(is_pinned(&three, &second));
+    assert_false(is_pinned(&three, &first));
+    pin_path(&three, REPLICA_TAG_POINTERS "/t/file");
+    assert_true(is_pinned(&three, &first));
+    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_MOVE), 0);
+    publish_large(&three, 3, NULL);
+    assert_true(is_pinned(&three, &second));
+    assert_false(is_pinned(&three, &first));
+    replica_id_format(&stamp.commit, commit);
+    snprintf(root, sizeof root, REPLICA_PIN_PATH_CUTS "/%s", commit);
+    assert_int_equal(open_version(&three, REPLICA_VIEW_COMMIT, commit, root, &view), 0);
+    assert_true(
+        replica_pin_path_owns(&replica_view_info(world_view_find(three.world, RIVAL, &view))->options));
+    assert_false(is_pinned(&three, &first));
+    pin_path(&three, root);
+    assert_true(is_pinned(&three, &first));
+    test_three_end(&three);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(at_most_one_of_concurrent_creations_succeeds),
+        cmocka_unit_test(a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit),
+        cmocka_unit_test(a_stored_creation_blocks_another_before_and_after_it_is_applied),
+        cmocka_unit_test(a_voter_that_missed_the_deletion_accepts_the_name_again),
+        cmocka_unit_test(a_reload_resolves_the_tag_again),
+        cmocka_unit_test(a_pin_keeps_the_data_of_its_own_version_only),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -443,9 +443,14 @@ static void request(struct world *world)
     request.control = (struct gossip_control_request){
         .kind = GOSSIP_CONTROL_CREATE, .name = "other", .if_missing = true, .voters_wanted = 1};
     if (request.kind == GOSSIP_PEER_VIEW_OPEN) {
-        request.mode = GOSSIP_RELOAD_LOCAL;
-        if (replica_view_find(world->peer->views, &world->view) != NULL)
-            return;
+        if (replica_view_find(world->peer->views, &world->view) == NULL)
+            request.mode = GOSSIP_RELOAD_LOCAL;
+        else
+            request.kind =
+                GOSSIP_PEER_SHOW; /* It asks the voters for a commit that this node does not know. */
+        if (request.kind == GOSSIP_PEER_SHOW)
+            request.view_options.version =
+                (struct replica_view_version){.kind = REPLICA_VIEW_COMMIT, .text = "abcd"};
     }
     step(world, &event);
 }

@@ -16,6 +16,23 @@ def put(volume, **files):
             batch.put_file(io.BytesIO(data), f"/{name}")
 
 
+def test_messages_are_recorded_and_show_lists_the_changes(volume):
+    with volume.batch_upload(message="größer") as batch:
+        batch.put_file(io.BytesIO(b"1"), "/a")
+    for name in "ab":
+        with volume.open(name, "wb") as file:
+            file.write(b"22")
+    with pytest.raises(remora.Invalid, match="at most 1024 bytes"):
+        volume.commit(message="x" * 1025)
+    second = volume.commit(message="second").id
+    assert [entry.message for entry in volume.log()] == ["second", "größer"]
+    shown = volume.show(second[:8])
+    assert (shown.id, shown.message) == (second, "second")
+    assert shown.changes == [remora.CommitChange("a", "changed", "file", 2), remora.CommitChange("b", "added", "file", 2)]
+    with pytest.raises(FileNotFoundError, match="is not a commit"):
+        volume.show("0" * 32)
+
+
 def test_a_volume_is_found_or_created(node):
     with pytest.raises(FileNotFoundError):
         remora.Volume.from_name("absent")

@@ -55,6 +55,9 @@ void api_volume_history(struct api_call *call);
 /* volume_changes.c */
 void api_volume_changes(struct api_call *call);
 
+/* volume_show.c */
+void api_volume_show(struct api_call *call);
+
 /* volume_warm.c */
 void api_volume_warm(struct api_call *call); /* and volume.pin */
 

@@ -5,9 +5,9 @@
  * this node and the voters evict cached data in the background. */
 #include "api/fs.h"
 
+#include "api/message.h"
 #include "replica/view_unseen.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define SETTLING_TOLD_MS 1000 /* as all progress of what moves no bytes */
@@ -57,12 +57,17 @@ void api_view_commit_reply(struct api_call *call, void *context, int code, const
     api_call_reply(call, &reply);
 }
 
+struct committing {
+    struct node_space_wait wait; /* what this call has seen of the free space */
+    struct replica_message message;
+};
+
 static void commit(struct api_call *call);
 
 static void on_commit_ended(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
-    assert(call->state != NULL); /* what this call has seen of the free space */
-    if (code != REPLICA_E_NOSPACE || !api_call_wait_for_space(call, call->state, code, commit))
+    struct committing *committing = call->state;
+    if (code != REPLICA_E_NOSPACE || !api_call_wait_for_space(call, &committing->wait, code, commit))
         api_view_commit_reply(call, context, code, result, n);
 }
 
@@ -78,21 +83,29 @@ void api_view_commit_tell_settling(struct api_call *call)
 
 static void commit(struct api_call *call)
 {
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = call->view_id};
+    const struct committing *committing = call->state;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = call->view_id, .message = committing->message};
     api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
     api_request(call, &request, on_commit_ended, NULL);
 }
 
 void api_view_commit(struct api_call *call)
 {
+    struct committing *committing;
     struct replica_view *view;
     bool skip_busy =
         false; /* only files that a mount has open can be busy: through this socket every write is whole */
     if (api_params_get_view(call, &view) != 0 || api_params_get_bool(call, "skip_busy", &skip_busy) != 0)
         return;
     call->view_id = replica_view_info(view)->options.id;
-    if (api_call_new_state(call, sizeof(struct node_space_wait), free) != NULL)
-        commit(call);
+    committing = api_call_new_state(call, sizeof *committing, free);
+    if (committing == NULL || api_message_read(call, &committing->message) != 0)
+        return;
+    if (replica_view_info(view)->options.flags & REPLICA_VIEW_READ_ONLY)
+        commit(call); /* The peer refuses it, and a refused call must not enable a feature. */
+    else
+        api_message_require(call, &replica_view_info(view)->options.volume, &committing->message, commit);
 }
 
 /* view.cancel */

@@ -6,6 +6,7 @@
  * rank's files. Unlike view.commit it does not retry for lack of space: only all ranks together can try again. */
 #include "api/api_internal.h"
 #include "api/feature.h"
+#include "api/message.h"
 #include "api/methods.h"
 
 #include "replica/volume.h"
@@ -20,6 +21,7 @@ struct rank {
     char group[GOSSIP_GROUP_COMMIT_NAME_MAX + 1];
     uint64_t size, rank;
     bool reloads;
+    struct replica_message message;
     struct replica_id volume;
     struct replica_buffer result; /* The peer's answer, once the commit has succeeded. */
     struct replica_id commit;
@@ -98,6 +100,7 @@ static void arrive(struct api_call *call)
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT,
         .view = call->view_id,
+        .message = rank->message,
         .group = {.name = rank->group, .size = (uint32_t)rank->size, .rank = (uint32_t)rank->rank}};
     if (api_is_stopping(call->api)) {
         api_call_fail(call, REPLICA_E_CANCELLED, NULL);
@@ -160,7 +163,7 @@ void api_view_group_commit(struct api_call *call)
         api_params_get_uint(call, "size", true, UINT64_MAX, &rank->size) != 0 ||
         api_params_get_uint(call, "rank", true, UINT64_MAX, &rank->rank) != 0 ||
         api_params_get_bool(call, "reload", &rank->reloads) != 0 ||
-        check_rank(call, rank, replica_view_info(view)) != 0)
+        api_message_read(call, &rank->message) != 0 || check_rank(call, rank, replica_view_info(view)) != 0)
         return;
     volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &rank->volume);
     if (volume == NULL)

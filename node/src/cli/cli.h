@@ -186,6 +186,7 @@ int cli_views_commit(struct cli *cli);
 int cli_views_reload(struct cli *cli);
 int cli_views_hold(struct cli *cli);
 int cli_verb_log(struct cli *cli);
+int cli_verb_show_commit(struct cli *cli);
 int cli_verb_mount(struct cli *cli);
 int cli_verb_umount(struct cli *cli);
 int cli_verb_run(struct cli *cli);

@@ -97,6 +97,11 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
     if (cli->json)
         print_commit(commit, count);
     say_commit(cli, what, count, commit);
+    if (is_nothing(commit) && cli_flag(cli, "message"))
+        cli_warn("the message was not recorded, because there was nothing to commit%s",
+                 cli->args.verb->run == cli_views_commit
+                     ? "; if a background commit came first, mount with `--commit manual`"
+                     : "");
     cli_lost_tell(cli, commit);
     for (size_t i = 0; i < commit->unseen_n; i++)
         cli_warn(

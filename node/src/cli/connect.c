@@ -53,7 +53,9 @@ int cli_connect(struct cli *cli)
         return cli_exit_of(error);
     }
     cli_connect_prepare(cli);
-    return 0;
+    /* Now, so that a bad message is refused before anything is uploaded. */
+    error = remora_set_message(cli->remora, cli_text(cli, "message"));
+    return error == 0 ? 0 : cli_call_fail(cli, error, "-m");
 }
 
 void cli_disconnect(struct cli *cli)

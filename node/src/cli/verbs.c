@@ -14,6 +14,11 @@
         0, "at", CLI_TEXT, "COMMIT", "use the version that this commit wrote, if the history still has it"   \
     }
 
+#define MESSAGE                                                                                              \
+    {                                                                                                        \
+        'm', "message", CLI_TEXT, "TEXT", "record this message with the commit"                              \
+    }
+
 /* For verbs whose standard output is not theirs to write. */
 #define NO_JSON(why)                                                                                         \
     {                                                                                                        \
@@ -113,7 +118,8 @@ static const struct cli_option LS[] = {
     END,
 };
 static const struct cli_option STAT[] = {AT, LOCAL, END};
-static const struct cli_option RESTORE[] = {AT, END};
+static const struct cli_option RESTORE[] = {AT, MESSAGE, END};
+static const struct cli_option MV[] = {MESSAGE, END};
 static const struct cli_option CAT[] = {
     {0, "offset", CLI_SIZE, "N", "start at this byte offset"},
     {0, "length", CLI_SIZE, "N", "write at most N bytes"},
@@ -126,10 +132,16 @@ static const struct cli_option DU[] = {
     {'s', "summary", CLI_FLAG, NULL, "print only the total"}, HUMAN, NULLS, LOCAL, END,
 };
 static const struct cli_option MKDIR[] = {
-    {'p', "parents", CLI_FLAG, NULL, "create missing parents; succeed if the directory exists"}, END};
+    {'p', "parents", CLI_FLAG, NULL, "create missing parents; succeed if the directory exists"},
+    MESSAGE,
+    END};
 static const struct cli_option RECURSIVE[] = {
-    {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"}, RECURSIVE_TOO, END};
+    {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"},
+    RECURSIVE_TOO,
+    MESSAGE,
+    END};
 static const struct cli_option PUT[] = {
+    MESSAGE,
     {'f', "force", CLI_FLAG, NULL, "overwrite existing files"},
     {'L', "follow-links", CLI_FLAG, NULL, "upload the targets of symbolic links instead of the links"},
     EXCLUDE,
@@ -181,6 +193,7 @@ static const struct cli_option WARM[] = {
     LOCAL,
     END};
 static const struct cli_option COMMIT[] = {
+    MESSAGE,
     {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
     {0, "group", CLI_TEXT, "NAME", "publish the views of all ranks of this group as one commit"},
     {0, "size", CLI_TEXT, "N", "the number of ranks in the group (default: WORLD_SIZE)"},
@@ -222,6 +235,7 @@ static const struct cli_option TAG[] = {
     LOCAL,
     END,
 };
+static const struct cli_option SHOW[] = {LOCAL, END};
 
 static const struct cli_option TOP[] = {
     {0, "interval", CLI_SECONDS, "S", "seconds between refreshes (default 1)"},
@@ -336,8 +350,7 @@ const struct cli_verb CLI_VERBS[] = {
     {"du", "VOL [PATH]", "show the size of each directory", "A file with several hard links counts once.", DU,
      1, 2, cli_verb_du},
     {"mkdir", "VOL PATH...", "create directories, as one commit", NULL, MKDIR, 2, -1, cli_verb_mkdir},
-    {"mv", "VOL SRC... DST", "rename, or move into a directory, as one commit", NULL, NULL, 3, -1,
-     cli_verb_mv},
+    {"mv", "VOL SRC... DST", "rename, or move into a directory, as one commit", NULL, MV, 3, -1, cli_verb_mv},
     {"rm", "VOL PATH...", "delete files or directories, as one commit",
      "If any path is missing, nothing is deleted.", RECURSIVE, 1, -1, cli_verb_rm},
     {"cp", "VOL SRC... DST", "copy within a volume without copying data, as one commit",
@@ -408,8 +421,13 @@ const struct cli_verb CLI_VERBS[] = {
     {"log", "VOL [PATH]", "list the commits, or the versions of a file, newest first",
      "Fails without a quorum, because newer commits might be missing. --local lists the commits that this\n"
      "node knows, including pending ones. To read a version, pass `--at COMMIT` to `cat`, `get` or `stat`.\n"
-     "A commit is listed with its time, its node, the paths and bytes that it changed, and its ID (COMMIT).",
+     "A commit is listed with its time, its node, the paths and bytes that it changed, its ID (COMMIT), and\n"
+     "the first line of its message. VOL@COMMIT is the whole volume as of that commit.",
      LOG, 1, 2, cli_verb_log},
+    {"show", "VOL [COMMIT]", "show a commit's message and the paths that it changed",
+     "The commit can also be given as VOL@COMMIT, or as VOL@TIME for the last commit up to that time. An ID\n"
+     "can be abbreviated to 4 or more digits.",
+     SHOW, 1, 2, cli_verb_show_commit},
     {"restore", "VOL PATH...", "restore deleted or overwritten files, as one commit",
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
      "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"

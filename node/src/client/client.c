@@ -204,6 +204,7 @@ void remora_close(struct remora **remora)
         return;
     client_lose(*remora);
     free((*remora)->path);
+    free((*remora)->message);
     free((*remora)->error);
     free(*remora);
     *remora = NULL;

@@ -50,6 +50,7 @@ struct remora {
     int (*progress)(void *context, uint64_t bytes, uint64_t total);
     void *context;
     struct incoming input;
+    char *message; /* remora_set_message; NULL: none */
     char *error;
     char symbol[32];
     /* The last call was sent, and its answer never came: it may have had its effect. */
@@ -111,6 +112,9 @@ void client_pack_key(struct replica_buffer *out, const char *key);
 /* A map of 1 + more keys, begun with "view". */
 void client_pack_view(struct replica_buffer *out, const struct remora_view *view, size_t more);
 void client_pack_path(struct replica_buffer *out, const char *key, const char *path);
+
+/* client_message.c: packs the key "message" and its value, if remora->message is set. */
+void client_message_pack(const struct remora *remora, struct replica_buffer *params);
 
 /* client_view.c: decodes the result of view.commit. Errors: MALFORMED. */
 int client_view_read_commit(struct remora *remora, const struct client_result *result,

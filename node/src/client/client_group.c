@@ -48,7 +48,8 @@ int remora_group_commit(struct remora *remora, const struct remora_view *view,
     int code;
     if (group->name == NULL)
         return client_fail(remora, REPLICA_E_INVALID, "a group commit needs the name of its group");
-    pack_rank(&params, view, group, 2);
+    pack_rank(&params, view, group, remora->message != NULL ? 3 : 2);
+    client_message_pack(remora, &params);
     client_pack_key(&params, "size");
     replica_pack_uint(&params, group->size);
     client_pack_key(&params, "timeout_ms");

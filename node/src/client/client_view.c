@@ -127,7 +127,8 @@ static void pack_commit(const struct remora *remora, const struct remora_view *v
                         struct replica_buffer *params)
 {
     replica_buffer_init(params);
-    client_pack_view(params, view, 1);
+    client_pack_view(params, view, remora->message != NULL ? 2 : 1);
+    client_message_pack(remora, params);
     client_pack_key(params, "timeout_ms");
     replica_pack_uint(params, remora->timeout_ms);
 }

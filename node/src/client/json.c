@@ -43,6 +43,16 @@ size_t json_utf8_length(const uint8_t *text, size_t n)
     return length;
 }
 
+bool json_is_text(const char *text, size_t n)
+{
+    for (size_t at = 0, length; at < n; at += length) {
+        length = json_utf8_length((const uint8_t *)text + at, n - at);
+        if (length == 0 || text[at] == '\0')
+            return false;
+    }
+    return true;
+}
+
 static bool is_plain(uint8_t byte)
 {
     return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';

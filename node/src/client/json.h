@@ -9,6 +9,8 @@
 /* The length of the UTF-8 sequence at text, of which n > 0 bytes are there; 0: it is none (an overlong form, a
  * surrogate, something cut off). */
 size_t json_utf8_length(const uint8_t *text, size_t n);
+/* Whether all n bytes are UTF-8, without a NUL. */
+bool json_is_text(const char *text, size_t n);
 
 /* In quotation marks. */
 void json_add_text(struct replica_buffer *out, const char *text, size_t n);

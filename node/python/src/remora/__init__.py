@@ -12,11 +12,14 @@ A node must run on the same machine (`remora node`). docs/python.md is the manua
 
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
+from .show import CommitChange, CommitDetails
 from .volume import Volume
 
 __version__ = "0.1.0"
 __all__ = [
     "Commit",
+    "CommitChange",
+    "CommitDetails",
     "Conflict",
     "Error",
     "FileEntry",

@@ -146,6 +146,7 @@ class LogEntry:
     paths: int
     size: int
     pending: bool
+    message: str = ""
 
     @classmethod
     def of(cls, commit: dict[str, Any]) -> LogEntry:
@@ -156,4 +157,5 @@ class LogEntry:
             paths=commit["paths"],
             size=commit["bytes"],
             pending=commit["state"] == "pending",
+            message=commit.get("message", ""),
         )

@@ -158,8 +158,9 @@ class BatchUpload:
     """The context manager that `Volume.batch_upload` returns. The block names the files, and its end uploads and
     commits them. If the block raises or a file cannot be read, the volume does not change."""
 
-    def __init__(self, open_view: Callable[[], View], force: bool) -> None:
+    def __init__(self, open_view: Callable[[], View], force: bool, **commit_params: Any) -> None:
         self._open_view = open_view
+        self._commit_params = commit_params
         self._force = force
         self._steps: list[Callable[[_Sender], None]] = []
         self._has_ended = False
@@ -219,7 +220,7 @@ class BatchUpload:
             for step in self._steps:
                 step(sender)
             sender.finish()
-            view.commit()
+            view.commit(**self._commit_params)
         finally:
             sender.abandon()
             view.close()

@@ -218,17 +218,17 @@ class View:
             raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
         self._writes_committed = max(self._writes_committed, covered)
 
-    def commit(self) -> dict[str, Any]:
+    def commit(self, **params: Any) -> dict[str, Any]:
         """Commits the drafts. If another thread is committing, the call also waits for that commit."""
         with self.committing() as (connection, view):
-            result, _ = connection.end(connection.begin("view.commit", {"view": view}))
+            result, _ = connection.end(connection.begin("view.commit", {"view": view, **params}))
         warn_of_unseen(self.options["volume"], result)
         return dict(result)
 
-    def commit_if_used(self) -> dict[str, Any] | None:
+    def commit_if_used(self, **params: Any) -> dict[str, Any] | None:
         """Returns None if the view was never opened, and so has no drafts."""
         self._leave_to_parent()
-        return None if self._connection is None else self.commit()
+        return None if self._connection is None else self.commit(**params)
 
     def refresh(self) -> None:
         """Moves to the latest commit, unless the view is held."""

@@ -17,6 +17,7 @@ from typing import IO, Any, Callable, Union, cast
 from . import commits, entries, groups, mounts, settings, streams, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
+from .show import CommitDetails, details, message_parameters
 from .tags import at, check_version, delete_tag, tag, tags, volume_of
 from .twin import Call, iterator_method, method
 from .upload import BatchUpload
@@ -124,11 +125,12 @@ class Volume:
 
     @method
     def commit(
-        self, *, group: str | None = None, size: int | None = None, rank: int | None = None, timeout: float | None = None
+        self, *, message: str = "", group: str | None = None, size: int | None = None, rank: int | None = None,
+        timeout: float | None = None,
     ) -> entries.Commit:
         """Publishes the changes in the mounts of the volume that this process sees, and the files that were written
         with `open` and have been closed. Each mount is one atomic commit, and the files from `open` are another. The
-        data is durable when the call returns.
+        data is durable when the call returns. `log` and `show` report the `message` (at most 1,024 bytes).
 
         With `group`, the call is one rank of a [group commit](training.md): it waits up to `timeout` seconds (default
         600) for the other ranks, publishes the changes of all as one commit, and reloads. `size` and `rank` default
@@ -138,12 +140,13 @@ class Volume:
             volume.commit(group=f"step-{step}")
         """
         writers.wait_for_dropped_files()
+        described = message_parameters(self._socket, message)
         if params := groups.parameters(group, size, rank, timeout):
-            return commits.combine([groups.commit(self._view, self.name, params)])
-        answers = [call(self._socket, "view.commit", view=view) for view in self._mounted(writable=True)]
+            return commits.combine([groups.commit(self._view, self.name, {**params, **described})])
+        answers = [call(self._socket, "view.commit", view=view, **described) for view in self._mounted(writable=True)]
         for answer in answers:
             commits.warn_of_unseen(self.name, answer)
-        if own := self._view.commit_if_used():
+        if own := self._view.commit_if_used(**described):
             answers.append(own)
         return commits.combine(answers)
 
@@ -311,9 +314,9 @@ class Volume:
     def _open_view(self) -> View:
         return View(self._socket, volume=self.name)
 
-    def batch_upload(self, force: bool = False) -> BatchUpload:
+    def batch_upload(self, force: bool = False, *, message: str = "") -> BatchUpload:
         """Uploads files and directories as one commit at the end of the block. Without `force`, an existing file
-        raises FileExistsError and nothing is uploaded.
+        raises FileExistsError and nothing is uploaded. `message` is recorded with the commit.
 
         `put_file(local_file, remote_path, mode=None)` takes a path or a binary file object. A file object is read at
         the end of the block, from its current position. A seekable object that is positioned at its end is read from
@@ -323,7 +326,7 @@ class Volume:
                 batch.put_directory("checkpoints", "/run-7")
                 batch.put_file(io.BytesIO(b"done"), "/run-7/STATE")
         """
-        return BatchUpload(self._open_view, force)
+        return BatchUpload(self._open_view, force, **message_parameters(self._socket, message))
 
     @method
     def remove_file(self, path: Path, recursive: bool = False) -> None:
@@ -461,6 +464,16 @@ class Volume:
         """
         answer = call(self._socket, "volume.log", name=volume_of(self.name), limit=min(limit, LIST_MAX))
         return [entries.LogEntry.of(commit) for commit in answer["commits"]]
+
+    @method
+    def show(self, commit: str) -> CommitDetails:
+        """Returns a commit's id, time, node and message, and the paths that it added, changed and removed. `commit` is
+        an id, which may be abbreviated, or a time such as "20270131T120000Z" for the last commit up to then.
+
+            for change in volume.show(volume.log()[0].id).changes:
+                print(change.change, change.path)
+        """
+        return details(self._socket, volume_of(self.name), commit)
 
     def with_mount_options(
         self, *, read_only: bool | None = None, sub_path: Path | None = None, commit: str | None = None

@@ -3,6 +3,7 @@
 #include "cli/files/versions.h"
 #include "cli/output/format.h"
 #include "cli/output/json.h"
+#include "replica/delta.h"
 #include "replica/plural.h"
 
 #include <string.h>
@@ -35,6 +36,16 @@ static void describe_commit(const struct replica_pack_reader *commit, char *ret_
                  replica_plural(paths, "path", "paths"), bytes);
 }
 
+/* Ends a commit's line with the first line of its message. */
+static void print_subject(const struct replica_pack_reader *commit)
+{
+    char message[REPLICA_MESSAGE_MAX + 1];
+    cli_result_text(commit, "message", message, sizeof message);
+    message[strcspn(message, "\n")] = '\0';
+    cli_format_tame(message);
+    printf("%s%s\n", message[0] != '\0' ? "  " : "", message);
+}
+
 static void print_commit(const struct replica_pack_reader *commit)
 {
     char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], what[3 * TEXT];
@@ -43,8 +54,8 @@ static void print_commit(const struct replica_pack_reader *commit)
     cli_result_text(commit, "state", state, sizeof state);
     cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
     describe_commit(commit, what, sizeof what);
-    printf("%s  %-16s  %26s%s  %s\n", time, node, what, strcmp(state, "pending") == 0 ? "  (pending)" : "",
-           id);
+    printf("%s  %-16s  %26s%s  %s", time, node, what, strcmp(state, "pending") == 0 ? "  (pending)" : "", id);
+    print_subject(commit);
 }
 
 static void print_page(struct listing *listing, const struct cli_result *result)
@@ -60,6 +71,8 @@ static void print_page(struct listing *listing, const struct cli_result *result)
         cli_json_key(&listing->json, "commits");
         cli_json_begin(&listing->json, '[');
     }
+    if (!listing->cli->json && !listing->begun && listing->cli->terminal && n > 0)
+        printf("%-19s  %-16s  %26s  %-32s  %s\n", "TIME", "NODE", "CHANGES", "COMMIT", "MESSAGE");
     listing->begun = true;
     for (size_t i = 0; i < n && listing->left > 0; i++, listing->left--) {
         struct replica_pack_reader item = reader;

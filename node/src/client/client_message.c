@@ -1,0 +1,48 @@
+/* The message of a connection's commits. */
+#include "client/client.h"
+
+#include "client/json.h"
+#include "replica/delta.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* An older node would ignore the parameter, and commit without the message. */
+static int check_node(struct remora *remora)
+{
+    struct replica_pack_reader features;
+    struct replica_buffer params;
+    struct client_result result;
+    int code;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 0);
+    code = client_result_of_call(remora, "node.info", &params, &result);
+    if (code == 0 && !client_result_find(&result, "features", &features))
+        code = client_fail(remora, REPLICA_E_REFUSED,
+                           "the node runs a version of Remora that has no commit messages; upgrade it first");
+    client_result_close(&result);
+    return code;
+}
+
+int remora_set_message(struct remora *remora, const char *message)
+{
+    const size_t n = message == NULL ? 0 : strlen(message);
+    char *copy = NULL;
+    int code;
+    if (n > REPLICA_MESSAGE_MAX || !json_is_text(message, n))
+        return client_fail(remora, REPLICA_E_INVALID,
+                           "a commit message must be UTF-8 text of at most %d bytes", REPLICA_MESSAGE_MAX);
+    if (n > 0 && (code = check_node(remora)) != 0)
+        return code;
+    if (n > 0 && (copy = strdup(message)) == NULL)
+        return client_fail(remora, REPLICA_E_NOMEM, "out of memory");
+    free(remora->message);
+    remora->message = copy;
+    return 0;
+}
+
+void client_message_pack(const struct remora *remora, struct replica_buffer *params)
+{
+    if (remora->message != NULL)
+        client_pack_path(params, "message", remora->message);
+}

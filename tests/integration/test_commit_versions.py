@@ -1,0 +1,179 @@
+"""VOL@COMMIT and VOL@TIME, commit messages, and `remora show`."""
+import datetime
+import errno
+import json
+import os
+import unittest
+
+import remora
+from test_mount import FUSE
+
+# The program of a release without features, such as commit 72f448f0.
+OLDER = os.environ.get("REMORA_OLDER")
+
+
+def put(node, path, data, *options):
+    return json.loads(node.cli("put", "v", "-", path, "-f", "--json", *options, input=data).stdout)["commit"]
+
+
+def show(node, *words):
+    return json.loads(node.cli("show", *words, "--json").stdout)
+
+
+def changes(node, commit):
+    return {one["path"]: "removed" if one["deleted"] else "changed" if one["replaced"] else "added" for one in show(node, "v", commit)["changes"]}
+
+
+def messages(node):
+    return [commit["message"] for commit in json.loads(node.cli("log", "v", "--json").stdout)["commits"]]
+
+
+def as_version(time_ms):
+    return datetime.datetime.fromtimestamp(time_ms // 1000, datetime.timezone.utc).strftime("v@%Y%m%dT%H%M%S") + f".{time_ms % 1000:03}Z"
+
+
+def commit_many_times(node, n):
+    """So many commits that a new node takes an image instead of the log."""
+    with node.api() as api:
+        view = api.view("v")
+        for i in range(n):
+            api.write(view, "counter", b"%d" % i)
+            api.commit(view)
+
+
+class Alone(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        self.node.cli("volume", "create", "v")
+
+    def test_every_command_that_commits_records_its_message(self):
+        node = self.node
+        put(node, "a", b"1", "-m", "put")
+        node.cli("mkdir", "v", "d", "-m", "mkdir")
+        node.cli("cp", "v", "a", "b", "-m", "cp")
+        node.cli("mv", "v", "b", "c", "--message", "mv")
+        node.cli("rm", "v", "c", "-m", "rm")
+        node.cli("restore", "v", "c", "-m", "restore")
+        with node.api() as api:
+            view = api.view("v", label="work")
+            for words in (("-m", "commit"), ("-m", "group", "--group", "g", "--size", "1", "--rank", "0"), ()):
+                api.write(view, "e", " ".join(words).encode())
+                node.cli("commit", "v", "--label", "work", *words)
+        self.assertEqual(messages(node), ["", "group", "commit", "restore", "rm", "mv", "cp", "mkdir", "put"])
+        self.assertIn(b"message was not recorded", node.cli("commit", "v", "--label", "work", "-m", "late").stderr)
+
+    def test_a_message_stays_text_and_a_bad_one_changes_nothing(self):
+        message = "größer \x1b[2J\n\nsecond\rline"
+        commit = put(self.node, "a", b"1", "-m", message)
+        self.assertEqual(show(self.node, "v", commit)["message"], message)
+        self.assertTrue(self.node.cli("log", "v").stdout.decode().endswith(f"  {commit}  größer ?[2J\n"))
+        self.assertIn("\n    größer ?[2J\n    \n    second?line\n\nadded    a\n", self.node.cli("show", f"v@{commit[:6]}").stdout.decode())
+        for bad in ("x" * 1025, os.fsdecode(b"\xff")):
+            self.assertIn(b"at most 1024 bytes", self.node.cli("rm", "v", "a", "-m", bad, check=2).stderr)
+        with self.node.api() as api:
+            view = api.view("v")
+            api.write(view, "b", b"2")
+            for bad in ("x" * 1025, "a\0b", 7):
+                with self.assertRaises(remora.ApiError) as caught:
+                    api.commit(view, message=bad)
+                self.assertEqual(caught.exception.symbol, "INVALID")
+            api.commit(view, message="x" * 1024)
+        self.assertEqual(messages(self.node), ["x" * 1024, message])
+
+    def test_show_lists_added_changed_and_removed_paths_in_pages(self):
+        names = [f"many/{'n' * 100}{i}" for i in range(1500)]
+        with self.node.api() as api:
+            view = api.view("v")
+            api.call("fs.mkdir", view=view, path="many")
+            api.call("fs.put", view=view, entries=[{"path": name, "kind": "file", "data": b""} for name in names[:750]])
+            api.call("fs.put", view=view, entries=[{"path": name, "kind": "file", "data": b""} for name in names[750:]])
+            api.write(view, "a", b"1")
+            api.call("fs.link", view=view, **{"from": "a", "to": "b"})
+            first = api.commit(view)["commit"]
+            api.call("fs.write", view=view, path="a", offset=0, data=b"2")
+            api.call("fs.remove", view=view, path=names[0])
+            api.write(view, "c", b"3")
+            second = api.commit(view)["commit"]
+            self.assertIsNotNone(api.call("volume.show", name=f"v@{first}")["next"])
+        self.assertEqual(changes(self.node, first), dict.fromkeys([*names, "many", "a", "b"], "added"))
+        self.assertEqual(changes(self.node, second[:8]), {"a": "changed", "b": "changed", "c": "added", names[0]: "removed"})
+
+    def test_a_time_includes_the_commits_stamped_up_to_it(self):
+        first = show(self.node, "v", put(self.node, "a", b"1"))
+        remora.wait_for("a commit in a later millisecond", lambda: show(self.node, "v", put(self.node, "a", b"2"))["stamp_ms"] > first["stamp_ms"])
+        self.assertEqual(self.node.cli("cat", as_version(first["stamp_ms"]), "a").stdout, b"1")
+        self.assertEqual(show(self.node, as_version(first["stamp_ms"])), first)
+        self.assertEqual(self.node.cli("ls", as_version(first["stamp_ms"] - 1)).stdout, b"")
+
+    def test_versions_that_do_not_exist_are_refused(self):
+        commit = put(self.node, "a", b"1")
+        for command in ("ls", "show"):
+            for version, code, words in ((f"v@{int(commit, 16) ^ 1:032x}", 1, b"is not a commit of this volume"),
+                                         ("v@29990101T000000Z", 2, b"in the future"), ("v@20010101T000000Z", 2, b"before the volume was created")):
+                self.assertIn(words, self.node.cli(command, version, check=code).stderr)
+        for words in (("v",), (f"v@{commit}", commit), ("v", "production")):
+            self.assertIn(b"remora log", self.node.cli("show", *words, check=2).stderr)
+        self.assertIn(b"read-only", self.node.cli("rm", f"v@{commit}", "a", check=1).stderr)
+
+
+class FreshCache(unittest.TestCase):
+    def test_a_node_without_history_serves_an_old_commit(self):
+        old = os.urandom(300_000)
+        with remora.Cluster(1) as cluster:
+            voter, at = cluster[1], os.path.join(cluster.directory, "at")
+            voter.cli("volume", "create", "v")
+            commit = put(voter, "models/1/weights", old, "-m", "the first model")
+            voter.cli("rm", "v", "-r", "models")
+            put(voter, "models/2/weights", b"new")
+            commit_many_times(voter, 200)
+            cache, version = cluster.add("cache").start(), f"v@{commit[:8]}"
+            cache.wait_cluster()
+            self.assertEqual(cache.cli("cat", version, "models/1/weights").stdout, old)
+            self.assertIn(b"older than the history on this node", cache.cli("ls", version, "--local", check=1).stderr)
+            self.assertEqual(show(cache, version), show(voter, version))
+            cache.cli("checkout", f"{version}:models", at)
+            self.assertEqual(os.listdir(at), ["1"])
+            if FUSE:
+                self.check_mount(cache, voter, f"{version}:models/1", f"{at}-mounted", old)
+
+    def check_mount(self, cache, voter, version, at, old):
+        cache.cli("mount", version, at)
+        put(voter, "models/1/weights", b"again")
+        self.assertEqual(cache.cli("reload", at).stdout, b"")
+        with open(f"{at}/weights", "rb") as file:
+            self.assertEqual(file.read(), old)
+        with self.assertRaises(OSError) as caught:
+            os.unlink(f"{at}/weights")
+        self.assertEqual(caught.exception.errno, errno.EROFS)
+        cache.cli("umount", at)
+
+
+@unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without features")
+class Older(unittest.TestCase):
+    def test_an_older_voter_is_named_and_its_history_is_readable_after_the_upgrade(self):
+        cluster = remora.Cluster(1)
+        voter = cluster[1]
+        voter.program = OLDER
+        with cluster:
+            voter.cli("volume", "create", "v")
+            commit = put(voter, "a", b"1")
+            commit_many_times(voter, 200)
+            self.assertIn(b"upgrade it first", voter.cli("rm", "v", "a", "-m", "why", check=2).stderr)
+            cache = cluster.add("cache").start()
+            cache.wait_cluster()
+            self.assertIn(b"n1", cache.cli("rm", "v", "a", "-m", "why", check=2).stderr)
+            self.assertIn(b"voter n1 cannot send it", cache.cli("ls", f"v@{commit}", check=2).stderr)
+            self.assertEqual(voter.stop(), 0)
+            voter.program = remora.REMORA
+            voter.start().wait_cluster()
+            remora.wait_for("the upgrade is known", lambda: cache.cli("ls", f"v@{commit}", check=None).stdout == b"a\n")
+            older = cluster.add("older")
+            older.program = OLDER
+            older.start().wait_cluster()
+            older.cli("ls", "v")
+            put(cache, "a", b"2", "-m", "an older cache skips this")
+            self.assertEqual(older.cli("cat", "v", "a").stdout, b"2")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -8,7 +8,18 @@
 void replica_op_list_close(struct replica_op_list *list)
 {
     replica_buffer_close(&list->bytes);
+    replica_buffer_close(&list->contents);
     *list = (struct replica_op_list){.op_count = 0};
+}
+
+static void add_file(struct replica_op_list *list, const struct replica_entry *file)
+{
+    uint8_t content[REPLICA_CONTENT_ID_SIZE];
+    list->byte_count += file->size;
+    if (file->blob.kind != REPLICA_BLOB_CONTENT || replica_id_is_zero(&list->origin))
+        return;
+    replica_content_id_encode(&file->blob.content, content);
+    replica_buffer_append(&list->contents, content, sizeof content);
 }
 
 int replica_op_list_add(struct replica_op_list *list, const struct replica_op *op)
@@ -18,10 +29,24 @@ int replica_op_list_add(struct replica_op_list *list, const struct replica_op *o
     replica_op_pack(&list->bytes, op);
     list->op_count++;
     if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE)
-        list->byte_count += op->entry.size;
-    if (list->bytes.failed)
+        add_file(list, &op->entry);
+    if (list->bytes.failed || list->contents.failed)
         return REPLICA_E_NOMEM;
     return list->bytes.size > REPLICA_OPS_SIZE_MAX ? REPLICA_E_TOOBIG : 0;
+}
+
+static int compare_contents(const void *a, const void *b)
+{
+    return memcmp(a, b, REPLICA_CONTENT_ID_SIZE);
+}
+
+bool replica_op_list_references(const struct replica_buffer *contents,
+                                const struct replica_content_id *content)
+{
+    uint8_t key[REPLICA_CONTENT_ID_SIZE];
+    replica_content_id_encode(content, key);
+    return contents->size > 0 &&
+           bsearch(key, contents->data, contents->size / sizeof key, sizeof key, compare_contents) != NULL;
 }
 
 /* A packed op and its sort key. An object has no parent, and its id is its name. */
@@ -90,6 +115,9 @@ int replica_op_list_finish(struct replica_op_list *list)
     int rv;
     if (list->op_count == 0)
         return 0;
+    if (list->contents.size > 0)
+        qsort(list->contents.data, list->contents.size / REPLICA_CONTENT_ID_SIZE, REPLICA_CONTENT_ID_SIZE,
+              compare_contents);
     spans = list->bytes.failed ? NULL : calloc(list->op_count, sizeof *spans);
     if (spans == NULL)
         return REPLICA_E_NOMEM;

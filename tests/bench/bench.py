@@ -22,7 +22,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release", "node", "remora"))
 from measure import CORES, Work, seconds
 
-MODULES = ["one_node", "mounted", "three_nodes", "group_commits", "data_sets", "cache"]  # each has ROWS: name → function(bench), whose documentation says what is measured
+MODULES = ["one_node", "mounted", "three_nodes", "group_commits", "trees", "data_sets", "cache"]  # each has ROWS: name → function(bench), whose documentation says what is measured
 
 
 class Bench:

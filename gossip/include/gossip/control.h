@@ -127,7 +127,8 @@ struct gossip_control_request {
     uint32_t version;       /* CREATE: 1, 2, or 0 for "2, or whatever exists" */
     bool if_missing;        /* CREATE: an existing volume is success, unless of another version than asked */
     uint32_t voters_wanted; /* CREATE: 1, 3, 5, 7, 9; 0: the default */
-    size_t voters_n;        /* VOTERS: an odd number of different stores, as many as are wanted from now on */
+    size_t
+        voters_n; /* VOTERS: an odd number of different stores, as many as are wanted from now on. CREATE: preferred voters */
     struct replica_id voters[GOSSIP_VOTERS_MAX];
     uint32_t timeout_ms; /* without an answer from the log; 0: options.request_ms */
     /* SET, and CREATE if it makes a new volume. There, frees_history needs no feature and is off unless set. */

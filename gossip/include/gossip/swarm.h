@@ -58,6 +58,10 @@ struct gossip_swarm_directory {
     /* Whether this node can serve every piece of a content that it does not store. It then acts as a complete holder,
      * also towards itself. NULL: never. */
     bool (*derives)(void *context, const struct replica_id *volume, const struct replica_content_id *content);
+    /* Called when a peer asks for a content that belongs to the volume and is neither here nor being fetched. NULL:
+     * nothing happens. */
+    void (*missed)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                   struct gossip_update *update);
     /* Whether anything on this node still needs content: one that nobody has, and nothing names any more, is not
      * searched for. NULL: always. */
     bool (*needed)(void *context, const struct replica_content_id *content);

@@ -127,12 +127,24 @@ static bool choose(struct candidate *candidate, struct replica_id *stores, size_
     return true;
 }
 
+/* Replaces the preferred voters of the proposal by those of them that are candidates and alive. */
+static void choose_preferred(struct candidate *candidates, size_t n, struct control_proposal *proposal)
+{
+    const size_t preferred_n = proposal->voters_n;
+    proposal->voters_n = 0;
+    for (size_t i = 0; i < preferred_n && proposal->voters_n < proposal->voters_wanted; i++)
+        for (size_t k = 0; k < n; k++)
+            if (candidates[k].alive && !candidates[k].chosen &&
+                replica_id_equal(&candidates[k].store, &proposal->voters[i]))
+                choose(&candidates[k], proposal->voters, &proposal->voters_n);
+}
+
 void control_place(const struct gossip_control *control, struct control_proposal *proposal)
 {
     struct candidate candidates[CANDIDATES_MAX];
     size_t n = collect(control, proposal->features, candidates);
     weigh(&proposal->volume, candidates, n);
-    proposal->voters_n = 0;
+    choose_preferred(candidates, n, proposal);
     while (proposal->voters_n < proposal->voters_wanted &&
            choose(best(candidates, n, true), proposal->voters, &proposal->voters_n))
         ;

@@ -64,6 +64,10 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         proposal.voters_wanted % 2 == 0)
         return REPLICA_E_INVALID;
     memcpy(proposal.name, request->name, strlen(request->name));
+    if (request->kind == GOSSIP_CONTROL_CREATE) {
+        proposal.voters_n = request->voters_n;
+        memcpy(proposal.voters, request->voters, sizeof proposal.voters);
+    }
     if (request->kind == GOSSIP_CONTROL_RENAME) {
         if (!is_name(request->new_name))
             return REPLICA_E_INVALID;

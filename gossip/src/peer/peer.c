@@ -76,7 +76,18 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
     struct gossip_peer *peer = context;
     bool refers = false;
     return attached_volume_find(&peer->table, volume) != NULL &&
-           peer_kept_refers(peer, volume, content, &refers) == 0 && refers;
+           (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
+            (peer_kept_refers(peer, volume, content, &refers) == 0 && refers));
+}
+
+/* Relays data that this node copies into the volume. The voter gets it when it asks again. */
+static void missed(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                   struct gossip_update *update)
+{
+    const struct gossip_peer *peer = context;
+    const struct replica_id *origin = quorum_writer_given_origin(&peer->quorum, volume, content);
+    if (origin != NULL)
+        gossip_update_note(update, GOSSIP_NOTE_WANT, origin, NULL, content);
 }
 
 static bool derives(void *context, const struct replica_id *volume, const struct replica_content_id *content)
@@ -120,6 +131,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .may_read = may_read,
                                                .belongs = belongs,
                                                .derives = derives,
+                                               .missed = missed,
                                                .needed = needed,
                                                .zone = zone_of,
                                                .caches = caches};

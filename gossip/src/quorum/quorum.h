@@ -37,7 +37,8 @@
 #define BUILD_OPS_MAX      1000 /* overlay records turned into ops, or moved by a reload, in one step */
 
 enum quorum_message {
-    QUORUM_PREPARE = 1, /* writer → voter: volume, epoch, phase, proposal, role, whether it has a stamp */
+    /* writer → voter: volume, epoch, phase, proposal, role, whether it has a stamp, origin */
+    QUORUM_PREPARE = 1,
     /* voter → writer: volume, commit, epoch, phase, verdict, code, hlc, clock, dot, missing, arrived,
      * lacking */
     QUORUM_PREPARED,
@@ -246,6 +247,12 @@ bool gossip_quorum_refers(const struct gossip_quorum *quorum, const struct repli
 
 /* Whether ranks wait on that view for a group commit. */
 bool quorum_group_member_is_waiting(const struct gossip_quorum *quorum, const struct replica_id *view);
+
+/* If a commit in flight copies that content into the volume, returns the volume that it comes from (borrowed until the
+ * next step). Otherwise NULL. */
+const struct replica_id *quorum_writer_given_origin(const struct gossip_quorum *quorum,
+                                                    const struct replica_id *volume,
+                                                    const struct replica_content_id *content);
 
 /* Between the parts. */
 int quorum_seat(const struct gossip_configuration *configuration,

@@ -172,7 +172,8 @@ static int advance_ahead(struct gossip_quorum *quorum, struct attached_volume *a
              quorum_prepare_is_done(voting, configuration->epoch, &ahead->commit);
     *ret_held = false;
     if (!filled) {
-        rv = quorum_prepare_scan(quorum, attached, &ahead->closure, &ahead->dot.actor.store, update);
+        rv = quorum_prepare_scan(quorum, attached, &ahead->closure, &ahead->dot.actor.store, &attached->id,
+                                 update);
         if (rv == REPLICA_E_AGAIN) {
             voting->busy = true;
             return 0;

@@ -69,29 +69,34 @@ static void send_prepared(const struct attached_volume *attached,
 struct want_context {
     struct gossip_quorum *quorum;
     struct attached_volume *attached;
-    struct replica_id commit, source;
+    struct replica_id commit, source, origin;
+    struct replica_content_id ops_content;
     struct gossip_update *update;
 };
 
 static void need_and_want(void *context, const struct replica_content_id *content, bool missing)
 {
     struct want_context *c = context;
+    const bool is_op_list = replica_content_id_equal(content, &c->ops_content);
     if (content->length == 0)
         return;
     if (!REPLICA_MUTANT(KEEP_WITHOUT_NEEDS))
         replica_volume_need(c->attached->volume, &c->commit, content, &c->update->log);
     if (missing)
-        gossip_update_note(c->update, GOSSIP_NOTE_WANT, &c->attached->id, &c->source, content);
+        gossip_update_note(c->update, GOSSIP_NOTE_WANT, is_op_list ? &c->attached->id : &c->origin,
+                           &c->source, content);
 }
 
 int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
                         struct replica_closure *closure, const struct replica_id *source,
-                        struct gossip_update *update)
+                        const struct replica_id *origin, struct gossip_update *update)
 {
     struct want_context context = {.quorum = quorum,
                                    .attached = attached,
                                    .commit = closure->delta.commit,
                                    .source = *source,
+                                   .origin = *origin,
+                                   .ops_content = closure->delta.ops_content,
                                    .update = update};
     uint64_t ops = closure->delta.op_count < SCAN_OPS_MAX ? closure->delta.op_count : SCAN_OPS_MAX;
     int rv;
@@ -299,7 +304,7 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
 {
     int rv;
     assert(!prepare->done);
-    rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, update);
+    rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
     if (rv == REPLICA_E_AGAIN) {
@@ -375,7 +380,8 @@ static int ingest_carried(struct gossip_quorum *quorum, const struct replica_del
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
                          const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
-                         struct gossip_time time, struct gossip_update *update)
+                         const struct replica_id *origin, struct gossip_time time,
+                         struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
     struct prepare *prepare = find_prepare(voting, &delta->commit);
@@ -405,6 +411,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         return 0;
     }
     prepare->role = role;
+    prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);
     sweep_prepares(voting);
@@ -437,12 +444,30 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
                                &ret_verdict->dot);
 }
 
+/* The volume from whose nodes missing file data is fetched. The writer may name another one than that of the commit
+ * (quorum_writer_given.c). It must be allowed to read that volume, or it could obtain the data through this voter. */
+static struct replica_id read_origin(const struct gossip_quorum *quorum,
+                                     const struct gossip_quorum_event *event,
+                                     struct replica_pack_reader *reader, const struct gossip_volume *volume)
+{
+    const struct gossip_volume *origin = NULL;
+    struct replica_id id;
+    if (reader->offset < reader->size &&
+        replica_pack_read_id(reader, &id) == 0) /* Earlier releases send none. */
+        origin = gossip_control_volume(quorum->control, &id);
+    return origin != NULL && gossip_principal_may(event->message.from, origin->name, false) &&
+                   gossip_principal_may(&quorum->self, origin->name, false)
+               ? origin->id
+               : volume->id;
+}
+
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,
                            const struct gossip_volume *volume, struct gossip_update *update)
 {
     const uint8_t *record;
     struct replica_delta delta;
+    struct replica_id origin;
     struct verdict verdict;
     uint64_t epoch, phase, role = COMMIT_PLAIN;
     bool has_stamp = false;
@@ -455,6 +480,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
         replica_pack_read_uint(reader, COMMIT_MERGED, &role);
     if (replica_pack_peek(reader) == REPLICA_PACK_BOOL) /* Nor this one. */
         replica_pack_read_bool(reader, &has_stamp);
+    origin = read_origin(quorum, event, reader, volume);
     if (reader->failed || replica_delta_decode(record, n, &delta) != 0 ||
         !replica_id_equal(&delta.volume, &attached->id) ||
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
@@ -463,9 +489,10 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     if (rv == 0)
         send_prepared(attached, &volume->configuration, &delta.commit, &delta.node, verdict, event->time,
                       update);
-    return rv != REPLICA_E_NOTFOUND ? rv
-                                    : start_prepare(quorum, attached, volume, &delta, record, n,
-                                                    (enum commit_role)role, has_stamp, event->time, update);
+    return rv != REPLICA_E_NOTFOUND
+               ? rv
+               : start_prepare(quorum, attached, volume, &delta, record, n, (enum commit_role)role, has_stamp,
+                               &origin, event->time, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

@@ -34,6 +34,7 @@
 /* A proposal whose closure is being brought here for a writer. */
 struct prepare {
     struct replica_id commit, writer;
+    struct replica_id origin; /* the volume from whose nodes missing file data is fetched */
     struct replica_closure closure;
     uint64_t report_at_ms;
     uint64_t arrived;  /* bytes of it that came in since this prepare began: the writer's progress */
@@ -202,7 +203,7 @@ bool quorum_prepare_is_done(const struct attached_voting *voting, uint64_t epoch
  * (source surely has it). AGAIN: more is left. */
 int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
                         struct replica_closure *closure, const struct replica_id *source,
-                        struct gossip_update *update);
+                        const struct replica_id *origin, struct gossip_update *update);
 /* quorum_mint.c */
 int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                         struct replica_pack_reader *reader, struct attached_volume *attached,

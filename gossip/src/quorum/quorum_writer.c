@@ -56,6 +56,7 @@ void quorum_writer_free(struct commit *commit)
     replica_rewind_completion_close(&commit->completion);
     replica_buffer_close(&commit->proposal);
     replica_buffer_close(&commit->done.lost);
+    replica_buffer_close(&commit->origin_contents);
     quorum_writer_store_forget(commit);
     free(commit->callers);
     free(commit->later);
@@ -485,10 +486,12 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         return 0;
     }
     commit = quorum_writer_find(quorum, &event->view);
-    if (commit != NULL) {
+    if (commit != NULL && event->ops == NULL) {
         wait_for_next(quorum, commit, event, update);
         return 0;
     }
+    if (commit != NULL) /* It has ended, or the list would have been refused. */
+        remove_commit(quorum, commit);
     commit = quorum_writer_add(quorum, &info->options.id, &info->options.volume, COMMIT_PLAIN);
     if (commit == NULL) {
         quorum_answer_code(update, event->token, REPLICA_E_BUSY, "too many commits at once", false);

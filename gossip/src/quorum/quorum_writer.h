@@ -88,8 +88,10 @@ struct commit {
     struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
     bool listed;                                 /* ops has all */
     bool is_given;                               /* The caller supplied the ops. */
-    struct replica_hash *chunks;                 /* of a long list, while it becomes a content */
-    uint32_t hashed, stored;                     /* of its chunks */
+    struct replica_id origin;                    /* with origin_contents, as in struct replica_op_list */
+    struct replica_buffer origin_contents;
+    struct replica_hash *chunks; /* of a long list, while it becomes a content */
+    uint32_t hashed, stored;     /* of its chunks */
     uint64_t op_count, byte_count;
     struct replica_vector deps; /* COMMIT_MERGED: what its parts depend on */
     uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
@@ -141,6 +143,9 @@ int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view,
                                const struct replica_op_list *ops, struct gossip_update *update);
 /* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */
 void quorum_writer_given_end(struct commit *commit, struct gossip_update *update);
+/* The data that the ops reference exists on no node that can be reached. */
+int quorum_writer_given_fail_gone(struct gossip_quorum *quorum, struct commit *commit,
+                                  struct gossip_update *update);
 bool quorum_writer_given_is_atomic(const struct commit *commit);
 
 /* quorum_writer_store.c: makes the list a content, ops_content; AGAIN until 0. Errors: as of

@@ -145,7 +145,7 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < REPLICA_CARRIED_MAX; i++)
         replica_buffer_init(&bytes[i]);
-    if (delta->ops != NULL) {
+    if (delta->ops != NULL && !commit->is_given) { /* The voters usually have the data of a copy. */
         context.left = REPLICA_DELTA_INLINE_MAX - delta->ops_size;
         (void)replica_ops_each(delta->ops, delta->ops_size, carry, &context);
     }

@@ -1,19 +1,28 @@
 /* Commits of an op list that the caller supplies (gossip_peer_request.ops), and atomic commits.
  *
  * The view freezes an empty generation, so that the commit is journalled and resumed after a restart like any other.
- * The list itself is never stored in the view: if the commit is thawed, nothing of it remains. */
+ * The list itself is never stored in the view: if the commit is thawed, nothing of it remains.
+ *
+ * The ops may reference the file data of another volume, their *origin*. A voter that may read the origin fetches what
+ * it lacks from the origin's nodes (quorum_prepare.c). Any other voter asks the writer, as for every commit. The writer
+ * serves exactly the data that the ops reference, and fetches it from the origin first if it must. */
 #include "quorum/quorum_writer.h"
 
 #include "replica/error.h"
 
 #include <assert.h>
 
+static bool is_in_progress(const struct commit *commit)
+{
+    return commit != NULL && (!commit->again || commit->callers_n + commit->later_n > 0);
+}
+
 bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                  const struct replica_view_info *view, struct gossip_update *update)
 {
     if (event->ops == NULL)
         return false;
-    if (view->dirty > 0 || quorum_writer_find(quorum, &event->view) != NULL)
+    if (view->dirty > 0 || is_in_progress(quorum_writer_find(quorum, &event->view)))
         quorum_answer_code(update, event->token, REPLICA_E_BUSY,
                            "the view has uncommitted changes or a commit in progress; use a new view", false);
     else if (event->ops->bytes.size > REPLICA_OPS_SIZE_MAX)
@@ -29,8 +38,10 @@ int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view,
     assert(commit->ops.size == 0);
     if (ops->op_count == 0)
         return REPLICA_E_NOTFOUND;
-    if (replica_buffer_append(&commit->ops, ops->bytes.data, ops->bytes.size) != 0)
+    if (replica_buffer_append(&commit->ops, ops->bytes.data, ops->bytes.size) != 0 ||
+        replica_buffer_append(&commit->origin_contents, ops->contents.data, ops->contents.size) != 0)
         return REPLICA_E_NOMEM;
+    commit->origin = ops->origin;
     commit->op_count = ops->op_count;
     commit->byte_count = ops->byte_count;
     commit->tag = ops->tag;
@@ -48,6 +59,31 @@ void quorum_writer_given_end(struct commit *commit, struct gossip_update *update
             "was committed; try again",
             true, update);
     commit->is_given = false;
+    commit->origin = (struct replica_id){{0}};
+    replica_buffer_close(&commit->origin_contents);
+}
+
+int quorum_writer_given_fail_gone(struct gossip_quorum *quorum, struct commit *commit,
+                                  struct gossip_update *update)
+{
+    return quorum_writer_end_fail(
+        quorum, commit, REPLICA_E_UNAVAILABLE,
+        "the voters could not fetch some of the file data, so nothing was committed; the "
+        "source's voters may be offline, or may have deleted the data of that version",
+        update);
+}
+
+const struct replica_id *quorum_writer_given_origin(const struct gossip_quorum *quorum,
+                                                    const struct replica_id *volume,
+                                                    const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < quorum->commits_n; i++) {
+        const struct commit *commit = quorum->commits[i];
+        if (commit->is_given && replica_id_equal(&commit->volume, volume) &&
+            replica_op_list_references(&commit->origin_contents, content))
+            return &commit->origin;
+    }
+    return NULL;
 }
 
 bool quorum_writer_given_is_atomic(const struct commit *commit)

@@ -67,8 +67,13 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
     int rv = 0;
     for (size_t i = 0; i < commit->lacking_n && view != NULL && rv == 0; i++)
         if (gossip_configuration_blocked(&volume->configuration, commit->lacking[i].seats) &&
-            !is_supplied(quorum, commit, &commit->lacking[i].content))
+            !is_supplied(quorum, commit, &commit->lacking[i].content)) {
+            if (commit->is_given) {
+                *ret_gone = true;
+                return quorum_writer_given_fail_gone(quorum, commit, update);
+            }
             rv = replica_view_lost_undo_content(view, &commit->lacking[i].content, &update->log, name, &n);
+        }
     *ret_gone = n > 0;
     if (rv != 0 || n == 0)
         return rv;

@@ -22,13 +22,14 @@ void quorum_writer_prepare_send(struct commit *commit, const struct gossip_confi
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 6);
+    replica_pack_array(&payload, 7);
     replica_pack_id(&payload, &commit->volume);
     replica_pack_uint(&payload, commit->epoch);
     replica_pack_uint(&payload, commit->config_phase);
     replica_pack_bin(&payload, commit->proposal.data, commit->proposal.size);
     replica_pack_uint(&payload, commit->role);
     replica_pack_bool(&payload, !replica_stamp_is_zero(&commit->stamp));
+    replica_pack_id(&payload, &commit->origin);
     for (size_t i = 0; i < asked; i++)
         if (!commit->answers[i].ready)
             gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, &payload,

@@ -33,6 +33,13 @@ bool swarm_serve_derives(const struct gossip_swarm *swarm, const struct replica_
            swarm->directory.derives(swarm->directory.context, volume, content);
 }
 
+static void report_miss(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_update *update)
+{
+    if (swarm->directory.missed != NULL && swarm_fetch_find(swarm, content) == NULL)
+        swarm->directory.missed(swarm->directory.context, volume, content, update);
+}
+
 /* The one who asks fetches it as well: it is asked back, and told what arrives here. False: there is no place. */
 static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                          const struct replica_id *store, const struct replica_id *volume,
@@ -72,6 +79,8 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
             state = SWARM_WHOLE;
         else if (here == REPLICA_CONTENTS_PARTIAL)
             state = SWARM_PARTIAL;
+        if (state != SWARM_WHOLE)
+            report_miss(swarm, volume, content, update);
         others_n = swarm_ledger_others(swarm, content, &from->store, others);
         if (state != SWARM_LACKS)
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
@@ -250,6 +259,8 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
         else
             items[i].code =
                 peer == NULL ? REPLICA_E_BUSY : swarm_serve_add_upload(swarm, peer, &items[i], update);
+        if (allowed && items[i].code == REPLICA_E_ABSENT)
+            report_miss(swarm, &items[i].volume, &items[i].content, update);
     }
 }
 

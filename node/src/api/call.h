@@ -232,6 +232,8 @@ int api_params_get_path(struct api_call *call, const char *key, bool required, s
 /* "path" → canonical; on failure the call is answered. */
 int api_params_parse_path(struct api_call *call, const char *text, size_t n, struct api_path *ret_path);
 int api_params_get_view(struct api_call *call, struct replica_view **ret_view);
+/* The view in the param "source", whose volume the caller must be allowed to read. */
+int api_params_get_source(struct api_call *call, struct replica_view **ret_view);
 struct replica_view *api_view(const struct api_call *call,
                               const struct replica_id *id); /* NULL: closed meanwhile */
 /* By the param "name" (or "volume"). A name that this node does not know may be younger than its copy of the

@@ -35,6 +35,9 @@ void api_doctor(struct api_call *call);
 void api_volume_reply(struct api_call *call, const struct gossip_volume *volume); /* NULL: nil */
 const char *api_volume_phase_name(enum gossip_phase phase);
 void api_volume_create(struct api_call *call);
+void api_volume_clone(struct api_call *call);
+/* Answers the call with the rules for the name of a volume. */
+void api_volume_fail_name(struct api_call *call, const char *name);
 void api_volume_list(struct api_call *call);
 void api_volume_info(struct api_call *call);
 void api_volume_rename(struct api_call *call);
@@ -100,6 +103,7 @@ void api_view_commit(struct api_call *call);
 void api_view_commit_reply(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
 /* Until the call is answered, reports as progress how much of the view's drafts has been hashed. */
 void api_view_commit_tell_settling(struct api_call *call);
+void api_view_copy(struct api_call *call);
 void api_view_cancel(struct api_call *call);
 
 /* view_group.c */
@@ -131,6 +135,7 @@ void api_fs_edit_link(struct api_call *call);
 void api_fs_edit_copy(struct api_call *call);
 
 /* fs_restore.c */
+void api_fs_diff(struct api_call *call);
 void api_fs_restore(struct api_call *call);
 
 /* fs_write.c */

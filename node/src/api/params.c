@@ -170,8 +170,7 @@ static int refuse_write_to_version(struct api_call *call, const char *volume,
                                    const struct replica_view_version *version)
 {
     char word[VERSION_WORD_MAX + 1];
-    if (version->kind == REPLICA_VIEW_LATEST || call->method->needs != NODE_RIGHT_WRITE ||
-        strncmp(call->method->name, "view.", strlen("view.")) == 0)
+    if (version->kind == REPLICA_VIEW_LATEST || strncmp(call->method->name, "view.", strlen("view.")) == 0)
         return 0;
     api_call_fail(call, REPLICA_E_READONLY,
                   "%s is a version, and versions are read-only; write to %s instead",
@@ -181,12 +180,13 @@ static int refuse_write_to_version(struct api_call *call, const char *volume,
 
 /* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
  * still use its views. */
-static int need_of_view(struct api_call *call, struct replica_view *view, struct replica_view **ret_view)
+static int need_of_view(struct api_call *call, struct replica_view *view, enum node_right right,
+                        struct replica_view **ret_view)
 {
     const struct gossip_volume *volume =
         gossip_control_volume(gossip_peer_control(api_peer(call)), &replica_view_info(view)->options.volume);
-    int code = api_need(call, volume == NULL ? "" : volume->name, call->method->needs);
-    if (code == 0)
+    int code = api_need(call, volume == NULL ? "" : volume->name, right);
+    if (code == 0 && right == NODE_RIGHT_WRITE)
         code = refuse_write_to_version(call, volume == NULL ? "" : volume->name,
                                        &replica_view_info(view)->options.version);
     if (code == 0)
@@ -196,15 +196,16 @@ static int need_of_view(struct api_call *call, struct replica_view *view, struct
     return code;
 }
 
-int api_params_get_view(struct api_call *call, struct replica_view **ret_view)
+static int get_view(struct api_call *call, const char *key, enum node_right right,
+                    struct replica_view **ret_view)
 {
     struct replica_pack_reader reader;
     struct replica_view *view;
     struct replica_id id;
-    if (!api_params_find(call, "view", &reader))
-        return missing(call, "view", "what view.open returned");
+    if (!api_params_find(call, key, &reader))
+        return missing(call, key, "what view.open returned");
     if (replica_pack_read_id(&reader, &id) != 0)
-        return wrong(call, "view", "what view.open returned, 16 bytes of binary data");
+        return wrong(call, key, "what view.open returned, 16 bytes of binary data");
     view = api_view(call, &id);
     if (view == NULL || !api_view_owner_allows(call, view)) {
         api_call_fail(call, REPLICA_E_NOTFOUND,
@@ -212,7 +213,17 @@ int api_params_get_view(struct api_call *call, struct replica_view **ret_view)
                       call->method->name);
         return REPLICA_E_NOTFOUND;
     }
-    return need_of_view(call, view, ret_view);
+    return need_of_view(call, view, right, ret_view);
+}
+
+int api_params_get_view(struct api_call *call, struct replica_view **ret_view)
+{
+    return get_view(call, "view", call->method->needs, ret_view);
+}
+
+int api_params_get_source(struct api_call *call, struct replica_view **ret_view)
+{
+    return get_view(call, "source", NODE_RIGHT_READ, ret_view);
 }
 
 static void looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)

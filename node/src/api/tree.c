@@ -70,6 +70,16 @@ void api_tree_read(struct api_call *call, api_tree_read_fn read,
     api_job(call, run_read, on_read);
 }
 
+int api_tree_find(struct replica_view *view, struct replica_path path)
+{
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = replica_view_lookup(view, path, &version);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTDIR ? REPLICA_E_NOTFOUND : rv;
+}
+
 int api_tree_add_copy(struct api_call *call, struct replica_tree_copy_options options)
 {
     struct api_tree *tree = call->state;

@@ -1,5 +1,5 @@
 /* tree: lets a call compare or copy trees (replica/tree.h) on a worker, and commit the resulting op list.
- * Loop thread only, except for the reading function and api_tree_add_copy. */
+ * Loop thread only, except for the reading function and what it calls. */
 #ifndef NODE_API_TREE_H
 #define NODE_API_TREE_H
 
@@ -32,6 +32,9 @@ void api_tree_close(struct api_tree *tree);
  * has been closed, the call is answered instead. */
 void api_tree_read(struct api_call *call, api_tree_read_fn read,
                    void (*done)(struct api_call *call, int code));
+
+/* Checks that a view has the path, from within the reading function. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
+int api_tree_find(struct replica_view *view, struct replica_path path);
 
 /* Adds all ops of a copy to the op list, from within the reading function. The seed is drawn here.
  * Errors: CANCELLED (the client has gone), and those of replica_tree_copy_new and replica_tree_copy_step. */

@@ -75,6 +75,14 @@ void api_volume_reply(struct api_call *call, const struct gossip_volume *volume)
     api_call_reply(call, &reply);
 }
 
+void api_volume_fail_name(struct api_call *call, const char *name)
+{
+    api_call_fail(call, REPLICA_E_INVALID,
+                  "\"%s\" cannot be the name of a volume: 1 to %d letters, digits, \"-\", \"_\" and \".\", "
+                  "but not \".\" or \"..\"",
+                  name, GOSSIP_VOLUME_NAME_MAX);
+}
+
 static void on_changed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     const struct naming *naming = call->state;
@@ -97,11 +105,7 @@ static void on_changed(struct api_call *call, void *context, int code, const uin
     else if (code == REPLICA_E_NOTFOUND)
         api_call_fail(call, code, "there is no volume \"%s\"", naming->name);
     else if (code == REPLICA_E_INVALID)
-        api_call_fail(
-            call, code,
-            "\"%s\" cannot be the name of a volume: 1 to %d letters, digits, \"-\", \"_\" and \".\", "
-            "but not \".\" or \"..\"",
-            name, GOSSIP_VOLUME_NAME_MAX);
+        api_volume_fail_name(call, name);
     else if (code == REPLICA_E_REFUSED && naming->version != 0 && n == 0)
         api_call_fail(call, code, "a volume \"%s\" exists already, and its version is not %u", name,
                       (unsigned)naming->version);

@@ -405,6 +405,22 @@ static int strip_volume(struct parser *parser, const char **word)
     return -1;
 }
 
+/* Takes "DST:" away from the last word of `cp SRC:PATH... DST:PATH`, if DST is not SRC. */
+static int split_target(struct parser *parser)
+{
+    struct cli_args *args = parser->args;
+    const char **word = &args->words[args->words_n - 1], *path;
+    const size_t n = cli_path_after_volume(*word, &path);
+    if (strcmp(args->verb->name, "cp") != 0 || args->words_n < 3 || n == 0 || (*word)[n] != ':' ||
+        (*word)[n + 1] == '\0' || (strlen(args->volume) == n && memcmp(args->volume, *word, n) == 0))
+        return 0;
+    args->target_volume = strndup(*word, n);
+    *word = path;
+    if (args->target_volume == NULL)
+        snprintf(parser->message, CLI_MESSAGE_MAX, "out of memory");
+    return args->target_volume == NULL ? -1 : 0;
+}
+
 /* A volume and a path in it that were written as one word become two. */
 static int split_volume(struct parser *parser)
 {
@@ -430,8 +446,9 @@ static int split_volume(struct parser *parser)
             parser->args->words_n++ * sizeof *words); /* there is room: argv has the verb, too */
     words[0] = parser->args->volume;
     words[1] = path;
-    for (size_t i = 2; i < parser->args->words_n && code == 0 && strstr(verb->arguments, "LOCAL") == NULL;
-         i++)
+    code = split_target(parser);
+    n = parser->args->words_n - (parser->args->target_volume != NULL);
+    for (size_t i = 2; i < n && code == 0 && strstr(verb->arguments, "LOCAL") == NULL; i++)
         code = strip_volume(parser, &words[i]);
     return code;
 }
@@ -538,6 +555,7 @@ void cli_args_close(struct cli_args *args)
         free(args->given[i].expanded);
     args->given_n = 0;
     free(args->volume);
+    free(args->target_volume);
     args->volume = NULL;
     free(args->urls);
     args->urls = NULL;

@@ -67,8 +67,9 @@ struct cli_args {
     size_t given_n;
     const char **words; /* borrowed from argv; the array is ours */
     size_t words_n;
-    char *volume; /* ours, and the first word, if that was "VOL:PATH" */
-    char *urls;   /* ours: the words that URLs were rewritten to */
+    char *volume;        /* ours, and the first word, if that was "VOL:PATH" */
+    char *target_volume; /* ours: of the last word of `cp`, if that names another volume or version */
+    char *urls;          /* ours: the words that URLs were rewritten to */
 };
 
 /* Options that every verb takes. */

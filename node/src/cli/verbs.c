@@ -118,6 +118,7 @@ static const struct cli_option LS[] = {
     END,
 };
 static const struct cli_option STAT[] = {AT, LOCAL, END};
+static const struct cli_option DIFF[] = {NULLS, LOCAL, END};
 static const struct cli_option RESTORE[] = {AT, MESSAGE, END};
 static const struct cli_option MV[] = {MESSAGE, END};
 static const struct cli_option CAT[] = {
@@ -293,6 +294,12 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume create", "NAME", "create a volume",
      "NAME consists of 1 to 64 letters, digits, \"-\", \"_\" or \".\", and cannot be \".\" or \"..\".",
      VOLUME_CREATE, 1, 1, cli_verb_volume_create},
+    {"volume clone", "SOURCE[@X] NAME",
+     "create a volume as a copy of a volume or version, without copying data",
+     "The clone has the files of SOURCE, but neither its history nor its tags, and is independent of it\n"
+     "afterwards. It gets the voters of SOURCE if they are online, so that no file data is transferred.\n"
+     "If the command fails, the new volume is deleted.",
+     NULL, 2, 2, cli_verb_volume_clone},
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
     {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
      cli_verb_volume_info},
@@ -353,9 +360,11 @@ const struct cli_verb CLI_VERBS[] = {
     {"mv", "VOL SRC... DST", "rename, or move into a directory, as one commit", NULL, MV, 3, -1, cli_verb_mv},
     {"rm", "VOL PATH...", "delete files or directories, as one commit",
      "If any path is missing, nothing is deleted.", RECURSIVE, 1, -1, cli_verb_rm},
-    {"cp", "VOL SRC... DST", "copy within a volume without copying data, as one commit",
+    {"cp", "VOL SRC... DST", "copy within or between volumes, as one commit",
      "Symbolic links are copied as links. An existing file is replaced; its other hard links keep the old\n"
-     "data.",
+     "data. No file data is copied within a volume.\n\n"
+     "`cp SRC[@X]:PATH... DST:PATH` copies from another volume or from a version. The voters of DST fetch\n"
+     "only the file data that they do not have.",
      RECURSIVE, 3, -1, cli_verb_cp},
     {"checkout", "VOL[:SUB] DIR", "copy a volume to a plain read-only tree; needs no privileges",
      "DIR becomes a symbolic link to a complete generation of the tree, which is stored in .NAME.remora\n"
@@ -428,11 +437,19 @@ const struct cli_verb CLI_VERBS[] = {
      "The commit can also be given as VOL@COMMIT, or as VOL@TIME for the last commit up to that time. An ID\n"
      "can be abbreviated to 4 or more digits.",
      SHOW, 1, 2, cli_verb_show_commit},
-    {"restore", "VOL PATH...", "restore deleted or overwritten files, as one commit",
+    {"diff", "VOL[@A] VOL[@B] [PATH]", "list the paths that differ between two versions or volumes",
+     "Each line has a letter and a path: A (added in the second), D (deleted), M (data or type modified),\n"
+     "or U (only mode, owner, time or extended attributes updated). Directories end in \"/\". No file data\n"
+     "is read. The exit code is 0 whether or not there are differences.",
+     DIFF, 2, 3, cli_verb_diff},
+    {"restore", "VOL [PATH...]", "restore a version, or deleted or overwritten files, as one commit",
+     "`restore VOL@X [PATH]` makes the volume, or PATH, equal to version X. This deletes the files that X\n"
+     "does not have. The state before the restore stays in the history.\n\n"
+     "`restore VOL PATH...` restores single paths.\n"
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
      "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"
      "again. No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
-     RESTORE, 2, -1, cli_verb_restore},
+     RESTORE, 1, -1, cli_verb_restore},
     {"tag", "VOL[@X] [NAME]", "save a version of a volume under a name, or list or delete tags",
      "A tag is an immutable copy of the volume's latest committed tree, or of the version X. It copies no\n"
      "file data, and keeps its data whatever the retention. Read it as VOL@NAME, wherever a volume is "

@@ -456,6 +456,12 @@ int client_call_begin(struct remora *remora, const char *method, const struct re
     return code != 0 ? code : client_ahead_expect(remora, method, exchange.msgid, &none);
 }
 
+/* Methods that commit and have no function of their own in remora.h. */
+static bool publishes(const char *method)
+{
+    return strcmp(method, "view.copy") == 0 || strcmp(method, "volume.clone") == 0;
+}
+
 int remora_call(struct remora *remora, const char *method, const void *params, size_t params_n,
                 const int *fds, size_t fds_n, void **ret_result, size_t *ret_result_n, int *ret_fds,
                 size_t *ret_fds_n)
@@ -478,5 +484,6 @@ int remora_call(struct remora *remora, const char *method, const void *params, s
         *ret_fds_n = 0;
     }
     client_ahead_close_answer(answer);
-    return code;
+    return code == REPLICA_E_UNAVAILABLE && remora->unanswered && publishes(method) ? REPLICA_E_INDETERMINATE
+                                                                                    : code;
 }

@@ -13,6 +13,7 @@ A node must run on the same machine (`remora node`). docs/python.md is the manua
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .show import CommitChange, CommitDetails
+from .trees import Difference
 from .volume import Volume
 
 __version__ = "0.1.0"
@@ -21,6 +22,7 @@ __all__ = [
     "CommitChange",
     "CommitDetails",
     "Conflict",
+    "Difference",
     "Error",
     "FileEntry",
     "FileEntryType",

@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import commits, entries, groups, mounts, settings, streams, writers
+from . import commits, entries, groups, mounts, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .show import CommitDetails, details, message_parameters
@@ -369,6 +369,11 @@ class Volume:
             view.commit()
         finally:
             view.close()
+
+    diff = iterator_method(trees.diff)
+    restore = method(trees.restore)
+    clone = method(trees.clone)
+    copy_from = method(trees.copy_from)
 
     # What lies on this machine
 

@@ -1,4 +1,5 @@
 /* remora mv, and cp, which asks the same of its arguments. */
+#include "cli/files/copy.h"
 #include "cli/files/edit.h"
 #include "cli/paths/entry.h"
 
@@ -102,17 +103,67 @@ int cli_verb_mv(struct cli *cli)
     return code == 0 ? cli_commit(cli, "moved", NULL) : code;
 }
 
+static int refuse_directory(const char *path)
+{
+    return cli_fail(CLI_FAILED, "%s: Is a directory; -r copies it with all in it", cli_path_shown(path));
+}
+
 static int copy(struct cli *cli, const char *from, const char *to, bool directory)
 {
     int error;
     if (directory && !cli_flag(cli, "recursive"))
-        return cli_fail(CLI_FAILED, "%s: Is a directory; -r copies it with all in it", from);
+        return refuse_directory(from);
     error = remora_copy(cli->remora, &cli->view, from, to, directory);
     return error == 0 ? 0 : cli_call_fail(cli, error, from);
 }
 
+/* cli->view is the source. */
+static int add_source(struct cli *cli, const char *word, const struct target *target, struct cli_copy *copies)
+{
+    char to[REPLICA_PATH_MAX + 1];
+    struct remora_entry entry;
+    struct cli_path source;
+    int code = cli_path(word, &source);
+    if (code == 0)
+        code = resolve(target, &source, to);
+    if (code == 0)
+        code = cli_entry_stat_written(cli, &source, &entry);
+    if (code != 0)
+        return code;
+    if (entry.kind == REMORA_DIRECTORY && !cli_flag(cli, "recursive"))
+        code = refuse_directory(source.text);
+    else
+        cli_copy_add(copies, source.text, to);
+    remora_entry_free(&entry);
+    return code;
+}
+
+static int copy_between_volumes(struct cli *cli)
+{
+    struct cli_copy copies = {.merges = true};
+    struct remora_view target_view;
+    struct target target;
+    int code = cli_copy_open_source(cli, cli->args.words[0], &copies.source);
+    if (code == 0)
+        code = cli_connect_view(cli, cli->args.target_volume, 0);
+    if (code == 0)
+        code = find_target(cli, &target);
+    target_view = cli->view;
+    cli->view = copies.source;
+    for (size_t i = 1; code == 0 && i + 1 < cli->args.words_n; i++)
+        code = add_source(cli, cli->args.words[i], &target, &copies);
+    cli->view = target_view;
+    if (code == 0)
+        return cli_copy_commit(cli, &copies, "copied");
+    replica_buffer_close(&copies.paths);
+    return code;
+}
+
 int cli_verb_cp(struct cli *cli)
 {
-    int code = transfer_all(cli, copy);
+    int code;
+    if (cli->args.target_volume != NULL)
+        return copy_between_volumes(cli);
+    code = transfer_all(cli, copy);
     return code == 0 ? cli_commit(cli, "copied", NULL) : code;
 }

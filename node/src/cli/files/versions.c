@@ -1,6 +1,7 @@
 /* remora log VOL PATH, log --lost and restore: what files were before. */
 #include "cli/files/versions.h"
 
+#include "cli/files/copy.h"
 #include "cli/output/json.h"
 #include "cli/paths/entry.h"
 
@@ -239,7 +240,12 @@ static int restore(struct cli *cli, const char *word, const char *given)
 int cli_verb_restore(struct cli *cli)
 {
     char given[COMMIT_TEXT];
-    int code = cli_connect_view(cli, cli->args.words[0], 0);
+    int code;
+    if (strchr(cli->args.words[0], '@') != NULL)
+        return cli_copy_restore(cli);
+    if (cli->args.words_n == 1)
+        return cli_fail(CLI_REFUSED, "usage: remora restore VOL PATH..., or remora restore VOL@X [PATH]");
+    code = cli_connect_view(cli, cli->args.words[0], 0);
     memcpy(given, cli->view.at, sizeof given);
     /* --at only says what to copy; all else that is looked at is the present state */
     cli->view.at[0] = '\0';

@@ -1,0 +1,110 @@
+"""The methods of Volume that compare or copy whole trees."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING, Any
+
+from . import commits, entries
+from .errors import Gone, Indeterminate
+from .view import View, call
+
+if TYPE_CHECKING:
+    from .volume import Path, Volume
+
+
+@dataclass(frozen=True)
+class Difference:
+    """A path at which two trees differ. `change` is "added", "removed", "modified" (data or type) or "attributes"."""
+
+    path: str
+    change: str
+    before: entries.FileEntry | None
+    after: entries.FileEntry | None
+
+    @classmethod
+    def of(cls, answer: dict[str, Any]) -> Difference:
+        before, after = (side and entries.FileEntry.of(answer["path"], side) for side in (answer["before"], answer["after"]))
+        return cls(answer["path"], answer["change"], before, after)
+
+
+@contextlib.contextmanager
+def _source(user: Volume, other: Volume | str) -> Iterator[View]:
+    """Yields a view of `other` on the node of `user`: the view of a handle inside `hold()`, or else a new one."""
+    if not isinstance(other, str) and other._view.held and other._socket == user._socket:
+        yield other._view
+        return
+    name = other if isinstance(other, str) else other.name
+    with contextlib.closing(View(user._socket, volume=name, read_only=True)) as view:
+        yield view
+
+
+def _copy(target: View, source: View, paths: Sequence[tuple[str, str]], merge: bool) -> entries.Commit:
+    target.require_writable()
+    source_id = source.attach()[1]
+    with target.committing():
+        answer, _ = target.call("view.copy", source=source_id, paths=paths, merge=merge)
+    return commits.combine([answer])
+
+
+def diff(self: Volume, other: Volume | str, path: Path = "/") -> Iterator[Difference]:
+    """Yields the differences that lead from this volume or version to `other`, at and below `path`. `other` is a
+    handle, or a name such as "weights@v2". Each `Difference` has `path`, `change` ("added", "removed", "modified" or
+    "attributes"), and the entries `before` and `after`. No file data is read.
+
+        for difference in remora.Volume.from_name("weights@v1").diff("weights"):
+            print(difference.change, difference.path)
+    """
+    with _source(self, self) as before, _source(self, other) as after:
+        position = ""
+        while position is not None:
+            page, _ = after.call("fs.diff", source=before.attach()[1], path=str(path), after=position)
+            yield from map(Difference.of, page["changes"])
+            position = page["next"]
+
+
+def restore(self: Volume, version: str, path: Path = "/") -> entries.Commit:
+    """Makes the volume, or `path`, equal to a version in one commit. `version` is a tag, a commit id or a time. Files
+    that the version does not have are deleted.
+
+        volume.restore("v1")
+    """
+    with _source(self, f"{self.name}@{version}") as source, contextlib.closing(self._open_view()) as target:
+        return _copy(target, source, [(str(path), str(path))], merge=False)
+
+
+def clone(self: Volume, name: str) -> Volume:
+    """Creates a volume with the files of this volume or version, and returns it. The clone gets the same voters if
+    they are online, so no file data is transferred. It has neither the history nor the tags of its source.
+
+        experiment = remora.Volume.from_name("weights@v1").clone("experiment")
+    """
+    with _source(self, self) as source:
+        source_id = source.attach()[1]
+        try:
+            call(self._socket, "volume.clone", source=source_id, name=name)
+        except Gone:
+            raise Indeterminate(f"the node ended while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
+    return type(self)(name, self._socket)
+
+
+def copy_from(
+    self: Volume, source: Volume | str, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False
+) -> entries.Commit:
+    """Copies files from another volume or version in one commit, like `copy_files`. The voters of this volume fetch
+    only the file data that they do not have.
+
+        release.copy_from("runs@best", ["/model"], "/model", recursive=True)
+    """
+    with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
+        to = str(dst_path)
+        is_directory = len(src_paths) > 1 or to.endswith("/") or self._is_directory(target, to)
+        paths = [(str(path), f"{to}/{PurePosixPath(path).name}" if is_directory else to) for path in src_paths]
+        for path, _ in paths:
+            if not recursive and self._is_directory(origin, path):
+                raise IsADirectoryError(errno.EISDIR, "pass recursive=True to copy a directory", path)
+        return _copy(target, origin, paths, merge=True)

@@ -1,0 +1,47 @@
+"""Volume.diff, restore, clone and copy_from."""
+import io
+
+import pytest
+
+import remora
+
+
+def upload(volume, files):
+    with volume.batch_upload(force=True) as batch:
+        for path, data in files.items():
+            batch.put_file(io.BytesIO(data), path)
+
+
+def changes(before, after, path="/"):
+    return [(difference.change, difference.path) for difference in before.diff(after, path)]
+
+
+def test_a_restore_undoes_what_a_diff_shows(node, volume):
+    upload(volume, {"a": b"1", "d/b": b"1"})
+    node.cli("tag", volume.name, "old")
+    upload(volume, {"a": b"22", "d/c": b"1"})
+    old = remora.Volume.from_name(f"{volume.name}@old")
+    assert changes(old, volume) == [("modified", "a"), ("added", "d/c")]
+    (difference,) = old.diff(volume.name, "a")
+    assert (difference.before.path, difference.before.size, difference.after.size) == ("a", 1, 2)
+    assert volume.restore("old", "d/c").paths == 1
+    volume.restore("old")
+    assert changes(old, volume) == []
+    with pytest.raises(FileNotFoundError):
+        volume.restore("unknown")
+
+
+def test_a_clone_is_independent_and_files_can_be_copied_back(volume):
+    upload(volume, {"d/a": b"1"})
+    with volume.hold():
+        upload(volume, {"later": b"1"})
+        clone = volume.clone(volume.name + "-c")
+    upload(clone, {"d/b": b"2"})
+    assert changes(volume, clone) == [("added", "d/b"), ("removed", "later")]
+    with pytest.raises(FileExistsError):
+        volume.clone(clone.name)
+    with pytest.raises(IsADirectoryError):
+        volume.copy_from(clone, ["d"], "/")
+    volume.copy_from(clone, ["d"], "/", recursive=True)
+    volume.copy_from(clone.name, ["d/b"], "e")
+    assert changes(clone, volume) == [("added", "e"), ("added", "later")]

@@ -83,7 +83,10 @@ class OneNode(unittest.TestCase):
         node.cli("restore", "v@old:/new\x1b")
         self.assertEqual(diff(node, "v@old", "v"), ["M changed", "M kind/", "A kind/file", "U mode"])
         before = commits(node, "v")
-        node.cli("restore", "v@old")
+        node.cli("restore", "v@old", "-m", "roll back")
+        newest, previous = json.loads(node.cli("log", "v", "--json").stdout)["commits"][:2]
+        self.assertEqual(newest["message"], "roll back")
+        self.assertEqual(diff(node, f"v@{newest['commit']}", f"v@{previous['commit'][:8]}", "kind"), ["M kind/", "A kind/file"])
         self.assertEqual(json.loads(node.cli("diff", "v@old", "v", "--json").stdout), [])
         self.assertIsNone(json.loads(node.cli("restore", "v@old", "--json").stdout)["commit"])
         self.assertEqual(commits(node, "v"), before + 1)

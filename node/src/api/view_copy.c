@@ -1,5 +1,6 @@
 /* view.copy: commits copies of trees of another view, which may show another version or another volume. */
 #include "api/fs.h"
+#include "api/message.h"
 #include "api/tree.h"
 #include "replica/tag.h"
 
@@ -9,6 +10,7 @@
 
 struct copying {
     struct api_tree tree;
+    struct replica_id volume;         /* of the target */
     struct replica_pack_reader paths; /* at the first pair */
     size_t paths_n;
     bool merges;
@@ -70,11 +72,16 @@ static int read_copies(struct api_call *call, struct replica_view *source, struc
     return rv;
 }
 
+static void commit(struct api_call *call)
+{
+    api_tree_commit(call, api_view_commit_reply);
+}
+
 static void on_read(struct api_call *call, int code)
 {
     const struct copying *copying = call->state;
     if (code == 0)
-        api_tree_commit(call, api_view_commit_reply);
+        api_message_require(call, &copying->volume, &copying->tree.message, commit);
     else if (code == REPLICA_E_NOTFOUND)
         api_fs_fail_path(call, copying->from.path, code, NULL, 0);
     else if (code == REPLICA_E_EXISTS)
@@ -113,12 +120,14 @@ void api_view_copy(struct api_call *call)
         return;
     copying = api_call_new_state(call, sizeof *copying, free_copying);
     if (copying == NULL || get_paths(call, copying) != 0 ||
-        api_params_get_bool(call, "merge", &copying->merges) != 0)
+        api_params_get_bool(call, "merge", &copying->merges) != 0 ||
+        api_message_read(call, &copying->tree.message) != 0)
         return;
     from = &replica_view_info(source)->options;
     to = &replica_view_info(target)->options;
     copying->tree.source = from->id;
     copying->tree.target = to->id;
+    copying->volume = to->volume;
     if (!replica_id_equal(&from->volume, &to->volume))
         copying->tree.ops.origin = from->volume;
     copying->parent = (struct replica_entry){.kind = REPLICA_KIND_DIRECTORY,

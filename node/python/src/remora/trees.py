@@ -43,11 +43,11 @@ def _source(user: Volume, other: Volume | str) -> Iterator[View]:
         yield view
 
 
-def _copy(target: View, source: View, paths: Sequence[tuple[str, str]], merge: bool) -> entries.Commit:
+def _copy(target: View, source: View, paths: Sequence[tuple[str, str]], merge: bool, message: str) -> entries.Commit:
     target.require_writable()
     source_id = source.attach()[1]
     with target.committing():
-        answer, _ = target.call("view.copy", source=source_id, paths=paths, merge=merge)
+        answer, _ = target.call("view.copy", source=source_id, paths=paths, merge=merge, message=message)
     return commits.combine([answer])
 
 
@@ -67,14 +67,14 @@ def diff(self: Volume, other: Volume | str, path: Path = "/") -> Iterator[Differ
             position = page["next"]
 
 
-def restore(self: Volume, version: str, path: Path = "/") -> entries.Commit:
+def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") -> entries.Commit:
     """Makes the volume, or `path`, equal to a version in one commit. `version` is a tag, a commit id or a time. Files
     that the version does not have are deleted.
 
-        volume.restore("v1")
+        volume.restore("v1", message="roll back")
     """
-    with _source(self, f"{self.name}@{version}") as source, contextlib.closing(self._open_view()) as target:
-        return _copy(target, source, [(str(path), str(path))], merge=False)
+    with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
+        return _copy(target, source, [(str(path), str(path))], merge=False, message=message)
 
 
 def clone(self: Volume, name: str) -> Volume:
@@ -93,7 +93,8 @@ def clone(self: Volume, name: str) -> Volume:
 
 
 def copy_from(
-    self: Volume, source: Volume | str, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False
+    self: Volume, source: Volume | str, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False, *,
+    message: str = "",
 ) -> entries.Commit:
     """Copies files from another volume or version in one commit, like `copy_files`. The voters of this volume fetch
     only the file data that they do not have.
@@ -107,4 +108,4 @@ def copy_from(
         for path, _ in paths:
             if not recursive and self._is_directory(origin, path):
                 raise IsADirectoryError(errno.EISDIR, "pass recursive=True to copy a directory", path)
-        return _copy(target, origin, paths, merge=True)
+        return _copy(target, origin, paths, merge=True, message=message)

@@ -88,7 +88,9 @@ static int call_commit(struct cli *cli, const char *method, struct replica_buffe
 int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
 {
     struct replica_buffer params;
-    begin_params(cli, &copy->source, 3, &params);
+    begin_params(cli, &copy->source, 4, &params);
+    replica_pack_cstr(&params, "message");
+    replica_pack_cstr(&params, cli_flag(cli, "message") ? cli_text(cli, "message") : "");
     replica_pack_cstr(&params, "view");
     replica_pack_bin(&params, cli->view.id, sizeof cli->view.id);
     replica_pack_cstr(&params, "merge");

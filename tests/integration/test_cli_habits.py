@@ -52,7 +52,7 @@ class Habits(remora.AloneTest):
         self.assertEqual(os.listdir(self.at), ["f"])
 
     def test_a_url_that_cannot_be_meant_is_refused(self):
-        for said, *words in [("no valid volume name", "ls", "remora:///d"), ("is not in", "cp", "remora://v/d/f", "remora://w/f"),
+        for said, *words in [("no valid volume name", "ls", "remora:///d"), ("is not in", "mv", "remora://v/d/f", "remora://w/f"),
                              ("is not in volume v", "put", "v", "-", "remora://w/f"), ("remora get", "cp", "remora://v/d/f", "local"),
                              ("remora put v local /f", "cp", "local", "remora://v/f")]:
             self.assertIn(said, self.node.cli(*words, check=2).stderr.decode())

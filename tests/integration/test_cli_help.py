@@ -11,6 +11,7 @@ CALLS = {
     "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
     "volume set": ("v --history 7d",),
+    "volume clone": ("v k{n}",), "diff": ("v w",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
     "put": ("v {at}/tree /put{n}",), "get": ("v tree {at}/got{n}",), "cat": ("v tree/f",), "stat": ("v tree/f",), "du": ("v",), "mkdir": ("v d{n}",),

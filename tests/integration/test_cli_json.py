@@ -93,6 +93,8 @@ class Json(unittest.TestCase):
             path = os.path.join(os.path.realpath(self.at), "mounted")
             self.assertEqual(self.expect(["volume", "sub", "path"], "mount", "v:d", path), {"volume": "v", "sub": "d", "path": path})
             self.assertEqual(self.expect(["path"], "umount", path), {"path": path})
+        self.expect(COMMIT, "volume", "clone", "v", "clone")
+        self.expect(["changes"], "diff", "v", "clone")
         self.expect(VOLUME, "volume", "rename", "v", "w", "-y")
         self.assertTrue(self.expect(VOLUME, "volume", "delete", "w", "-y")["deleted"])
         self.expect(VOLUME, "volume", "undelete", "w")

@@ -76,7 +76,7 @@ class OneNode(unittest.TestCase):
             api.commit(view)
         self.assertEqual(diff(node, "v@old", "v"), ["M changed", "D gone/", "D gone/file", "M kind/", "A kind/file", "U mode", "A new\x1b"])
         self.assertEqual(diff(node, "v", "v@old", "gone"), ["A gone/", "A gone/file"])
-        (change,) = json.loads(node.cli("diff", "v@old", "v", "/gone/file", "--json").stdout)
+        (change,) = json.loads(node.cli("diff", "v@old", "v", "/gone/file", "--json").stdout)["changes"]
         self.assertEqual((change["path"], change["change"], change["before"]["size"], change["after"]), ("gone/file", "removed", 1000, None))
 
         node.cli("restore", "v@old", "gone/file")
@@ -87,7 +87,7 @@ class OneNode(unittest.TestCase):
         newest, previous = json.loads(node.cli("log", "v", "--json").stdout)["commits"][:2]
         self.assertEqual(newest["message"], "roll back")
         self.assertEqual(diff(node, f"v@{newest['commit']}", f"v@{previous['commit'][:8]}", "kind"), ["M kind/", "A kind/file"])
-        self.assertEqual(json.loads(node.cli("diff", "v@old", "v", "--json").stdout), [])
+        self.assertEqual(json.loads(node.cli("diff", "v@old", "v", "--json").stdout), {"changes": []})
         self.assertIsNone(json.loads(node.cli("restore", "v@old", "--json").stdout)["commit"])
         self.assertEqual(commits(node, "v"), before + 1)
         self.assertEqual(node.cli("cat", "v", "gone/file").stdout, SMALL)
@@ -100,7 +100,7 @@ class OneNode(unittest.TestCase):
         fill(node, "many", 2500)
         lines = diff(node, "empty", "many")
         self.assertEqual((len(lines), len(set(lines))), (2525, 2525))
-        self.assertEqual([change["path"] for change in json.loads(node.cli("diff", "empty", "many", "--json").stdout)],
+        self.assertEqual([change["path"] for change in json.loads(node.cli("diff", "empty", "many", "--json").stdout)["changes"]],
                          [line[2:].rstrip("/") for line in lines])
 
     def test_a_clone_has_the_files_and_links_but_no_tags_and_outlives_its_source(self):

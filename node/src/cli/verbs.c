@@ -294,12 +294,6 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume create", "NAME", "create a volume",
      "NAME consists of 1 to 64 letters, digits, \"-\", \"_\" or \".\", and cannot be \".\" or \"..\".",
      VOLUME_CREATE, 1, 1, cli_verb_volume_create},
-    {"volume clone", "SOURCE[@X] NAME",
-     "create a volume as a copy of a volume or version, without copying data",
-     "The clone has the files of SOURCE, but neither its history nor its tags, and is independent of it\n"
-     "afterwards. It gets the voters of SOURCE if they are online, so that no file data is transferred.\n"
-     "If the command fails, the new volume is deleted.",
-     NULL, 2, 2, cli_verb_volume_clone},
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
     {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
      cli_verb_volume_info},
@@ -325,6 +319,12 @@ const struct cli_verb CLI_VERBS[] = {
      "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"
      "vote for. Evicted data is fetched again when it is next read.",
      GC, 0, 0, cli_verb_volume_gc},
+    {"volume clone", "SOURCE[@X] NAME",
+     "create a volume as a copy of a volume or version, without copying data",
+     "The clone has the files of SOURCE, but neither its history nor its tags, and is independent of it\n"
+     "afterwards. It gets the voters of SOURCE if they are online, so that no file data is transferred.\n"
+     "If the command fails, the new volume is deleted.",
+     NULL, 2, 2, cli_verb_volume_clone},
     {"volume rename", "NAME NEW", "rename a volume",
      "The volume keeps its ID. Asks for confirmation unless -y is given.", VOLUME_RENAME, 2, 2,
      cli_verb_volume_rename},

@@ -54,8 +54,11 @@ static void print_page(const struct cli *cli, struct diff *diff, const struct cl
 {
     struct replica_pack_reader map, changes;
     cli_result_reader(result, &map);
-    if (cli->json && diff->position[0] == '\0')
+    if (cli->json && diff->position[0] == '\0') {
+        cli_json_begin(&diff->json, '{');
+        cli_json_key(&diff->json, "changes");
         cli_json_begin(&diff->json, '[');
+    }
     for (size_t n = cli_result_array(&map, "changes", &changes); n > 0; n--) {
         if (cli->json) {
             cli_json_item(&diff->json, &changes);
@@ -67,6 +70,7 @@ static void print_page(const struct cli *cli, struct diff *diff, const struct cl
     cli_result_text(&map, "next", diff->position, sizeof diff->position);
     if (cli->json && diff->position[0] == '\0') {
         cli_json_end(&diff->json, ']');
+        cli_json_end(&diff->json, '}');
         cli_json_close(&diff->json);
     }
 }

@@ -85,6 +85,9 @@ enum gossip_peer_request_kind {
     /* view_options (only its volume, and its version: a commit or a time), mode, path (empty, or the position of the
      * previous answer) → array [cut, parts]: that commit, and a page of its changes (replica/cut.h) */
     GOSSIP_PEER_SHOW,
+    /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
+     * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */
+    GOSSIP_PEER_FOLLOW,
 };
 
 struct gossip_peer_request {

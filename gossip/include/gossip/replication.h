@@ -1,6 +1,7 @@
 /* replication: how deltas spread, and how they become state.
  *
- * Push for speed: a delta newly minted goes to the other voters, a newly committed one to a few random nodes.
+ * Push for speed: a delta newly minted goes to the other voters, a newly committed one to the seats, its
+ * writer, a few random readers, and all subscribers.
  * Pull for correctness: every second each node exchanges version-vector digests with one other and pulls what
  * it lacks; voters pull uncommitted deltas of each other too, everybody else only committed ones. Any holder
  * may serve any range; an empty answer teaches nothing. Committed deltas are applied to the map in causal
@@ -13,7 +14,7 @@
 
 struct gossip_replication_options {
     uint32_t digest_ms; /* between digests; 1000 */
-    uint32_t fanout;    /* nodes that a newly committed delta is pushed to; 3 */
+    uint32_t fanout;    /* random nodes that a newly committed delta is pushed to; 3 */
     uint32_t pull_ms;   /* before an unanswered pull is asked elsewhere; 1000 */
     /* Of one volume's log, op lists included; whoever misses more than that is quicker with an image. 64
      * MiB */

@@ -199,6 +199,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     if (*peer == NULL)
         return;
     gossip_quorum_close(&(*peer)->quorum);
+    subscription_close(&(*peer)->replication);
     gossip_swarm_destroy(&(*peer)->swarm);
     replica_view_table_destroy(&(*peer)->views);
     attached_volume_table_close(&(*peer)->table, quorum_voter_close);

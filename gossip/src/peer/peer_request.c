@@ -226,6 +226,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
         if (peer->edits[i].token == event->request->token)
             peer->edits[i].token = 0;
     peer_pins_cancel(peer, event->request->token);
+    subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);
     return rv != 0 ? rv : gossip_quorum_step(&peer->quorum, &quorum, update);
 }
@@ -290,6 +291,9 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return peer_pins_end(peer, event->request, update);
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);
+    case GOSSIP_PEER_FOLLOW:
+        return subscription_follow(&peer->replication, &event->request->volume, event->request->token,
+                                   update);
     case GOSSIP_PEER_READINESS:
         return peer_readiness_begin(peer, event->request->token, event->time.now_ms, update);
     }

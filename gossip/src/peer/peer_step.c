@@ -163,6 +163,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
         peer->usage.are_seats_stale = true;
+        subscription_notify(&peer->replication, &note->volume, update);
         rv = attach_if_seated(peer, &note->volume, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_VOLUME, event, note, update);
     case GOSSIP_NOTE_BEHIND:
@@ -187,8 +188,11 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_COMMITTED, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_COMMITTED, event, note, update);
     case GOSSIP_NOTE_APPLIED:
+        subscription_notify(&peer->replication, &note->volume, update);
+        subscribers_wake(&peer->replication, event->time.now_ms, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_APPLIED, event, note, update);
     case GOSSIP_NOTE_REWOUND:
+        subscription_notify(&peer->replication, &note->volume, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_REWOUND, event, note, update);
     case GOSSIP_NOTE_VOLUME_LOST:
         return rescue_lost(peer, &note->volume, update);

@@ -7,9 +7,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define DELTAS_SIZE_MAX (256 * 1024) /* of the records of one answer, but always at least one */
-#define DELTAS_MAX      256          /* records in one answer, to bound a step */
-
 /* Giving */
 
 /* Appends an actor's records from seq on to the answer; none if the first of them has left the log. AGAIN:
@@ -99,7 +96,7 @@ static bool should_offer_image(const struct gossip_replication *replication,
 
 /* DELTAS, and PUSH. */
 static void send_deltas(const struct attached_volume *attached, const struct replica_id *to, uint8_t type,
-                        const struct replica_buffer *records, size_t count, bool more,
+                        const struct replica_buffer *records, size_t count, bool more, bool durable,
                         struct gossip_update *update)
 {
     struct replica_buffer payload;
@@ -111,8 +108,14 @@ static void send_deltas(const struct attached_volume *attached, const struct rep
     replica_pack_bool(&payload, more);
     replica_pack_array(&payload, count);
     replica_buffer_append(&payload, records->data, records->size);
-    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, type, &payload, true);
+    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, type, &payload, durable);
     replica_buffer_close(&payload);
+}
+
+void deltas_push_records(const struct attached_volume *attached, const struct replica_id *to,
+                         const struct replica_buffer *records, size_t count, struct gossip_update *update)
+{
+    send_deltas(attached, to, MESSAGE_PUSH, records, count, false, false, update);
 }
 
 static int give_deltas(struct gossip_replication *replication, const struct attached_volume *attached,
@@ -135,7 +138,7 @@ static int give_deltas(struct gossip_replication *replication, const struct atta
             rv = pack_deltas(attached, actor, from + 1, last, &records, &count, update);
     }
     if (rv == 0 || rv == REPLICA_E_AGAIN) {
-        send_deltas(attached, to, MESSAGE_DELTAS, &records, count, rv == REPLICA_E_AGAIN, update);
+        send_deltas(attached, to, MESSAGE_DELTAS, &records, count, rv == REPLICA_E_AGAIN, true, update);
         rv = 0;
     }
     replica_buffer_close(&records);
@@ -169,6 +172,41 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
     return give_deltas(replication, attached, &from->store, &pull, update);
 }
 
+/* Zero if the last of the records cannot be read. */
+static struct replica_id last_writer(const struct replica_buffer *records, size_t count)
+{
+    struct replica_pack_reader reader;
+    struct replica_delta delta;
+    const uint8_t *record = NULL;
+    size_t size = 0;
+    replica_pack_reader_init(&reader, records->data, records->size);
+    for (size_t i = 0; i < count; i++)
+        replica_pack_read_bin(&reader, REPLICA_DELTA_SIZE_MAX, &record, &size);
+    return !reader.failed && replica_delta_decode(record, size, &delta) == 0 ? delta.node
+                                                                             : (struct replica_id){{0}};
+}
+
+/* Only the coordinator counts the acks. The other seats learn of the commit here, and pass it on to their subscribers. The
+ * writer's commit returns once the writer has applied the delta, which it would otherwise have to pull. */
+static void push_committed(struct gossip_replication *replication, const struct attached_volume *attached,
+                           const struct replica_buffer *records, size_t count, struct gossip_update *update)
+{
+    const struct replica_id writer = last_writer(records, count);
+    struct gossip_seats seats;
+    struct replica_id to;
+    gossip_configuration_seats(replication_configuration(replication, attached), &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (!replica_id_equal(&seats.stores[i], &replication->self) &&
+            gossip_member_is_alive(replication->member, &seats.stores[i]))
+            send_deltas(attached, &seats.stores[i], MESSAGE_PUSH, records, count, false, true, update);
+    if (gossip_seats_index(&seats, &writer) < 0 && gossip_member_is_alive(replication->member, &writer))
+        send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, true, update);
+    for (uint32_t i = 0; i < replication->options.fanout; i++)
+        if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
+            !replica_id_equal(&to, &writer))
+            send_deltas(attached, &to, MESSAGE_PUSH, records, count, false, true, update);
+}
+
 int deltas_push(struct gossip_replication *replication, struct attached_volume *attached,
                 struct gossip_update *update)
 {
@@ -189,11 +227,8 @@ int deltas_push(struct gossip_replication *replication, struct attached_volume *
     }
     if (rv == REPLICA_E_AGAIN)
         rv = 0;
-    for (uint32_t i = 0; rv == 0 && count > 0 && i < replication->options.fanout; i++) {
-        struct replica_id to;
-        if (replication_pick_told(replication, attached, &to))
-            send_deltas(attached, &to, MESSAGE_PUSH, &records, count, false, update);
-    }
+    if (rv == 0 && count > 0 && replication->options.fanout > 0)
+        push_committed(replication, attached, &records, count, update);
     replica_buffer_close(&records);
     return rv;
 }
@@ -317,6 +352,8 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
         return 0;
     if (!gossip_control_from_seat(replication->control, &deltas.volume, event->message.from))
         return REPLICA_E_DENIED;
+    if (event->message.type == MESSAGE_PUSH)
+        subscription_hear(replication, &deltas.volume, from, event->time.now_ms);
     if (image_is_coming(attached) ||
         !replication_take_vectors(replication, &deltas.volume, from, &deltas.committed, NULL, update))
         return 0;

@@ -61,7 +61,8 @@ void digest_send(struct gossip_replication *replication, struct gossip_update *u
         return;
     /* Any volume may be the first, whatever was said last: who is told of one only must have a turn, too. */
     first = gossip_random_below(&replication->random, replication->table->n);
-    if (replication_pick_told(replication, replication->table->items[first], &to))
+    if (!subscription_spares_digest(replication, &replication->table->items[first]->id) &&
+        replication_pick_told(replication, replication->table->items[first], &to))
         send_digest(replication, &to, first, false, update);
 }
 

@@ -123,7 +123,8 @@ static int tick(struct gossip_replication *replication, const struct gossip_repl
             return rv;
         pull_begin(replication, replication->table->items[i], NULL, event->time, update);
     }
-    return 0;
+    subscription_tick(replication, event->time.now_ms, update);
+    return subscribers_tick(replication, event->time.now_ms, update);
 }
 
 static int receive_image(struct gossip_replication *replication, const struct gossip_replication_event *event,
@@ -163,6 +164,8 @@ static int receive(struct gossip_replication *replication, const struct gossip_r
     case MESSAGE_DELTAS:
     case MESSAGE_PUSH:
         return deltas_receive(replication, event, update);
+    case MESSAGE_SUBSCRIBE:
+        return subscribers_receive(replication, event, update);
     case MESSAGE_IMAGE_OFFER:
     case MESSAGE_IMAGE_PULL:
     case MESSAGE_IMAGE_PART:

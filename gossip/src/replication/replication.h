@@ -6,6 +6,7 @@
 #include "gossip/replication.h"
 #include "replica/view.h"
 #include "replication/attached_volume.h"
+#include "replication/subscription.h"
 
 struct gossip_replication {
     struct gossip_replication_options options;
@@ -17,6 +18,8 @@ struct gossip_replication {
     struct gossip_random random;
     uint64_t digest_at_ms;
     bool map_syncing; /* one was ordered and has not come back */
+    struct subscriptions subscriptions;
+    struct subscribers subscribers;
 };
 
 void gossip_replication_init(struct gossip_replication *replication,
@@ -59,7 +62,8 @@ int deltas_store(struct gossip_replication *replication, struct attached_volume 
  *   PULL     volume, what the asker has stored, whether it takes uncommitted deltas (voters only)
  *   DELTAS   volume, the sender's committed vector, delta records in order, whether there is more
  *   PUSH     as DELTAS, unasked: a newly committed delta
- *   IMAGE_…  instead of a long log: image.h */
+ *   IMAGE_…  instead of a long log: image.h
+ *   SUBSCRIBE  asks for a PUSH of every commit: subscription.h */
 enum { MESSAGE_DIGEST = 1, MESSAGE_PULL = 2, MESSAGE_DELTAS = 3, MESSAGE_PUSH = 4 };
 #define REPLICATION_FIELDS_MAX 16 /* of a message of a newer version */
 /* Steps over the fields that a newer version appended. Nothing is applied before the whole message was read.
@@ -81,13 +85,18 @@ void pull_send_probe(const struct attached_volume *attached, const struct replic
                      struct gossip_update *update);
 
 /* deltas.c. Errors: as gossip_replication_step. */
+#define DELTAS_SIZE_MAX (256 * 1024) /* of the records of one answer, but always at least one */
+#define DELTAS_MAX      256          /* records in one answer, to bound a step */
 int deltas_serve(struct gossip_replication *replication, const struct gossip_replication_event *event,
                  struct gossip_update *update);
 int deltas_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
                    struct gossip_update *update);
-/* The newest of what this store has minted and is committed goes to a few at once. */
+/* The newest of what this store has minted and is committed goes to the seats, its writer and a few readers at once. */
 int deltas_push(struct gossip_replication *replication, struct attached_volume *attached,
                 struct gossip_update *update);
+/* Sends a PUSH of `count` packed records of committed deltas, without waiting for a sync. */
+void deltas_push_records(const struct attached_volume *attached, const struct replica_id *to,
+                         const struct replica_buffer *records, size_t count, struct gossip_update *update);
 
 /* digest.c: one to somebody, about as many volumes as find place. */
 void digest_send(struct gossip_replication *replication, struct gossip_update *update);

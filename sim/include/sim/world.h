@@ -156,6 +156,8 @@ void world_link_set_faults(struct world *world, uint32_t loss_percent, uint32_t 
 /* All that a node sends, or receives, passes one after the other; 0: no matter. */
 void world_link_set_bandwidth(struct world *world, size_t node, uint64_t up_bytes_per_s,
                               uint64_t down_bytes_per_s);
+/* Each message that a node with such a bandwidth sends or receives takes this time besides that of its bytes. */
+void world_link_set_message_cost(struct world *world, size_t node, uint32_t us);
 /* What is sent from one to the other in the next so many ms leaves only then; 0: the way is free. */
 void world_link_clog(struct world *world, size_t from, size_t to, uint64_t ms);
 

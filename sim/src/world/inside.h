@@ -120,6 +120,7 @@ struct disk {
 struct lane {
     uint64_t bytes_per_s; /* 0: no matter */
     uint64_t free_us;     /* when what came so far has passed */
+    uint32_t message_us;  /* Each message takes this time besides. */
 };
 
 struct clock {

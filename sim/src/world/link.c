@@ -90,7 +90,7 @@ uint64_t link_lane_pass(struct lane *lane, uint64_t at_ms, size_t bytes)
         return at_ms;
     if (lane->free_us < at_ms * 1000)
         lane->free_us = at_ms * 1000;
-    lane->free_us += (uint64_t)bytes * 1000000 / lane->bytes_per_s;
+    lane->free_us += lane->message_us + (uint64_t)bytes * 1000000 / lane->bytes_per_s;
     return (lane->free_us + 999) / 1000;
 }
 
@@ -151,6 +151,11 @@ void world_link_set_bandwidth(struct world *world, size_t node, uint64_t up_byte
 {
     node_at(world, node)->up.bytes_per_s = up_bytes_per_s;
     node_at(world, node)->down.bytes_per_s = down_bytes_per_s;
+}
+
+void world_link_set_message_cost(struct world *world, size_t node, uint32_t us)
+{
+    node_at(world, node)->up.message_us = node_at(world, node)->down.message_us = us;
 }
 
 void world_link_clog(struct world *world, size_t from, size_t to, uint64_t ms)

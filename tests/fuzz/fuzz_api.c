@@ -30,12 +30,12 @@ static const char *const METHODS[] = {
     "view.reload",   "view.hold",       "fs.stat",        "fs.list",       "fs.put",      "fs.mkdir",
     "fs.remove",     "fs.rename",       "fs.link",        "fs.copy",       "fs.set",      "fs.read",
     "fs.write",      "fs.open",         "fs.verify",      "fs.fetch",      "view.close",  "volume.rename",
-    "volume.delete", "volume.undelete", "fs.restore",     "volume.show"};
+    "volume.delete", "volume.undelete", "fs.restore",     "volume.show",   "volume.watch"};
 static const char *const KEYS[] = {"view",     "path",   "volume",  "name",   "entries", "kind",      "data",
                                    "size",     "mode",   "parents", "offset", "length",  "recursive", "from",
                                    "to",       "xattrs", "limit",   "after",  "before",  "label",     "sub",
                                    "at",       "token",  "create",  "target", "fd",      "read_only", "local",
-                                   "mtime_ns", "hold",   "message"};
+                                   "mtime_ns", "hold",   "message", "cursor"};
 
 static struct sockaddr_un address = {.sun_family = AF_UNIX};
 static struct node_config config;

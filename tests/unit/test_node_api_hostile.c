@@ -148,7 +148,7 @@ static void test_wrong_params(void **state)
         "view.commit",   "view.reload",     "view.hold",      "fs.stat",         "fs.list",
         "fs.put",        "fs.mkdir",        "fs.remove",      "fs.rename",       "fs.link",
         "fs.copy",       "fs.set",          "fs.read",        "fs.write",        "fs.open",
-        "fs.fetch",      "view.close" /* last: it takes the view away */};
+        "fs.fetch",      "volume.watch",    "view.close" /* last: it takes the view away */};
     static const char *const KEYS[] = {"view", "path",  "entries", "name",  "volume",    "offset", "length",
                                        "data", "from",  "to",      "limit", "recursive", "mode",   "xattrs",
                                        "size", "token", "label",   "sub",   "hold",      "before"};

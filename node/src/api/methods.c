@@ -29,6 +29,7 @@ static const struct api_method METHODS[] = {
     {"volume.log", api_volume_history_log, NODE_RIGHT_READ, false, API_READS},
     {"volume.changes", api_volume_changes, NODE_RIGHT_READ, false, API_READS},
     {"volume.show", api_volume_show, NODE_RIGHT_READ, false, API_READS},
+    {"volume.watch", api_watch, NODE_RIGHT_READ, false, API_READS},
     {"volume.history", api_volume_history, NODE_RIGHT_READ, false, API_READS},
     {"volume.warm", api_volume_warm, NODE_RIGHT_READ, false, API_READS},
     {"volume.pin", api_volume_warm, NODE_RIGHT_ALL, false, API_CHANGES},

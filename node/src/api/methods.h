@@ -93,6 +93,9 @@ void api_view_open(struct api_call *call);
 void api_view_close(struct api_call *call);
 void api_view_list(struct api_call *call);
 void api_view_reload(struct api_call *call);
+/* Replies with the peer's answer to the reload of call->view_id. */
+void api_view_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
+void api_watch(struct api_call *call);
 /* Tells the mount of call->view_id, if there is one, what the peer has answered to a reload. */
 void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n);
 void api_view_hold(struct api_call *call);

@@ -5,6 +5,7 @@
 #include "replica/view_sub.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -123,6 +124,23 @@ static int get_commit(struct api_call *call, bool *ret_manual)
     return REPLICA_E_INVALID;
 }
 
+/* Reads options->follow, for options->version. 0, or the call is answered. */
+static int get_follow(struct api_call *call, struct node_mount_options *options)
+{
+    char name[16] = "off", message[MOUNT_WORDS_MESSAGE_MAX];
+    const int code = api_params_get_name(call, "follow", false, name, sizeof name);
+    if (code != 0 || strcmp(name, "off") == 0)
+        return code;
+    options->follow = strcmp(name, "warm") == 0 ? NODE_MOUNT_FOLLOW_WARM : NODE_MOUNT_FOLLOW_ON;
+    if (strcmp(name, mount_words_follow_name(options->follow)) != 0)
+        snprintf(message, sizeof message,
+                 "mount.create: `follow` must be \"off\", \"on\" or \"warm\", not \"%s\"", name);
+    else if (mount_words_check_follow(&options->version, message) == 0)
+        return 0;
+    api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+    return REPLICA_E_INVALID;
+}
+
 /* What the caller has mounted himself, if anything. 0, or the call is answered. */
 static int take_fd(struct api_call *call, bool required, int *ret_fd)
 {
@@ -165,13 +183,14 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     of = &replica_view_info(view)->options;
     volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &of->volume);
     options.read_only = options.read_only || of->flags & REPLICA_VIEW_READ_ONLY;
-    if ((!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
+    options.version = of->version;
+    if (get_follow(call, &options) != 0 ||
+        (!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
         take_fd(call, true, &options.fd) != 0)
         return;
     options.view = of->id;
     options.client = (uintptr_t)call->session;
     options.sub = replica_view_sub_shown(of);
-    options.version = of->version;
     options.volume = of->volume;
     options.no_links = of->flags & REPLICA_VIEW_NO_LINKS;
     options.manual = true;
@@ -190,7 +209,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
     if (get_path(call, mounting->path) != 0 || api_params_get_path(call, "sub", false, &mounting->sub) != 0 ||
         api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owner(call, "uid", &options.uid) != 0 ||
-        get_owner(call, "gid", &options.gid) != 0)
+        get_owner(call, "gid", &options.gid) != 0 || get_follow(call, &options) != 0)
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
@@ -253,10 +272,11 @@ void api_mount_remove(struct api_call *call)
 }
 
 static void pack_mount(struct replica_buffer *out, const struct node_mount_info *mount,
-                       const struct gossip_volume *volume, const struct replica_view_info *view)
+                       const struct gossip_volume *volume, const struct replica_view_info *view,
+                       uint64_t applied_seq)
 {
     const struct replica_path sub = replica_view_sub_shown(&view->options);
-    replica_pack_map(out, 9);
+    replica_pack_map(out, 14);
     api_pack_cstr(out, "path", mount->path);
     api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
     api_pack_key(out, "sub");
@@ -267,6 +287,12 @@ static void pack_mount(struct replica_buffer *out, const struct node_mount_info 
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);
+    api_pack_uint(out, "committing", view->commit == REPLICA_COMMIT_NONE ? 0 : view->committing);
+    api_pack_uint(out, "behind",
+                  applied_seq > view->options.snapshot ? applied_seq - view->options.snapshot : 0);
+    api_pack_cstr(out, "follow", mount_words_follow_name(mount->follow));
+    api_pack_cstr(out, "follow_state", mount->follow_state);
+    api_pack_cstr(out, "follow_problem", mount->follow_problem);
 }
 
 void api_mount_list(struct api_call *call)
@@ -279,13 +305,16 @@ void api_mount_list(struct api_call *call)
     for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++) {
         const struct gossip_volume *volume = gossip_control_volume(control, &info.volume);
         const struct replica_view *view = api_view(call, &info.view);
+        const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &info.volume);
         if (view == NULL || !api_may(call, volume == NULL ? "" : volume->name, NODE_RIGHT_READ))
             continue;
-        pack_mount(&items, &info, volume, replica_view_info(view));
+        pack_mount(&items, &info, volume, replica_view_info(view),
+                   replica == NULL ? 0 : replica_volume_state(replica)->applied_seq);
         n++;
     }
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
+    replica_pack_map(&reply, 2);
+    api_pack_bool(&reply, "can_follow", true);
     api_pack_key(&reply, "mounts");
     replica_pack_array(&reply, n);
     replica_buffer_append(&reply, items.data, items.size);

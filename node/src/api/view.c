@@ -179,54 +179,8 @@ void api_view_list(struct api_call *call)
 void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n)
 {
     struct node_mounts *mounts = node_get_mounts(api_node(call->api));
-    struct replica_pack_reader answer;
-    struct replica_path path;
-    size_t items = 0, paths_n = 0;
-    bool more = true;
-    if (mounts == NULL)
-        return;
-    replica_pack_reader_init(&answer, result, n);
-    replica_pack_read_array(&answer, 16, &items);
-    for (int i = 0; i < 3; i++) /* the two snapshots and the mode */
-        replica_pack_skip(&answer);
-    if (items >= 5)
-        replica_pack_read_array(&answer, SIZE_MAX, &paths_n);
-    for (size_t i = 0; i < paths_n; i++) {
-        replica_pack_read_str(&answer, REPLICA_PATH_MAX, &path.text, &path.size);
-        node_mounts_reloaded(mounts, &call->view_id, &path);
-    }
-    if (items >= 5)
-        replica_pack_read_bool(&answer, &more);
-    if (more)
-        node_mounts_reloaded(mounts, &call->view_id, NULL);
-}
-
-static void on_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct replica_pack_reader reader;
-    struct replica_buffer reply;
-    size_t items;
-    (void)context;
-    if (!api_call_enter_answer(call, code, result, n, 16, &reader, &items))
-        return;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
-    api_pack_key(&reply, "before");
-    api_pack_copy(&reply, &reader);
-    api_pack_key(&reply, "after");
-    api_pack_copy(&reply, &reader);
-    replica_pack_skip(&reader); /* the mode */
-    api_view_tell_mounts(call, result, n);
-    api_pack_key(&reply, "changed");
-    if (items >= 5) {
-        api_pack_copy(&reply, &reader);
-        api_pack_key(&reply, "more");
-        api_pack_copy(&reply, &reader);
-    } else {
-        replica_pack_array(&reply, 0);
-        api_pack_bool(&reply, "more", true); /* what changed is not known */
-    }
-    api_call_reply(call, &reply);
+    if (mounts != NULL)
+        node_mounts_reloaded(mounts, &call->view_id, result, n);
 }
 
 /* 0, or the call is answered. */
@@ -270,7 +224,7 @@ void api_view_reload(struct api_call *call)
         api_call_fail(call, REPLICA_E_INVALID, "view.reload: `token` is of another volume");
         return;
     }
-    api_request(call, &request, on_reloaded, NULL);
+    api_request(call, &request, api_view_reloaded, NULL);
 }
 
 /* view.hold */

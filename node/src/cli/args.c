@@ -140,6 +140,7 @@ static int parse_value(struct parser *parser, struct cli_given *given)
     switch (given->option->kind) {
     case CLI_FLAG:
     case CLI_NEVER:
+    case CLI_OPTIONAL:
         return 0;
     case CLI_TEXT: /* an empty one is a variable that was not set */
         code = given->text[0] != '\0' ? 0 : -1;
@@ -173,6 +174,8 @@ static int give(struct parser *parser, const struct cli_option *option, const ch
         snprintf(parser->message, CLI_MESSAGE_MAX, "more than %d options", CLI_GIVEN_MAX);
         return -1;
     }
+    if (text == NULL && option->kind == CLI_OPTIONAL)
+        text = "";
     if (text == NULL && option->kind != CLI_FLAG) {
         if (parser->at == parser->argc) {
             snprintf(parser->message, CLI_MESSAGE_MAX, "--%s needs a value: %s", option->name, option->value);

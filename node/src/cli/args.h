@@ -22,11 +22,12 @@
 enum cli_value {
     CLI_FLAG, /* takes none */
     CLI_TEXT,
-    CLI_FILE,    /* a path of this machine; a "~" that the shell has left there is expanded */
-    CLI_NUMBER,  /* a whole number */
-    CLI_SIZE,    /* "4096", "1.5M"; kept in bytes */
-    CLI_SECONDS, /* "30", "0.5", "5m"; kept in milliseconds */
-    CLI_NEVER,   /* one that other verbs take, and this one refuses and does not list; help says why */
+    CLI_OPTIONAL, /* a flag that may have a text after "="; without one, its text is "" */
+    CLI_FILE,     /* a path of this machine; a "~" that the shell has left there is expanded */
+    CLI_NUMBER,   /* a whole number */
+    CLI_SIZE,     /* "4096", "1.5M"; kept in bytes */
+    CLI_SECONDS,  /* "30", "0.5", "5m"; kept in milliseconds */
+    CLI_NEVER,    /* one that other verbs take, and this one refuses and does not list; help says why */
 };
 
 struct cli_option {

@@ -190,6 +190,8 @@ int cli_views_hold(struct cli *cli);
 int cli_verb_log(struct cli *cli);
 int cli_verb_show_commit(struct cli *cli);
 int cli_verb_mount(struct cli *cli);
+int cli_verb_mounts(struct cli *cli);
+int cli_verb_watch(struct cli *cli);
 int cli_verb_umount(struct cli *cli);
 int cli_verb_run(struct cli *cli);
 int cli_views_discard(struct cli *cli);

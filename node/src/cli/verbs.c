@@ -186,9 +186,15 @@ static const struct cli_option MOUNT[] = {
     {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
     {0, "commit", CLI_TEXT, "auto|manual",
      "commit every few seconds and at unmount (default), or only on `remora commit`"},
+    {0, "follow", CLI_OPTIONAL, NULL,
+     "reload after each commit, or when the tag moves; with --follow=warm, once the new files are local"},
     {0, "fuse-fd", CLI_NUMBER, "N", "serve this /dev/fuse descriptor, which is already mounted at DIR"},
     END,
 };
+static const struct cli_option WATCH[] = {
+    {0, "cursor", CLI_TEXT, "CURSOR", "continue after this cursor, which --json has printed on this node"},
+    LOCAL,
+    END};
 static const struct cli_option WARM[] = {
     {0, "wait", CLI_FLAG, NULL, "wait until all data is local, instead of fetching in the background"},
     LOCAL,
@@ -392,7 +398,8 @@ const struct cli_verb CLI_VERBS[] = {
      "read.",
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
-     "VOL:DIR can be followed by :ro, :sub=PATH, and :commit=auto or :commit=manual.\n\n"
+     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, and :follow or\n"
+     ":follow=warm.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
@@ -410,8 +417,9 @@ const struct cli_verb CLI_VERBS[] = {
     {"mount", "VOL[:SUB] DIR", "mount a volume, or one of its subdirectories",
      "Any program can use the mount. DIR is created if it does not exist. Other nodes see local changes\n"
      "after a commit (`remora commit DIR`), and the mount shows their commits after a reload\n"
-     "(`remora reload DIR`).",
+     "(`remora reload DIR`), or at once with --follow.",
      MOUNT, 2, 2, cli_verb_mount},
+    {"mounts", "", "list the mounts that the node serves", NULL, NULL, 0, 0, cli_verb_mounts},
     {"umount", "DIR", "unmount a volume",
      "Commits the mount's changes, unless it was mounted with --commit manual. The command also works if\n"
      "the node that served the mount has exited, or does not respond within --timeout.",
@@ -425,6 +433,11 @@ const struct cli_verb CLI_VERBS[] = {
      COMMIT, 1, 1, cli_views_commit},
     {"reload", "VOL|DIR", "move a view to the latest commit, and print what changed", NULL, VIEW, 1, 1,
      cli_views_reload},
+    {"watch", "VOL [PATH]", "print changes as they are committed",
+     "Prints a line for each path that is added (A), modified (M) or deleted (D), until it is interrupted.\n"
+     "For VOL@TAG it prints the differences whenever the tag moves. A line with ! means that changes at or\n"
+     "below its path can no longer be listed. The command continues after a restart of the node.",
+     WATCH, 1, 2, cli_verb_watch},
     {"hold", "VOL|DIR", "pause a view's background commits while you prepare a set of files", NULL, HOLD, 1,
      1, cli_views_hold},
     {"log", "VOL [PATH]", "list the commits, or the versions of a file, newest first",

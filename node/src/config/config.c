@@ -167,8 +167,8 @@ static const struct setting SETTINGS[] = {
     {"join", JOIN, AT(join), 0, 0, "tcp://H:P[,...]",
      "addresses of cluster nodes; host names are resolved again on each attempt"},
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
-     "mount a volume at DIR while the node runs; with commit=manual, only `remora commit` publishes changes "
-     "(repeatable)"},
+     "mount a volume at DIR while the node runs; with commit=manual, only `remora commit` publishes changes; "
+     "with follow or follow=warm, the mount reloads after each commit (repeatable)"},
     {"capacity", BYTES, AT(capacity), 0, 0, "SIZE",
      "maximum file data on a storage node; further writes fail with exit 5 (default 0: the whole disk)"},
     {"cache-size", BYTES, AT(cache_size), 0, 0, "SIZE",

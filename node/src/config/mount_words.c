@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]"
+#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]]"
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -32,6 +32,30 @@ static const char *value_of(const char *word, size_t n, const char *key, size_t 
     return word + key_n;
 }
 
+const char *mount_words_follow_name(enum node_mount_follow follow)
+{
+    return follow == NODE_MOUNT_FOLLOW_WARM ? "warm" : follow == NODE_MOUNT_FOLLOW_ON ? "on" : "off";
+}
+
+int mount_words_check_follow(const struct replica_view_version *version,
+                             char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    if (version->kind == REPLICA_VIEW_LATEST || version->kind == REPLICA_VIEW_TAG)
+        return 0;
+    return refuse(ret_message,
+                  "cannot follow @%s, because a %s is a fixed version; follow the volume or a tag",
+                  version->text, version->kind == REPLICA_VIEW_COMMIT ? "commit" : "time");
+}
+
+/* rest: what comes after "follow". */
+static int read_follow(const char *rest, size_t n, struct mount_words *words, char *message)
+{
+    if (n > 0 && (n != strlen("=warm") || memcmp(rest, "=warm", n) != 0))
+        return refuse(message, "\"follow%.*s\": expected follow or follow=warm", (int)n, rest);
+    words->follow = n == 0 ? NODE_MOUNT_FOLLOW_ON : NODE_MOUNT_FOLLOW_WARM;
+    return mount_words_check_follow(&words->version, message);
+}
+
 static int read_option(const char *word, size_t n, struct mount_words *words, char *message)
 {
     size_t value_n, sub_n;
@@ -46,6 +70,9 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         words->read_only = false;
         return 0;
     }
+    value = value_of(word, n, "follow", &value_n);
+    if (value != NULL)
+        return read_follow(value, value_n, words, message);
     value = value_of(word, n, "sub=", &value_n);
     if (value != NULL) {
         if (replica_path_canonicalize(value, value_n, words->sub, &sub_n) != 0)
@@ -58,7 +85,8 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         return refuse(message, "\"%.*s\": expected " FORM ", where sub= names the directory in the volume",
                       (int)n, word);
     if (value == NULL)
-        return refuse(message, "\"%.*s\" is none of ro, rw, sub=PATH and commit=auto|manual", (int)n, word);
+        return refuse(message, "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual and follow[=warm]",
+                      (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
     if (!words->automatic && (value_n != 6 || memcmp(value, "manual", value_n) != 0))

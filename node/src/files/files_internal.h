@@ -12,6 +12,7 @@
  *   file_begin.c  giving a file a draft
  *   file_base.c   fetching the parts of a file that a change needs
  *   file_backlog.c  hashing drafts while they are being written
+ *   file_grow.c   open files that continue as a longer version
  *   file_sync.c   what survives a loss of power */
 #ifndef NODE_FILES_INTERNAL_H
 #define NODE_FILES_INTERNAL_H

@@ -202,6 +202,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     struct node_file *file = NULL;
     struct mount_found found;
     int64_t atime_ns, ctime_ns;
+    struct node_file_times times;
     bool is_mtime_moving;
     pthread_mutex_lock(&mount->inodes.lock);
     found = inode->found;
@@ -218,11 +219,13 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     if (inode->file != NULL) {
         file = inode->file;
         node_files_keep(file);
+        node_files_look(file,
+                        &times); /* under the lock, or a growing file could report its new size too early */
+        if (inode->growth.bytes != 0 && !found.draft)
+            times.size = inode->growth.old_size;
     }
     pthread_mutex_unlock(&mount->inodes.lock);
     if (file != NULL) {
-        struct node_file_times times;
-        node_files_look(file, &times);
         found.size = times.size; /* the inode may be as it was before a commit or a reload */
         if (found.size >= HOLE_MIN)
             found.data_bytes = node_files_data_bytes(file);

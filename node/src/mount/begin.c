@@ -5,6 +5,7 @@
  * The view has the path in its label, so that the next mount there finds what was not committed. begin_view looks for such
  * a view: one that holds no changes is closed, and a new one opened in its place; one that does is shown again. Who brings a
  * view of his own begins with begin_session. */
+#include "mount/follow.h"
 #include "mount/life.h"
 #include "mount/session.h"
 #include "mount/shown.h"
@@ -139,6 +140,7 @@ static void begun(struct node_job *job)
     }
     mount->state = MOUNT_LIVE;
     node_log(NODE_LOG_INFO, "mounted", "path=\"%s\" volume=%s", mount->path, mount->volume_name);
+    mount_follow_wake(mount);
     tell_missing_sub(mount);
     mounts_answer(mount, 0);
     if (mount->has_ended)
@@ -222,7 +224,7 @@ static uint32_t flags_of(const struct node_mount_options *options)
 {
     return (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
            (!options->read_only && !options->manual ? REPLICA_VIEW_AUTO : 0u) |
-           (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u);
+           (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) | mount_follow_flags(options->follow);
 }
 
 static void open_view(struct node_mount *mount)
@@ -242,6 +244,27 @@ static void open_view(struct node_mount *mount)
     mount->request = node_request(mount->node, &request, on_view, mount);
 }
 
+/* context: the flags. The edit may outlive a mount that is given up. */
+static int record_follow(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    replica_view_follow(view, (uint32_t)(uintptr_t)context, log);
+    return 0;
+}
+
+static void on_view_reloaded(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_EDIT,
+        .view = mount->origin.view,
+        .edit = record_follow,
+        .context = (void *)(uintptr_t)mount_follow_flags(mount->options.follow)};
+    if (final && code == 0)
+        mount->request = node_request(mount->node, &request, on_view, mount);
+    else
+        on_view(mount, code, result, n, final);
+}
+
 /* A view of an earlier mount there. What it holds is shown again, over the newest commit. */
 static void take_view(struct node_mount *mount, const struct replica_view_info *info)
 {
@@ -249,7 +272,7 @@ static void take_view(struct node_mount *mount, const struct replica_view_info *
     request.view = mount->origin.view = info->options.id;
     request.volume = info->options.volume;
     request.timeout_ms = mount->options.timeout_ms;
-    mount->request = node_request(mount->node, &request, on_view, mount);
+    mount->request = node_request(mount->node, &request, on_view_reloaded, mount);
 }
 
 /* NOTFOUND: somebody else has begun to close it. */
@@ -265,7 +288,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 /* Whether the changes in that view can be shown by the mount. */
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
-    return (info->options.flags & ~(uint32_t)REPLICA_VIEW_HELD) == flags_of(&mount->options) &&
+    const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS;
+    return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);
 }
@@ -430,6 +454,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .volume = info->options.volume,
                                          .sub = replica_view_sub_shown(&info->options),
                                          .version = info->options.version,
+                                         .follow = mount_follow_of_flags(info->options.flags),
                                          .read_only = info->options.flags & REPLICA_VIEW_READ_ONLY,
                                          .manual = !(info->options.flags & REPLICA_VIEW_AUTO),
                                          .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,

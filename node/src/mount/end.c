@@ -8,6 +8,8 @@
  * next one has ended its session (take_former in begin.c). One that is GONE is in no list; late answers may hold it.
  *
  * A view that no mount shows and that holds nothing is closed (mounts.c). */
+#include "mount/follow.h"
+#include "mount/grow.h"
 #include "mount/life.h"
 #include "mount/opened.h"
 #include "mount/session.h"
@@ -126,6 +128,7 @@ static void detached(struct node_job *job)
         mounts_answer(mount, mount->code);
     } else {
         mount->state = MOUNT_DETACHED;
+        mount_follow_stop(mount);
         node_log(NODE_LOG_INFO, "unmounted", "path=\"%s\"", mount->path);
         /* Before the answer: whoever then takes the mount away has to find it dead. */
         if (mount->options.fd >= 0)
@@ -213,6 +216,8 @@ void node_mounts_stop(struct node_mounts *mounts)
         next = mount->next;
         if (mount->state == MOUNT_OPENING) /* a worker may be at it; node_mounts_destroy ends it */
             continue;
+        mount_follow_stop(mount);
+        mount_grow_stop(mount);
         if (is_followed && mount_carry(mount))
             continue;
         mount_session_end(mount);

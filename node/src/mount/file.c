@@ -1,5 +1,6 @@
 /* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
  * reloaded, removed or renamed. */
+#include "mount/grow.h"
 #include "mount/interrupt.h"
 #include "mount/opened.h"
 #include "mount/operations.h"
@@ -22,19 +23,17 @@
 #define ATTEMPTS_MAX 100
 #define ATTEMPT_US   1000
 
-static int open_version(struct node_mount *mount, struct mount_inode *inode, struct node_file **ret_file)
+static int open_version(struct node_mount *mount, struct mount_inode *inode, struct replica_version *version,
+                        struct node_file **ret_file)
 {
-    struct replica_version version;
     int rv = REPLICA_E_NOTFOUND;
-    replica_version_init(&version);
     for (int i = 0; i < ATTEMPTS_MAX && rv == REPLICA_E_NOTFOUND; i++) {
         if (i > 0)
             usleep(ATTEMPT_US);
-        rv = mount_lookup_at(mount, inode, &version);
+        rv = mount_lookup_at(mount, inode, version);
         if (rv == 0)
-            rv = node_files_open(node_get_files(mount->node), &mount->origin, &version.entry, ret_file);
+            rv = node_files_open(node_get_files(mount->node), &mount->origin, &version->entry, ret_file);
     }
-    replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
 }
 
@@ -66,22 +65,11 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     atomic_store(&inode->written_ms, 0);
 }
 
-int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
+/* file: taken. */
+static void open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
+                       bool writer)
 {
-    struct node_file *file = NULL;
-    int32_t copy;
-    int rv;
-    pthread_mutex_lock(&mount->inodes.lock);
-    if (inode->file != NULL) {
-        count_open(&mount->inodes, inode, writer);
-        pthread_mutex_unlock(&mount->inodes.lock);
-        return 0;
-    }
-    pthread_mutex_unlock(&mount->inodes.lock);
-    rv = open_version(mount, inode, &file);
-    if (rv != 0)
-        return rv;
-    copy = passthrough_open(mount, file);
+    int32_t copy = passthrough_open(mount, file);
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode->file == NULL) {
         inode->file = file;
@@ -96,7 +84,29 @@ int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool wr
     passthrough_close(mount, copy);
     if (file != NULL) /* somebody else was faster */
         node_files_release(&file);
-    return 0;
+}
+
+int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
+{
+    const uint64_t snapshot = mount->snapshot;
+    struct replica_version version;
+    struct node_file *file = NULL;
+    int rv;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->file != NULL) {
+        count_open(&mount->inodes, inode, writer);
+        pthread_mutex_unlock(&mount->inodes.lock);
+        return 0;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    replica_version_init(&version);
+    rv = open_version(mount, inode, &version, &file);
+    if (rv == 0) {
+        open_first(mount, inode, file, writer);
+        mount_grow_track(mount, inode, &version.entry, snapshot);
+    }
+    replica_version_close(&version);
+    return rv;
 }
 
 void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struct node_file **file,
@@ -109,6 +119,7 @@ void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struc
     }
     count_open(&mount->inodes, inode, writer);
     pthread_mutex_unlock(&mount->inodes.lock);
+    mount_grow_track(mount, inode, NULL, mount->snapshot);
 }
 
 /* Lock held. An O_PATH descriptor can still ask for the size after the file has been closed and unlinked. */
@@ -135,6 +146,7 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
             inode->pages = PAGES_CURRENT;
         mount_inodes_lineage_leave(&mount->inodes, inode);
         keep_size(inode);
+        mount_grow_untrack(inode);
         file = inode->file;
         copy = inode->copy;
         inode->file = NULL;

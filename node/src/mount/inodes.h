@@ -3,7 +3,7 @@
  * An inode stands for one version of a file's bytes, or for a directory. Its number is a hash of the volume, the
  * file and those bytes, so that it is the same after a restart and after a commit, and its cached pages never go
  * stale. What is written through the mount changes the bytes of its inode; what a reload brings is another
- * inode, while who has the old one open keeps it.
+ * inode, while who has the old one open keeps it. The exception is a file that grows in a following mount (grow.h).
  *
  * The kernel counts its lookups and forgets them again; an inode lives while it has any, or users here. Names are
  * kept for what was looked up, because the kernel asks by inode and a view is asked by path.
@@ -66,6 +66,12 @@ struct mount_name {
     char text[];
 };
 
+/* An open file that reads from a longer version already, but still reports its old size (grow.h). */
+struct mount_inode_growth {
+    uint64_t bytes; /* mount_found.bytes of that version; 0: the file is not growing */
+    uint64_t old_size;
+};
+
 struct mount_inode {
     struct mount_inode *next;        /* in its bucket */
     struct mount_inode *next_draft;  /* of those whose bytes are drafts, in the bucket of found.bytes */
@@ -94,7 +100,9 @@ struct mount_inode {
     uint64_t mtime_move; /* mount_inodes.move when found.mtime_ns last changed */
     uint64_t lock_key;   /* Locks with the same key conflict (inodes_lineage.c). */
     struct mount_lineage *elder_of, *newest_of;
-    struct node_file *file; /* while anybody has it open */
+    struct node_file *file;  /* while anybody has it open */
+    struct mount_tail *tail; /* the same, in a following mount */
+    struct mount_inode_growth growth;
     /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
      * drop its pages: nobody tells when it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
@@ -248,9 +256,10 @@ struct mount_cached_name {
 void mount_inodes_cached_names(struct mount_inodes *inodes, const struct mount_inode *inode,
                                struct replica_buffer *names);
 /* Compares a known name with what a picture shows there; found->kind is 0 if it shows nothing. Errors: STALE (the name
- * leads to another inode than the picture's), AGAIN (the table is newer than the picture). */
+ * leads to another inode than the picture's), AGAIN (the table is newer than the picture). is_ahead: the picture is the target
+ * of a reload, so an inode that is growing into `found` stays. */
 int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_inode *parent, const char *name,
-                              const struct mount_found *found);
+                              const struct mount_found *found, bool is_ahead);
 /* While recording is on, the table notes each name that it gives to another inode, or drops, without the kernel's
  * doing. Switching it off discards the notes. */
 void mount_inodes_cached_record(struct mount_inodes *inodes, bool on);

@@ -99,9 +99,15 @@ void mount_inodes_cached_names(struct mount_inodes *inodes, const struct mount_i
     pthread_mutex_unlock(&inodes->lock);
 }
 
+static bool grows_into(const struct mount_inode *inode, const struct mount_found *found)
+{
+    return inode->growth.bytes != 0 && inode->growth.bytes == found->bytes &&
+           inode->standing == MOUNT_LINKED && inode->found.object == found->object;
+}
+
 /* A file that gains or loses its link object may become another inode at its next lookup (inodes_bind.c). */
 int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_inode *parent, const char *text,
-                              const struct mount_found *found)
+                              const struct mount_found *found, bool is_ahead)
 {
     const struct mount_name *name;
     int rv = 0;
@@ -109,7 +115,7 @@ int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_in
     name = inodes_tables_find_name(inodes, parent, text, strlen(text));
     if (name != NULL && (found->seen < parent->changed || found->seen < name->inode->found.seen))
         rv = REPLICA_E_AGAIN;
-    else if (name != NULL && !name->inode->is_anchor &&
+    else if (name != NULL && !name->inode->is_anchor && !(is_ahead && grows_into(name->inode, found)) &&
              (!inodes_bind_is_same(name->inode, found) || name->inode->found.object != found->object))
         rv = REPLICA_E_STALE;
     pthread_mutex_unlock(&inodes->lock);

@@ -5,6 +5,7 @@
  *   shown.h       what a view shows, and how the kernel is told
  *   opened.h      open files and directories; passthrough.h: those that the kernel reads itself
  *   edit.h        changes to the view; draft.h: to a file's bytes
+ *   follow.h      mounts that reload by themselves; grow.h: their open files
  *   operations.h  what the kernel asks */
 #ifndef NODE_MOUNT_INSIDE_H
 #define NODE_MOUNT_INSIDE_H
@@ -52,6 +53,20 @@ struct mount_cache {
     struct node_mounts_waiter *running_waiters, *pending_waiters;
 };
 
+/* The state of follow.c. Loop only. */
+struct mount_follow {
+    enum { FOLLOW_IDLE, FOLLOW_WARMING, FOLLOW_RELOADING } phase;
+    uint64_t request;              /* the token of the subscription; 0: there is none */
+    struct gossip_snapshot target; /* of the warming */
+    struct mount_warming *warming;
+    uint64_t began_ms, from_seq; /* when the reload began, and at which snapshot */
+    uint64_t next_ms;            /* No round starts before this time … */
+    uint64_t grow_ms;            /* … or before this one, if it would only let open files grow. */
+    uint64_t failed_ms, retry_ms;
+    bool is_held;      /* It waits for the view to be released. */
+    char problem[512]; /* why the last round failed, or "" */
+};
+
 /* A rename by an app, during its step (edited.c). The directories are held. */
 struct mount_renaming {
     struct mount_inode *from, *to;
@@ -69,8 +84,9 @@ struct node_mounts {
     struct node *node;
     struct node_mount *first;
     struct mount_wanted *wanted; /* wanted.c */
-    struct node_timer *tick;
-    size_t inodes_most; /* of all mounts, since memory was last given back */
+    struct node_timer *tick, *follow_timer;
+    uint64_t follow_at_ms; /* when follow_timer expires */
+    size_t inodes_most;    /* of all mounts, since memory was last given back */
     struct node_job trim;
     struct mount_refusal *refusals; /* refused.c */
     bool is_trimming;
@@ -110,10 +126,13 @@ struct node_mount {
     struct mount_locks locks;
     struct listing *listings; /* open directories; under the lock of inodes */
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
-    uint64_t snapshot;    /* that the picture shows; loop only */
-    uint64_t undone;      /* replica_view_reader_undone, as of the picture; loop only */
-    bool is_edited;       /* by an app, in the step in hand; loop only */
+    _Atomic uint64_t snapshot; /* that the picture shows; set after the picture */
+    uint64_t undone;           /* replica_view_reader_undone, as of the picture; loop only */
+    bool is_edited;            /* by an app, in the step in hand; loop only */
     struct mount_renaming renaming;
+    struct mount_follow follow;
+    struct mount_tail *tails;      /* grow.c; under the lock of inodes */
+    struct mount_growth *growth;   /* grow.c; loop only */
     struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */
 
     struct fuse_session *session;

@@ -48,10 +48,12 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     struct node_mount *mount = invalidation->mount;
     const struct mount_cached_name *names;
     bool is_looked_up, has_writers, may_have_changed = !invalidation->is_everything;
+    struct mount_inode_growth growth;
     size_t n;
     pthread_mutex_lock(&mount->inodes.lock);
     is_looked_up = inode->lookups > 0;
     has_writers = inode->writers > 0;
+    growth = inode->growth;
     if (!invalidation->is_ahead)
         mount_inodes_ctime_relink(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
@@ -63,6 +65,8 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
         mount_notifier_add_barrier(&invalidation->notices, names[0].parent);
         mount_notifier_add_inode(&invalidation->notices, inode->number, false);
     }
+    if (invalidation->is_ahead && growth.bytes != 0)
+        mount_notifier_add_tail(&invalidation->notices, inode->number, growth.old_size);
     for (size_t i = 0; i < n; i++) {
         if (!is_outdated(invalidation, &names[i]))
             continue;

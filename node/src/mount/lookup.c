@@ -73,7 +73,7 @@ bool mount_lookup_is_outdated(struct node_mount *mount, const struct mount_inode
         if (rv == REPLICA_E_CANCELLED || rv == REPLICA_E_STALE)
             return false;
         if (rv == 0 || rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR)
-            rv = mount_inodes_cached_check(&mount->inodes, parent, name, &found);
+            rv = mount_inodes_cached_check(&mount->inodes, parent, name, &found, is_ahead);
     } while (rv == REPLICA_E_AGAIN);
     return rv != 0;
 }

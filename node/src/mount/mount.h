@@ -14,6 +14,8 @@
  *   locks, lock_calls, barrier         flock(2) and fcntl(2) locks
  *   flush       what a commit waits for
  *   reload      how programs come to see a new snapshot at one instant
+ *   follow, follow_warm                mounts that reload by themselves
+ *   grow        open files to which other nodes append
  *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
  *   session     the descriptor, its threads, what was agreed on with the kernel
  *   point       mounting and unmounting
@@ -30,6 +32,7 @@
 #ifndef NODE_MOUNT_H
 #define NODE_MOUNT_H
 
+#include "config/mount_words.h"
 #include "replica/ids.h"
 #include "replica/kv.h"
 #include "replica/view.h"
@@ -58,6 +61,7 @@ struct node_mount_options {
                              * then fd is given, and path is for people only. Zero: the mount has its own */
     struct replica_path sub;             /* canonical */
     struct replica_view_version version; /* A version requires read_only. */
+    enum node_mount_follow follow;
     bool read_only;
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool no_links;     /* of a volume of version 1 */
@@ -101,6 +105,9 @@ struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
     bool read_only, manual;
+    enum node_mount_follow follow;
+    const char *follow_state;   /* as docs/api.md lists them; "" unless it follows */
+    const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */
 };
 /* Those that are mounted. False: there are no more. */
 bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info);
@@ -125,10 +132,10 @@ bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
                       struct node_mounts_waiter *waiter);
 void node_mounts_wait_cancel(struct node_mounts_waiter *waiter); /* without effect unless it is waiting */
 
-/* A view was reloaded: others have changed what is at path; NULL: it is not known what. Programs that remember what is in a
- * directory see by its time that it has changed. */
-void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view,
-                          const struct replica_path *path);
+/* A view was reloaded, with this answer of the peer. The directories in which names have changed get a new time, for programs
+ * that cache listings. */
+void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
+                          size_t n);
 /* Within a step: what it writes into the view is an app's doing, and not that of a program in the mount. */
 void node_mounts_edited(struct node_mounts *mounts, const struct replica_id *view);
 /* In such a step, which gives what is at `from` another name: before anybody can open it by that. */

@@ -1,5 +1,7 @@
 /* All mounts of a node: their memory, and what is done for each of them as the node goes on. */
 #include "mount/cache.h"
+#include "mount/follow.h"
+#include "mount/grow.h"
 #include "mount/life.h"
 #include "mount/opened.h"
 #include "mount/session.h"
@@ -45,6 +47,7 @@ void mounts_let_go(struct node_mount *mount)
     if (mount->session != NULL)
         fuse_session_destroy(mount->session);
     mount_directory_close_all(mount);
+    mount_grow_close(mount);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->anchors);
     mount_inodes_close(&mount->inodes);
@@ -106,6 +109,7 @@ void mounts_unlist(struct node_mount *mount)
         at = &(*at)->next;
     *at = mount->next;
     mount->state = MOUNT_GONE;
+    mount_follow_stop(mount);
     mount_picture_withdraw(mount);
     mounts_let_go(mount);
 }
@@ -148,6 +152,7 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .volume = mount->origin.volume,
                                              .read_only = mount->options.read_only,
                                              .manual = mount->options.manual};
+        mount_follow_describe(mount, ret_info);
         return true;
     }
     return false;
@@ -300,6 +305,7 @@ static void on_tick(void *context)
     mounts->has_run = true;
     for (struct node_mount *mount = mounts->first; mount != NULL; mount = next) {
         next = mount->next;
+        mount_follow_wake(mount);
         renew(mount, now_ms);
     }
     if (!mounts->leaving) {
@@ -342,18 +348,34 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
         if (has_changed)
             publish_step(mount);
+        if (has_changed && mount->follow.is_held)
+            mount_follow_wake(mount);
         mount->with_next = NULL;
         if (mount->is_edited)
             mount_edited_tell(mount, has_changed ? log : NULL);
     }
 }
 
-void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view,
-                          const struct replica_path *path)
+void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
+                          size_t n)
 {
     struct node_mount *mount = mounts_find_view(mounts, view);
-    if (mount != NULL && mount->picture != NULL && mount->state != MOUNT_OPENING)
-        mount_inodes_names_reloaded(&mount->inodes, path);
+    struct replica_pack_reader reader;
+    struct replica_path path;
+    size_t items, paths_n = 0;
+    bool more = true;
+    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING)
+        return;
+    replica_pack_reader_init(&reader, answer, n);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    for (int i = 0; i < 3; i++) /* before, after, mode */
+        replica_pack_skip(&reader);
+    replica_pack_read_array(&reader, SIZE_MAX, &paths_n);
+    for (size_t i = 0;
+         i < paths_n && replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++)
+        mount_inodes_names_reloaded(&mount->inodes, &path);
+    if (replica_pack_read_bool(&reader, &more) != 0 || more)
+        mount_inodes_names_reloaded(&mount->inodes, NULL);
 }
 
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
@@ -375,10 +397,14 @@ int node_mounts_new(struct node *node, struct node_mounts **ret_mounts)
     if (mounts == NULL)
         return REPLICA_E_NOMEM;
     mounts->node = node;
+    mounts->follow_at_ms = UINT64_MAX;
     rv = mount_wanted_new(mounts, &mounts->wanted);
     if (rv == 0)
         rv = node_loop_timer_new(node_get_loop(node), on_tick, mounts, &mounts->tick);
+    if (rv == 0)
+        rv = node_loop_timer_new(node_get_loop(node), mount_follow_run, mounts, &mounts->follow_timer);
     if (rv != 0) {
+        node_loop_timer_destroy(&mounts->tick);
         mount_wanted_destroy(&mounts->wanted);
         free(mounts);
         return rv;
@@ -406,6 +432,7 @@ void node_mounts_destroy(struct node_mounts **mounts)
     mount_refused_close(gone);
     mount_wanted_destroy(&gone->wanted);
     node_loop_timer_destroy(&gone->tick);
+    node_loop_timer_destroy(&gone->follow_timer);
     free(gone);
     *mounts = NULL;
 }

@@ -44,6 +44,12 @@ void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, b
     add_notice(notices, FUSE_NOTIFY_INVAL_INODE, &body, sizeof body, NULL);
 }
 
+void mount_notifier_add_tail(struct replica_buffer *notices, uint64_t number, uint64_t offset)
+{
+    const struct fuse_notify_inval_inode_out body = {.ino = number, .off = (int64_t)offset};
+    add_notice(notices, FUSE_NOTIFY_INVAL_INODE, &body, sizeof body, NULL);
+}
+
 /* The kernel takes the directory's lock for any name. This one is too long to exist. */
 void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory)
 {

@@ -22,10 +22,12 @@ _Static_assert(sizeof(struct fuse_init_out) == 64 && sizeof(((struct fuse_init_o
                "the answer to INIT has room for it");
 _Static_assert(sizeof(struct fuse_open_out) == 16, "… and that to OPEN for the copy");
 
+/* The kernel cannot exchange the backing file of an open inode, so such a file could never grow (grow.h). */
 void passthrough_offered(struct node_mount *mount, const struct fuse_init_in *request)
 {
     const bool offered = request->flags & FUSE_INIT_EXT && request->flags2 & PASSTHROUGH;
-    atomic_store(&mount->passes, offered && mount->options.read_only);
+    atomic_store(&mount->passes,
+                 offered && mount->options.read_only && mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
 }
 
 void passthrough_accept(struct node_mount *mount, struct fuse_init_out *answer)

@@ -1,6 +1,7 @@
 /* The picture of a view that a mount's threads read: taken anew by the loop after each change. A thread that reads the old
  * one meanwhile keeps it. Readers take some time to make, so each picture has those that were used and may be used again. */
 #include "mount/cache.h"
+#include "mount/grow.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -39,6 +40,8 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
         mount_inodes_published(&mount->inodes, picture->number);
         if (mount->inodes.reloads_n == 0 || snapshot != mount->snapshot)
             mount_inodes_ctime_snapshot(&mount->inodes, snapshot);
+        if (snapshot != mount->snapshot)
+            mount_grow_show(mount, snapshot);
         if (mount->with_next != NULL)
             mount->with_next(mount->with_next_context);
     }

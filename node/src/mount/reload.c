@@ -5,13 +5,16 @@
  *   CATCHING_UP  The peer applies what the voters have. The view stays as it is.
  *   QUEUED       One reload of a mount goes on at a time. The target is the volume's state when its turn comes.
  *   PREPARING    Programs still see the old snapshot, but nothing may be cached any more, and the kernel drops the names
- *                and attributes that differ in the target.
+ *                and attributes that differ in the target. Before that, a following mount finds the open files that
+ *                grow (grow.h).
  *   MOVING       The view moves to the target.
  *
  * Invariant: when the snapshot moves, the kernel has cached nothing that the move changes. Every program therefore sees
  * all of the reload at the same instant. A second invalidation follows the move, because local edits during PREPARING may
  * have changed what differs. */
 #include "mount/cache.h"
+#include "mount/follow.h"
+#include "mount/grow.h"
 #include "mount/shown.h"
 
 #include "replica/error.h"
@@ -28,7 +31,9 @@
 struct mount_reload {
     struct mount_reload *next;
     struct node_mount *mount; /* kept */
-    uint64_t token;           /* of the caller's request */
+    uint64_t token;           /* of the caller's request … */
+    node_answer_fn answer;    /* … or, for a reload of the mount's own, what is called with the mount */
+    bool has_target;          /* It was given, and is not the newest state. */
     enum { RELOAD_CATCHING_UP, RELOAD_QUEUED, RELOAD_PREPARING, RELOAD_MOVING } state;
     struct gossip_snapshot target;
     struct replica_buffer numbers; /* of the inodes that the reload may change … */
@@ -157,7 +162,10 @@ static void answer_caller(const struct mount_reload *reload, int code, const uin
                           bool final)
 {
     const struct gossip_answer answer = {.token = reload->token, .code = code, .final = final};
-    node_request_answer(reload->mount->node, &answer, result, n);
+    if (reload->answer != NULL)
+        reload->answer(reload->mount, code, result, n, final);
+    else
+        node_request_answer(reload->mount->node, &answer, result, n);
 }
 
 static void free_reload(struct mount_reload *reload)
@@ -169,7 +177,8 @@ static void free_reload(struct mount_reload *reload)
 
 static bool is_wanted(const struct mount_reload *reload)
 {
-    return !reload->mount->mounts->is_stopped && node_request_is_open(reload->mount->node, reload->token);
+    return !reload->mount->mounts->is_stopped &&
+           (reload->answer != NULL || node_request_is_open(reload->mount->node, reload->token));
 }
 
 static void prepare_next(struct node_mount *mount)
@@ -190,6 +199,9 @@ static void end_reload(struct mount_reload *reload, int code, const uint8_t *res
 {
     struct node_mount *mount = reload->mount;
     assert(mount->reloads == reload);
+    if (code == 0) /* The snapshot may have stayed where it was. */
+        mount_grow_show(mount, mount->snapshot);
+    mount_grow_end(mount);
     mount_cache_begin_change(mount);
     mount_cache_end_change(mount, reload->is_everything ? NULL : &reload->numbers);
     answer_caller(reload, code, result, n, true);
@@ -231,36 +243,49 @@ static bool is_cut(const struct node_mount *mount)
     return view != NULL && replica_view_is_cut(&replica_view_info(view)->options);
 }
 
+static void invalidate_ahead(void *context)
+{
+    struct mount_reload *reload = context;
+    if ((!reload->is_everything && reload->numbers.size == 0) ||
+        mount_invalidate(reload->mount, reload->is_everything ? NULL : &reload->numbers, true, move_view,
+                         reload) != 0)
+        move_view(reload);
+}
+
+/* If another reload has passed the given target, the view stays where it is. */
+static void choose_target(struct mount_reload *reload, const struct replica_volume *volume)
+{
+    const struct node_mount *mount = reload->mount;
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    if (!reload->has_target)
+        reload->target = (struct gossip_snapshot){.apply_seq = replica_volume_state(volume)->applied_seq,
+                                                  .vector = replica_volume_state(volume)->applied};
+    else if (view != NULL && reload->target.apply_seq < mount->snapshot)
+        reload->target = (struct gossip_snapshot){.apply_seq = mount->snapshot,
+                                                  .vector = replica_view_info(view)->options.vector};
+}
+
 static void prepare(struct mount_reload *reload)
 {
     struct node_mount *mount = reload->mount;
-    const struct replica_volume *volume = volume_of(mount);
+    const struct replica_volume *volume = is_cut(mount) ? NULL : volume_of(mount);
     assert(reload->state == RELOAD_QUEUED);
     reload->state = RELOAD_PREPARING;
     mount_cache_begin_change(mount);
     mount_anchor_update(mount, &reload->numbers);
-    if (volume != NULL && !is_cut(mount)) {
-        reload->target = (struct gossip_snapshot){.apply_seq = replica_volume_state(volume)->applied_seq,
-                                                  .vector = replica_volume_state(volume)->applied};
+    if (volume != NULL) {
+        choose_target(reload, volume);
         find_changes(reload, volume);
-        if (mount->picture != NULL && mount_picture_publish(mount) == 0 &&
-            (reload->is_everything || reload->numbers.size > 0) &&
-            mount_invalidate(mount, reload->is_everything ? NULL : &reload->numbers, true, move_view,
-                             reload) == 0)
-            return;
     }
-    move_view(reload);
+    if (volume == NULL || mount->picture == NULL || mount_picture_publish(mount) != 0)
+        move_view(reload);
+    else if (!mount_grow_prepare(mount, reload->target.apply_seq, &reload->numbers, invalidate_ahead, reload))
+        invalidate_ahead(reload);
 }
 
-static void on_caught_up(void *context, int code, const uint8_t *result, size_t n, bool final)
+static void enqueue(struct mount_reload *reload)
 {
-    struct mount_reload *reload = context, **at = &reload->mount->reloads;
-    if (!final || code != 0) {
-        answer_caller(reload, code, result, n, final);
-        if (final)
-            free_reload(reload);
-        return;
-    }
+    struct mount_reload **at = &reload->mount->reloads;
     while (*at != NULL)
         at = &(*at)->next;
     *at = reload;
@@ -269,17 +294,51 @@ static void on_caught_up(void *context, int code, const uint8_t *result, size_t 
         prepare(reload);
 }
 
+static void on_caught_up(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_reload *reload = context;
+    if (!final || code != 0) {
+        answer_caller(reload, code, result, n, final);
+        if (final)
+            free_reload(reload);
+        return;
+    }
+    enqueue(reload);
+}
+
+/* NULL: no memory. */
+static struct mount_reload *new_reload(struct node_mount *mount)
+{
+    struct mount_reload *reload = calloc(1, sizeof *reload);
+    if (reload == NULL)
+        return NULL;
+    reload->mount = mount;
+    replica_buffer_init(&reload->numbers);
+    mounts_keep(mount);
+    return reload;
+}
+
+int mount_reload_local(struct node_mount *mount, const struct gossip_snapshot *target, node_answer_fn answer)
+{
+    struct mount_reload *reload = new_reload(mount);
+    if (reload == NULL)
+        return REPLICA_E_NOMEM;
+    reload->answer = answer;
+    reload->has_target = target != NULL;
+    if (target != NULL)
+        reload->target = *target;
+    enqueue(reload);
+    return 0;
+}
+
 bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request)
 {
     struct node_mount *mount = mounts->is_stopped ? NULL : mounts_find_view(mounts, &request->view);
-    struct mount_reload *reload = mount == NULL || mount->picture == NULL ? NULL : calloc(1, sizeof *reload);
+    struct mount_reload *reload = mount == NULL || mount->picture == NULL ? NULL : new_reload(mount);
     struct gossip_peer_request first = *request;
     if (reload == NULL)
         return false;
-    reload->mount = mount;
     reload->token = request->token;
-    replica_buffer_init(&reload->numbers);
-    mounts_keep(mount);
     first.stays = true;
     node_request(mount->node, &first, on_caught_up, reload);
     return true;

@@ -143,6 +143,7 @@ static void directory_found(struct node_job *job)
     struct node_mount_options options = {.path = wanted->path,
                                          .sub = {words->sub, strlen(words->sub)},
                                          .version = words->version,
+                                         .follow = words->follow,
                                          .read_only = words->read_only,
                                          .manual = words->says_commit && !words->automatic,
                                          .uid = NODE_MOUNT_OWNER_ANY,

@@ -32,6 +32,8 @@ enum replica_view_flags {
     REPLICA_VIEW_FIXED = 1u << 6,    /* it is never reloaded */
     REPLICA_VIEW_RESCUE = 1u << 7,   /* it keeps a state that the cluster has lost: replica/rewind.h */
     REPLICA_VIEW_LAYERED = 1u << 8,  /* It reads a layer over its snapshot: replica/layer.h. */
+    REPLICA_VIEW_FOLLOWS = 1u << 12, /* Its mount reloads it after each commit … */
+    REPLICA_VIEW_WARMS = 1u << 13,   /* … once the new files are local. */
 };
 
 enum replica_commit_state {
@@ -93,6 +95,9 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
 
 /* Sets or clears REPLICA_VIEW_HELD. */
 void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_batch *log);
+
+/* Replaces REPLICA_VIEW_FOLLOWS and REPLICA_VIEW_WARMS by those in `flags`. */
+void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log);
 
 /* NULL: there is none, or it is being closed … */
 struct replica_view *replica_view_find(struct replica_views *views, const struct replica_id *id);

@@ -17,6 +17,10 @@ struct replica_view_picture;
 /* Of the view as it is now: all that was written into log batches must have been applied. The picture is
  * returned to the caller, and must be destroyed before the kvs of the view. Errors: NOMEM. */
 int replica_view_picture_new(const struct replica_view *view, struct replica_view_picture **ret_picture);
+/* The same without a view. Its readers show the empty snapshot 0, and serve to compare the volume's states by their
+ * apply_seq (replica/tree.h). */
+int replica_view_picture_of_volume(const struct replica_views *views, const struct replica_id *volume,
+                                   struct replica_view_picture **ret_picture);
 /* Makes a new picture, which has no readers yet, show the view as replica_view_reload with the same arguments would
  * leave it. The view itself does not change. */
 void replica_view_picture_advance(struct replica_view_picture *picture, uint64_t snapshot,

@@ -376,6 +376,13 @@ void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_b
     view_save(view, log);
 }
 
+void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log)
+{
+    const uint32_t mask = REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS;
+    view->info.options.flags = (view->info.options.flags & ~mask) | (flags & mask);
+    view_save(view, log);
+}
+
 int replica_view_reload(struct replica_view *view, uint64_t snapshot, const struct replica_vector *vector,
                         size_t max,
                         bool (*covers)(void *context, const struct replica_id *commit,

@@ -13,7 +13,8 @@
 struct replica_view_picture {
     struct replica_kv *log, *map; /* snapshots */
     struct replica_id view;
-    uint64_t dirty; /* records: counted in memory only */
+    struct replica_id volume; /* zero, unless there is no view */
+    uint64_t dirty;           /* records: counted in memory only */
     uint64_t snapshot, floor;
     size_t grafts_n;
     size_t own_n; /* its commits that no snapshot covers, as they are held in memory */
@@ -26,11 +27,25 @@ struct reader {
     struct replica_views views;
 };
 
+/* picture: taken. */
+static int take_snapshots(const struct replica_views *views, struct replica_view_picture *picture,
+                          struct replica_view_picture **ret_picture)
+{
+    int rv = replica_kv_snapshot(views->log, &picture->log);
+    if (rv == 0)
+        rv = replica_kv_snapshot(views->map, &picture->map);
+    if (rv != 0) {
+        replica_view_picture_destroy(&picture);
+        return rv;
+    }
+    *ret_picture = picture;
+    return 0;
+}
+
 int replica_view_picture_new(const struct replica_view *view, struct replica_view_picture **ret_picture)
 {
     const size_t own_size = view->own_n * sizeof view->own[0];
     struct replica_view_picture *picture = malloc(sizeof *picture + own_size);
-    int rv;
     assert(view->now == NULL); /* one of the past has no record to be read from */
     if (picture == NULL)
         return REPLICA_E_NOMEM;
@@ -42,15 +57,17 @@ int replica_view_picture_new(const struct replica_view *view, struct replica_vie
     picture->snapshot = view->info.options.snapshot;
     picture->floor = view->floor;
     picture->grafts_n = view->grafts_n;
-    rv = replica_kv_snapshot(view->views->log, &picture->log);
-    if (rv == 0)
-        rv = replica_kv_snapshot(view->views->map, &picture->map);
-    if (rv != 0) {
-        replica_view_picture_destroy(&picture);
-        return rv;
-    }
-    *ret_picture = picture;
-    return 0;
+    return take_snapshots(view->views, picture, ret_picture);
+}
+
+int replica_view_picture_of_volume(const struct replica_views *views, const struct replica_id *volume,
+                                   struct replica_view_picture **ret_picture)
+{
+    struct replica_view_picture *picture = calloc(1, sizeof *picture);
+    if (picture == NULL)
+        return REPLICA_E_NOMEM;
+    picture->volume = *volume;
+    return take_snapshots(views, picture, ret_picture);
 }
 
 void replica_view_picture_advance(struct replica_view_picture *picture, uint64_t snapshot,
@@ -111,6 +128,14 @@ static int load(const struct replica_view_picture *picture, struct replica_view 
     return rv;
 }
 
+static int load_empty(const struct replica_view_picture *picture, struct replica_view *view)
+{
+    view->info.options = (struct replica_view_options){
+        .volume = picture->volume, .sub = {view->sub, 0}, .flags = REPLICA_VIEW_READ_ONLY};
+    view->info.generation = view->generation = view->dirty_low = 1;
+    return 0;
+}
+
 int replica_view_reader_new(const struct replica_view_picture *picture, struct replica_view **ret_reader)
 {
     struct reader *reader = calloc(1, sizeof *reader);
@@ -121,7 +146,8 @@ int replica_view_reader_new(const struct replica_view_picture *picture, struct r
     reader->view.views = &reader->views;
     reader->view.info.options.id = picture->view;
     reader->view.info.dirty = picture->dirty;
-    rv = load(picture, &reader->view);
+    rv = replica_id_is_zero(&picture->volume) ? load(picture, &reader->view)
+                                              : load_empty(picture, &reader->view);
     if (rv != 0) {
         view_graft_record_free(&reader->view);
         free(reader);

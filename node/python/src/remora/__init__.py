@@ -10,6 +10,7 @@
 A node must run on the same machine (`remora node`). docs/python.md is the manual.
 """
 
+from .changes import Change, ChangedPaths, ChangeType, Watch
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .show import CommitChange, CommitDetails
@@ -18,6 +19,9 @@ from .volume import Volume
 
 __version__ = "0.1.0"
 __all__ = [
+    "Change",
+    "ChangeType",
+    "ChangedPaths",
     "Commit",
     "CommitChange",
     "CommitDetails",
@@ -35,5 +39,6 @@ __all__ = [
     "Volume",
     "VolumeInfo",
     "Warmth",
+    "Watch",
     "__version__",
 ]

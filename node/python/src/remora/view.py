@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .commits import warn_of_unseen
+from .changes import Collector
 from .connection import Connection
 from .errors import Gone, Indeterminate, Unavailable
 
@@ -81,6 +82,7 @@ class View:
         self._id = b""
         self._forgetter: Any = None
         self._refusal: PermissionError | None = None  # of an open view: why it is read-only, though nobody asked for that
+        self.changed = Collector()  # by the reloads since its last `take`
         self._writes = 0  # that were answered
         self._writes_committed = 0
 
@@ -118,6 +120,7 @@ class View:
                 what = "what was written to it and not committed is gone" if had_drafts else "it is held no longer"
                 raise Unavailable(f"{self.options['volume']}: the node was restarted, and {what}")
             connection = connection_to(self.socket_path)
+            self.changed.truncated |= self._id != b""  # A new view does not know what the last one showed.
             self._id = self._open(connection)
             self._connection = connection
             self._forgetter = weakref.finalize(self, connection.forget_view, self._id)
@@ -249,7 +252,7 @@ class View:
             for file in list(self.files):
                 file.remember_version()
             try:
-                self.call("view.reload", **params)
+                self.changed.add(self.call("view.reload", **params)[0])
             finally:
                 for file in list(self.files):
                     file.must_verify = True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import builtins
 import contextlib
 import errno
+import functools
 import io
 import os
 import secrets
@@ -14,7 +15,11 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
+<<<<<<< HEAD
 from . import commits, entries, groups, mounts, settings, streams, trees, writers
+=======
+from . import changes, commits, entries, groups, mounts, settings, streams, writers
+>>>>>>> 8cddf450 (Mounts: --follow, open files that grow, watch, and remora mounts)
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .show import CommitDetails, details, message_parameters
@@ -154,15 +159,31 @@ class Volume:
         return mounts.views_seen(self._socket, self.name, writable)
 
     @method
-    def reload(self) -> None:
+    def reload(self) -> changes.ChangedPaths:
         """Updates this handle, and the mounts of the volume that this process sees, to the latest commit. Open files
-        keep their data.
+        keep their data. Returns the paths that others have changed since the last call, or since the handle's first
+        read or write. The list has at most 1,000 paths, and its attribute `truncated` says whether any are missing.
 
-            volume.reload()
+            changed = volume.reload()
         """
-        for view in self._mounted():
-            call(self._socket, "view.reload", view=view)
-        self._view.reload()
+        replies = [call(self._socket, "view.reload", view=view) for view in self._mounted()]
+        with self._view.excluding_reloads():
+            for reply in replies:
+                self._view.changed.add(reply)
+            self._view.reload()
+            return self._view.changed.take()
+
+    @method
+    def watch(self, path: Path = "/", *, cursor: str | None = None, timeout: float | None = None) -> changes.Watch:
+        """Returns an iterator, also for `async for`, of the changes that are committed at or below `path` after this
+        call, or after the `cursor` of an earlier watch. It ends after `timeout` seconds without a change. A `Change`
+        has a `path` and a `type`: ADDED, MODIFIED, DELETED, or GAP if changes can no longer be listed.
+
+            for change in volume.watch("/models", timeout=0.1):
+                print(change.type.name, change.path)
+        """
+        request = functools.partial(call, self._socket, "volume.watch", name=self.name)
+        return changes.Watch(request, str(path), cursor, timeout)
 
     @contextlib.contextmanager
     def hold(self) -> Iterator[Volume]:
@@ -499,17 +520,19 @@ class Volume:
         return Volume(self.name, self._socket, options)
 
     @contextlib.contextmanager
-    def mount(self, path: Path) -> Iterator[str]:
+    def mount(self, path: Path, *, follow: bool | str = False) -> Iterator[str]:
         """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
         node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
-        permissions.
+        permissions. With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
+        are local.
 
             with volume.mount("/data") as data:
                 table = pandas.read_csv(f"{data}/table.csv")
         """
+        mode = changes.follow_mode(functools.partial(call, self._socket), follow)
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
-        call(self._socket, "mount.create", volume=self.name, path=place, **self._mount_options)
+        call(self._socket, "mount.create", volume=self.name, path=place, **self._mount_options, **mode)
         try:
             yield place
         finally:

@@ -113,6 +113,22 @@ bool cli_mount_warn(const struct cli_result *result)
     return text[0] != '\0';
 }
 
+int cli_mount_require_follow(struct cli *cli)
+{
+    struct replica_pack_reader map;
+    struct replica_buffer params;
+    struct cli_result result;
+    int code;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 0);
+    code = cli_call(cli, "mount.list", &params, NULL, &result);
+    cli_result_reader(&result, &map);
+    if (code == 0 && !cli_result_bool(&map, "can_follow"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts that follow; upgrade it");
+    cli_result_close(&result);
+    return code;
+}
+
 static int try_view(struct cli *cli, const char *volume, unsigned flags)
 {
     struct remora_view view;
@@ -155,6 +171,7 @@ struct target {
     char volume[PATH_MAX]; /* "VOL[:SUB]", cut at the colon */
     const char *sub;
     char path[PATH_MAX];
+    enum node_mount_follow follow;
     bool is_made; /* the directory was missing */
 };
 
@@ -168,6 +185,18 @@ static int read_volume(const struct cli *cli, struct target *target)
     if (colon != NULL)
         *colon = '\0';
     return cli_path_check_target("mount", cli->args.words[0], cli->args.words[1]);
+}
+
+/* 0 or an exit code. */
+static int read_follow(const struct cli *cli, struct target *target)
+{
+    const char *mode = cli_text(cli, "follow");
+    if (mode != NULL && mode[0] != '\0' && strcmp(mode, "warm") != 0)
+        return cli_fail(CLI_REFUSED, "--follow takes no value, or warm, not \"%.200s\"", mode);
+    target->follow = mode == NULL      ? NODE_MOUNT_FOLLOW_OFF
+                     : mode[0] == '\0' ? NODE_MOUNT_FOLLOW_ON
+                                       : NODE_MOUNT_FOLLOW_WARM;
+    return 0;
 }
 
 /* 0 or an exit code. */
@@ -219,11 +248,12 @@ static int create(struct cli *cli, const struct target *target, int fd)
     struct replica_buffer params;
     int error;
     replica_buffer_init(&params);
-    replica_pack_map(&params, 8u + (fd >= 0));
+    replica_pack_map(&params, 9u + (fd >= 0));
     pack_timeout(&params, cli);
     pack_text(&params, "volume", target->volume);
     pack_text(&params, "path", target->path);
     pack_text(&params, "sub", target->sub);
+    pack_text(&params, "follow", mount_words_follow_name(target->follow));
     pack_text(&params, "commit", commit != NULL ? commit : "auto");
     replica_pack_cstr(&params, "read_only");
     replica_pack_bool(&params, is_read_only(cli));
@@ -373,7 +403,11 @@ int cli_verb_mount(struct cli *cli)
     struct target target = {.is_made = false};
     int code = read_volume(cli, &target);
     if (code == 0)
+        code = read_follow(cli, &target);
+    if (code == 0)
         code = cli_connect(cli);
+    if (code == 0 && target.follow != NODE_MOUNT_FOLLOW_OFF)
+        code = cli_mount_require_follow(cli);
     if (code == 0)
         code = make_directory(cli, &target);
     if (code == 0)

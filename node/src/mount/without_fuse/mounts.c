@@ -85,12 +85,13 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
     (void)log;
 }
 
-void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view,
-                          const struct replica_path *path)
+void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
+                          size_t n)
 {
     (void)mounts;
     (void)view;
-    (void)path;
+    (void)answer;
+    (void)n;
 }
 
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,

@@ -1,0 +1,324 @@
+"""Mounts that follow a volume or a tag, the open files that grow in them, and `remora mounts`."""
+import contextlib
+import json
+import mmap
+import os
+import random
+import subprocess
+import unittest
+
+import metrics
+from remora import REMORA, ApiError, Cluster, Threads, free_ports, scale, wait_for
+from test_mount import FUSE, mounted
+from test_mount_waits import MIB, paused, read
+
+
+def read_or_none(path):
+    with contextlib.suppress(FileNotFoundError):
+        return read(path)
+    return None
+
+
+class Following(unittest.TestCase):
+    """A voter that commits, and a cache that follows."""
+
+    def begin(self, *cache_options):
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.cluster = self.stack.enter_context(Cluster(1))
+        self.voter, self.port = self.cluster[1], free_ports(1)[0]
+        self.cache = self.cluster.add("cache", "--metrics", f"127.0.0.1:{self.port}", *cache_options)
+        self.cache.start().wait_cluster()
+        self.voter.cli("volume", "create", "v")
+        self.api = self.stack.enter_context(self.voter.api())
+        self.view = self.api.view("v")
+
+    def mount(self, *options, volume="v", name="mnt"):
+        return self.stack.enter_context(mounted(self.cache, volume, *options, name=name))
+
+    def publish(self, path, data):
+        if len(data) > MIB:
+            self.voter.cli("put", "v", "-", f"/{path}", "--force", input=data)
+            self.api.reload(self.view)
+        else:
+            self.api.write(self.view, path, data, overwrite=True)
+            self.api.commit(self.view)
+
+    def expect(self, top, path, data):
+        wait_for(f"{path} shows its new data", lambda: read_or_none(os.path.join(top, path)) == data)
+
+    def listed(self, top):
+        return next(one for one in json.loads(self.cache.cli("mounts", "--json").stdout)["mounts"] if one["path"] == top)
+
+    def await_state(self, top, state):
+        wait_for(lambda: f"{self.listed(top)} is not {state}", lambda: self.listed(top)["follow_state"] == state)
+
+    def received(self):
+        return int(metrics.parse(metrics.get(self.port)[1])["remora_contents_received_bytes_total"])
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class Mounts(Following):
+    def test_a_writable_mount_follows_and_keeps_its_changes(self):
+        self.begin()
+        top, plain = self.mount("--follow", "--commit", "manual"), self.mount("--ro", name="plain")
+        with open(f"{top}/own", "wb") as file:
+            file.write(b"own")
+        for i in range(100):
+            self.publish("step", b"%d" % i)
+        self.expect(top, "step", b"99")
+        self.assertEqual((sorted(os.listdir(top)), os.listdir(plain)), (["own", "step"], []))
+        self.await_state(top, "current")
+        lines = [line.split() for line in self.cache.cli("mounts").stdout.decode().splitlines()]
+        self.assertEqual(lines[0], ["DIRECTORY", "VOLUME", "VERSION", "MODE", "FOLLOW", "UNCOMMITTED"])
+        self.assertCountEqual(lines[1:], [[top, "v", "latest", "rw,", "manual", "on,", "current", str(self.listed(top)["dirty"])],
+                                          [plain, "v", "100", "behind", "ro", "off", "0"]])
+        self.cache.cli("hold", top)
+        self.publish("step", b"held")
+        wait_for("the cache has the commit", lambda: self.listed(top)["behind"] == 1)
+        self.assertEqual((self.listed(top)["follow_state"], read(f"{top}/step")), ("held", b"99"))
+        self.cache.cli("hold", top, "--release")
+        self.expect(top, "step", b"held")
+        self.cache.cli("commit", top)
+        self.assertEqual(self.voter.cli("cat", "v", "/own").stdout, b"own")
+
+    def test_following_survives_restarts(self):
+        """The second mount takes over the changes of one that did not follow."""
+        self.begin()
+        top = self.mount("--commit", "manual")
+        with open(f"{top}/own", "wb") as file:
+            file.write(b"own")
+        self.cache.cli("umount", top)
+        self.mount("--commit", "manual", "--follow=warm")
+        configured = os.path.join(self.cache.directory, "configured")
+        self.cache.arguments += ["--mount", f"v:{configured}:ro:follow"]
+        self.stack.callback(subprocess.run, ["umount", "-l", configured], capture_output=True)
+        for i, end in enumerate((self.cache.stop, self.cache.kill)):
+            end()
+            self.publish("step", b"missed %d" % i)
+            self.cache.start().wait_cluster()
+            for place in (top, configured):
+                wait_for("it is mounted again", lambda: os.path.exists(f"{place}/step"))
+                self.expect(place, "step", b"missed %d" % i)
+            self.publish("step", b"later")
+            self.expect(top, "step", b"later")
+            self.assertEqual((self.listed(top)["follow"], read(f"{top}/own")), ("warm", b"own"))
+
+    def test_run_follows(self):
+        self.begin()
+        place = os.path.join(self.cache.directory, "place")
+        script = f"echo new | {REMORA} put --socket {self.voter.socket} v - /f && until [ -e {place}/f ]; do sleep 0.01; done && cat {place}/f"
+        self.assertEqual(self.cache.cli("run", "-v", f"v:{place}:ro:follow", "--", "sh", "-c", script, timeout=60).stdout, b"new\n")
+
+    def test_a_mount_follows_its_tag(self):
+        self.begin()
+        self.publish("same", random.randbytes(100000))
+        self.publish("model", b"one")
+        self.voter.cli("tag", "v", "production")
+        top = self.mount("--follow", volume="v@production")
+        same, inode = read(f"{top}/same"), os.stat(f"{top}/same").st_ino
+        with open(f"{top}/model", "rb") as old:
+            self.publish("model", b"second")
+            self.voter.cli("tag", "v", "production", "--force")
+            self.expect(top, "model", b"second")
+            self.assertEqual(old.read(), b"one")
+        hits = metrics.parse(metrics.get(self.port)[1])["remora_cache_hits_total"]
+        self.assertEqual((os.stat(f"{top}/same").st_ino, read(f"{top}/same")), (inode, same))
+        self.assertEqual(metrics.parse(metrics.get(self.port)[1])["remora_cache_hits_total"], hits)  # The page cache served it.
+        self.publish("model", b"third")
+        self.voter.cli("tag", "v", "production", "--delete")
+        self.await_state(top, "stalled")
+        self.assertIn(b"the tag production was deleted", self.cache.cli("mounts").stdout)
+        self.assertEqual(read(f"{top}/model"), b"second")
+        self.voter.cli("tag", "v", "production")
+        self.expect(top, "model", b"third")
+        self.await_state(top, "current")
+
+    def test_bad_input_mounts_nothing(self):
+        self.begin()
+        self.publish("f", b"f")
+        commit = json.loads(self.voter.cli("log", "v", "--json").stdout)["commits"][0]["commit"]
+        place = os.path.join(self.cache.directory, "place")
+        for words, said in (
+            (["mount", f"v@{commit}", place, "--follow"], b"fixed version"),
+            (["mount", "v@20270131T120000Z", place, "--follow=warm"], b"fixed version"),
+            (["mount", "v", place, "--follow=hot"], b"--follow takes"),
+            (["run", "-v", f"v@{commit}:{place}:follow", "true"], b"fixed version"),
+            (["run", "-v", f"v:{place}:follow=hot", "true"], b"expected follow or follow=warm"),
+        ):
+            self.assertIn(said, self.cache.cli(*words, check=2).stderr)
+        with self.cache.api() as api, self.assertRaisesRegex(ApiError, "`follow` must be"):
+            api.call("mount.create", volume="v", path=place, follow="yes")
+        self.assertEqual((json.loads(self.cache.cli("mounts", "--json").stdout), os.path.exists(place)), ({"mounts": []}, False))
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class Warming(Following):
+    def test_the_mount_switches_once_the_files_are_local(self):
+        """Files that are too large stall it, until a later commit replaces them."""
+        self.begin("--cache-size", "16M")
+        self.publish("outside", random.randbytes(8 * MIB))
+        top = self.mount("--follow=warm", "--ro", volume="v:models")
+        self.publish("outside", random.randbytes(8 * MIB))
+        self.publish("models/weights", bytes([1]) * 24 * MIB)
+        self.await_state(top, "stalled")
+        self.assertIn("do not fit", self.listed(top)["follow_problem"])
+        self.assertRegex(self.cache.tail(), "follow_stalled .*do not fit")
+        self.assertEqual(os.listdir(top), [])
+        weights = random.randbytes(4 * MIB)
+        self.publish("models/weights", weights)
+        wait_for("the file appears", lambda: os.listdir(top))
+        with paused(self.voter):
+            self.assertTrue(read(f"{top}/weights") == weights)
+        self.assertLess(self.received(), 5 * MIB)
+        self.assertEqual(self.listed(top)["follow_problem"], "")
+
+    def test_files_that_cannot_be_fetched_stall_it(self):
+        self.begin()
+        top = self.mount("--follow=warm", "--ro")
+        self.cache.cli("hold", top)
+        self.publish("weights", random.randbytes(2 * MIB))
+        wait_for("the cache has the commit", lambda: self.listed(top)["behind"] == 1)
+        self.voter.stop()
+        self.cache.cli("hold", top, "--release")
+        self.await_state(top, "stalled")
+        self.assertIn("/weights cannot be fetched", self.listed(top)["follow_problem"])
+        self.assertEqual(os.listdir(top), [])
+        self.voter.start().wait_cluster()
+        wait_for("the file appears", lambda: os.listdir(top))
+
+    def test_a_stream_of_commits_does_not_starve_it(self):
+        """Each commit replaces the file, and the cache needs longer to fetch one than the voter to commit it."""
+        self.begin("--download-limit", "2M")
+        top = self.mount("--follow=warm", "--ro")
+
+        def commit_for_ever(stop):
+            while not stop.wait(0.02):
+                self.publish("weights", random.randbytes(MIB // 2))
+
+        seen = set()
+        with Threads(commit_for_ever):
+            wait_for("the mount has switched three times", lambda: seen.add(read_or_none(f"{top}/weights")) or len(seen - {None}) >= 3)
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class Growing(Following):
+    def await_size(self, file, size):
+        wait_for(lambda: f"the size is {os.fstat(file.fileno()).st_size}, not {size}", lambda: os.fstat(file.fileno()).st_size == size)
+
+    def test_an_open_file_grows(self):
+        """From empty to inline, to a content, and across pages and chunks. A plain read-only mount would use passthrough for
+        the last sizes, because the file is local before it is opened."""
+        self.begin()
+        data = random.randbytes(3 * MIB + 5)
+        top = self.mount("--follow", "--ro")
+        for name, sizes in (("tiny", (0, 1, 256, 257, 4096, 5000, 70000, MIB, MIB + 1)), ("large", (2 * MIB - 7, 2 * MIB, len(data)))):
+            self.publish(name, data[:sizes[0]])
+            self.cache.cli("warm", "v", f"/{name}", "--wait")
+            self.expect(top, name, data[:sizes[0]])
+            with open(f"{top}/{name}", "rb", buffering=0) as file:
+                got, inode = file.read(), os.fstat(file.fileno()).st_ino
+                mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) if got else contextlib.nullcontext(b"")
+                with mapping as mapped:
+                    for size in sizes[1:]:
+                        self.publish(name, data[:size])
+                        self.await_size(file, size)
+                        got += file.read()
+                        self.assertTrue(got == data[:size], f"{name} at {size} bytes")
+                        self.assertEqual(os.stat(f"{top}/{name}").st_ino, inode)
+                    self.assertTrue(mapped[:] == data[:sizes[0]])
+
+    def test_a_file_grows_beyond_a_page_of_chunk_ids(self):
+        self.begin()
+        source = self.stack.enter_context(mounted(self.voter, "v", "--commit", "manual", name="source"))
+        top, end = self.mount("--follow", "--ro"), (1 << 30) + MIB + 10
+
+        def write(offset, data):
+            with open(f"{source}/f", "r+b") as file:
+                os.pwrite(file.fileno(), data, offset)
+            self.voter.cli("commit", source)
+
+        open(f"{source}/f", "wb").close()
+        write(end - 1, b"a")
+        wait_for("the file appears", lambda: os.path.exists(f"{top}/f"))
+        with open(f"{top}/f", "rb", buffering=0) as file:
+            write(end, b"b")
+            self.await_size(file, end + 1)
+            self.assertEqual(os.pread(file.fileno(), 9, end - 1), b"ab")
+            self.cache.cli("hold", top)
+            write(5, b"x")
+            write(end + 1, b"c")
+            wait_for("the cache has the commits", lambda: self.listed(top)["behind"] == 2)
+            self.cache.cli("hold", top, "--release")
+            wait_for("the name has the new version", lambda: os.stat(f"{top}/f").st_size == end + 2)
+            self.assertEqual(os.pread(file.fileno(), 9, end - 1), b"ab")
+
+    def test_a_rewritten_file_keeps_its_version(self):
+        """It is longer, and one of its old bytes differs: in an inline file, in the last chunk, and in an earlier one."""
+        self.begin()
+        top = self.mount("--follow")
+        for size, changed in ((100, 99), (5000, 0), (MIB + 100, MIB + 99), (MIB + 100, 7)):
+            name, old = f"{size}-{changed}", random.randbytes(size)
+            new = old[:changed] + bytes([old[changed] ^ 1]) + old[changed + 1:] + b"more"
+            self.publish(name, old)
+            self.expect(top, name, old)
+            with open(f"{top}/{name}", "rb", buffering=0) as file:
+                for version in (new, old + b"later"):
+                    self.publish(name, version)
+                    self.expect(top, name, version)
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                    self.assertTrue(os.pread(file.fileno(), 2 * size, 0) == old, name)
+
+    def test_tail_and_pollers_get_every_byte_once(self):
+        """The pollers start while commits arrive, so some open the file in the middle of a reload."""
+        self.begin()
+        top, lines = self.mount("--follow"), [b"line %d %s\n" % (i, b"x" * (i % 700)) for i in range(scale(150, 3000))]
+        data = b"".join(lines)
+        self.publish("log", lines[0])
+        self.expect(top, "log", lines[0])
+        outputs = [os.path.join(self.cache.directory, f"tail{option}") for option in ("-f", "-F")]
+        for output in outputs:
+            with open(output, "wb") as file:
+                tail = subprocess.Popen(["tail", output[-2:], "-n", "+1", "-s", "0.01", f"{top}/log"], stdout=file)
+            self.stack.callback(tail.wait)
+            self.stack.callback(tail.kill)
+            wait_for("tail has begun", lambda: read(output) == lines[0])
+        pollers = {}
+
+        def poll():
+            for file, got in pollers.items():
+                got += file.read()
+                self.assertTrue(data.startswith(got), f"wrong data at or before {len(got)}")
+            return all(len(got) == len(data) for got in pollers.values())
+
+        for i in range(1, len(lines)):
+            self.publish("log", b"".join(lines[:i + 1]))
+            if i % 5 == 0:
+                pollers[self.stack.enter_context(open(f"{top}/log", "rb", buffering=0))] = bytearray()
+            poll()
+        wait_for("the pollers have all lines", poll)
+        for output in outputs:
+            wait_for(f"{output} has all lines", lambda: read(output) == data)
+
+    def test_a_file_that_missed_a_reload_grows_later(self):
+        """The proof needs a chunk that only the stopped voter has."""
+        self.begin()
+        data = random.randbytes(2 * MIB)
+        top = self.mount("--follow", "--ro")
+        self.publish("log", data[:1000])
+        self.expect(top, "log", data[:1000])
+        with open(f"{top}/log", "rb", buffering=0) as file:
+            self.assertEqual(file.read(), data[:1000])
+            self.cache.cli("hold", top)
+            self.publish("log", data)
+            wait_for("the cache has the commit", lambda: self.listed(top)["behind"] == 1)
+            with paused(self.voter):
+                self.cache.cli("hold", top, "--release")
+                wait_for("the name has the new version", lambda: os.stat(f"{top}/log").st_size == len(data))
+                self.assertEqual(file.read(), b"")
+            self.await_size(file, len(data))
+            self.assertTrue(file.read() == data[1000:])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -22,11 +22,8 @@ sys.path.insert(0, os.path.join(HERE, "..", "integration"))
 os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release", "node", "remora"))
 from measure import CORES, Work, seconds
 
-<<<<<<< HEAD
-MODULES = ["one_node", "mounted", "three_nodes", "group_commits", "trees", "data_sets", "cache"]  # each has ROWS: name → function(bench), whose documentation says what is measured
-=======
-MODULES = ["one_node", "mounted", "three_nodes", "following", "group_commits", "data_sets", "cache"]  # each has ROWS: name → function(bench), whose documentation says what is measured
->>>>>>> 8cddf450 (Mounts: --follow, open files that grow, watch, and remora mounts)
+# Each has ROWS: name → function(bench), whose documentation says what is measured.
+MODULES = ["one_node", "mounted", "three_nodes", "following", "group_commits", "trees", "commit_versions", "data_sets", "cache"]
 
 
 class Bench:

@@ -90,10 +90,11 @@ class Page(unittest.TestCase):
 
     def test_a_directory_comes_back(self):
         self.put("gone/deep/file", b"found")
-        self.node.cli("rm", "-r", "weights", "/gone")
+        self.node.cli("rm", "-r", "weights", "/gone", "-m", "<b>by mistake</b>")
         self.page.open(link(self.node, "weights", "--write")[0])
         self.page.click("Commits")
         remora.wait_for(self.page.text, lambda: self.page.driver.execute_script("document.querySelector('.commits summary')?.click(); return document.querySelector('.commits details[open]') !== null"))
+        self.page.see("<b>by mistake</b>", "summary")
         self.page.click("Restore gone")
         self.page.see("restored")
         self.assertEqual(self.node.cli("cat", "weights", "/gone/deep/file").stdout, b"found")

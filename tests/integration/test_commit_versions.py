@@ -133,12 +133,32 @@ class FreshCache(unittest.TestCase):
             self.assertEqual(show(cache, version), show(voter, version))
             cache.cli("checkout", f"{version}:models", at)
             self.assertEqual(os.listdir(at), ["1"])
+            self.assertRegex(cache.cli("diff", version, "v").stdout.decode(), "(?s)counter.*models/1/weights.*models/2/weights")
+            self.check_pin_and_tag(cache, voter, version, old)
             if FUSE:
                 self.check_mount(cache, voter, f"{version}:models/1", f"{at}-mounted", old)
+
+    def check_pin_and_tag(self, cache, voter, version, old):
+        def evicted():
+            return json.loads(cache.cli("volume", "gc", "--json").stdout)["bytes"]
+        cache.cli("pin", version, "models/1", "--wait")
+        self.assertLess(evicted(), len(old))
+        cache.cli("unpin", version)
+        remora.wait_for("the old file is evicted", lambda: evicted() >= len(old))
+        cache.cli("tag", version, "first")
+        self.assertEqual(voter.cli("cat", "v@first", "models/1/weights").stdout, old)
+        self.assertIn("added    tag first\n", voter.cli("show", "v", json.loads(voter.cli("log", "v", "-n1", "--json").stdout)["commits"][0]["commit"]).stdout.decode())
 
     def check_mount(self, cache, voter, version, at, old):
         cache.cli("mount", version, at)
         put(voter, "models/1/weights", b"again")
+        with cache.api() as api:
+            views = [view["view"] for view in api.call("view.list", volume="v")["views"] if view["label"]]
+        cache.kill()
+        cache.start().wait_cluster()
+        cache.cli("mount", version, at)
+        with cache.api() as api:
+            self.assertEqual([view["view"] for view in api.call("view.list", volume="v")["views"] if view["label"]], views)
         self.assertEqual(cache.cli("reload", at).stdout, b"")
         with open(f"{at}/weights", "rb") as file:
             self.assertEqual(file.read(), old)

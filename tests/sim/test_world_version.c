@@ -212,6 +212,23 @@ static void a_node_without_history_gets_a_version_from_a_voter(void **state)
     test_three_end(&three);
 }
 
+/* The image that replaces a lost map has only the newest state, which the view must not show as the old one. */
+static void a_lost_map_closes_the_view_of_a_version(void **state)
+{
+    struct test_three three;
+    const struct version old = begin_with_newcomer(&three, 5);
+    struct replica_id view = open_at(&three, NEWCOMER, &old.at);
+    (void)state;
+    assert_true(
+        world_disk_damage(three.world, NEWCOMER, WORLD_DAMAGE_MAP, 0 /* the root's number of names */));
+    test_publish(&three, 0, "another", "name"); /* Applying it finds the damage, and the node starts again. */
+    world_run_for(three.world, 5000);
+    assert_null(world_view_find(three.world, NEWCOMER, &view));
+    view = open_at(&three, NEWCOMER, &old.at);
+    expect_old(&three, NEWCOMER, &view);
+    test_three_end(&three);
+}
+
 /* Lets so many answers through, and then drops all from the voter that gave them, or from every voter. */
 struct gate {
     unsigned left;
@@ -432,6 +449,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_without_history_gets_a_version_from_a_voter),
+        cmocka_unit_test(a_lost_map_closes_the_view_of_a_version),
         cmocka_unit_test(another_voter_takes_over_from_one_that_falls_silent),
         cmocka_unit_test(a_voter_tells_only_nodes_that_may_read),
         cmocka_unit_test(concurrent_commits_give_the_same_versions_on_all_nodes),

@@ -210,6 +210,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         rv = quorum_group_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_reader_event(quorum, event, update);
+    if (rv == 0 && event->kind == GOSSIP_QUORUM_EVENT_START)
+        rv = quorum_cut_erase_lost(quorum, update);
     if (rv == 0 && event->kind == GOSSIP_QUORUM_EVENT_TIMER)
         rv = quorum_cut_erase_unused(quorum, update);
     return rv;

@@ -16,6 +16,7 @@
 
 #define SOURCE_TRIES  4           /* Requests for one step before the next source is tried. */
 #define PASS_PAUSE_MS 50          /* Before all sources are tried again. A busy one is applying commits. */
+#define REPORT_MS     500         /* Between two reports of progress. */
 #define PAGE_SIZE_MIN (64 * 1024) /* A page of changes ends with the part that reaches this size. */
 
 static int check_time(const struct reload *reload, const struct gossip_volume *volume,
@@ -281,6 +282,24 @@ static bool keeps_snapshot(struct cut_job *job, const struct attached_volume *at
     return false;
 }
 
+/* A large tree takes longer than a client waits without news. */
+static void report_progress(const struct reload *reload, struct gossip_time time,
+                            struct gossip_update *update)
+{
+    struct cut_job *job = reload->cut;
+    struct replica_buffer payload;
+    job->listed_bytes += job->part.size;
+    if (time.now_ms < job->report_at_ms)
+        return;
+    job->report_at_ms = time.now_ms + REPORT_MS;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 2);
+    replica_pack_uint(&payload, job->listed_bytes);
+    replica_pack_uint(&payload, 0); /* The total is not known. */
+    gossip_update_progress(update, reload->token, &payload);
+    replica_buffer_close(&payload);
+}
+
 static int build_layer(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                        struct gossip_update *update)
 {
@@ -298,6 +317,7 @@ static int build_layer(struct gossip_quorum *quorum, struct reload *reload, stru
     }
     if (rv != 0)
         return rv == REPLICA_E_AGAIN ? 0 : rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
+    report_progress(reload, time, update);
     replica_buffer_clear(&job->part);
     if (is_last)
         job->phase = CUT_ENDING;
@@ -321,7 +341,7 @@ int quorum_cut_continue(struct gossip_quorum *quorum, struct reload *reload, str
         gossip_update_wake(update, job->retry_at_ms);
         return 0;
     }
-    if (update->reads >= GOSSIP_STEP_READS_MAX / 2) {
+    if (update->reads >= GOSSIP_STEP_READS_MAX / 2) { /* Other work has used up this step. */
         update->again = true;
         return 0;
     }

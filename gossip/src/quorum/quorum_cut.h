@@ -4,7 +4,7 @@
  *   quorum_cut.c         takes the steps of a cut on this node or on a voter, and builds the view's layer
  *   quorum_cut_end.c     the answers to the caller
  *   quorum_cut_serve.c   a voter takes one step for another node
- *   quorum_cut_erase.c   erases layers that no view has */
+ *   quorum_cut_erase.c   erases layers that no view has, and views that a lost map has left without their snapshot */
 #ifndef GOSSIP_SRC_QUORUM_CUT_H
 #define GOSSIP_SRC_QUORUM_CUT_H
 
@@ -34,6 +34,8 @@ struct cut_job {
     struct replica_buffer part; /* TREE: the part that is being built in. CHANGES: all parts so far. */
     struct replica_layer_build build;
     bool has_layer;
+    uint64_t listed_bytes,
+        report_at_ms;             /* The size of all parts of a tree, which the caller is told as progress. */
     struct replica_buffer erased; /* The position of replica_layer_erase. */
 };
 
@@ -66,5 +68,7 @@ int quorum_cut_serve(struct gossip_quorum *quorum, const struct gossip_quorum_ev
 
 /* quorum_cut_erase.c: a bounded piece, if quorum->layers.is_due was set. */
 int quorum_cut_erase_unused(struct gossip_quorum *quorum, struct gossip_update *update);
+/* At the start, closes the cuts of volumes whose map was lost. */
+int quorum_cut_erase_lost(struct gossip_quorum *quorum, struct gossip_update *update);
 
 #endif

@@ -32,3 +32,19 @@ int quorum_cut_erase_unused(struct gossip_quorum *quorum, struct gossip_update *
     update->again = update->again || layers->is_passing || layers->is_due;
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_AGAIN ? 0 : rv;
 }
+
+/* An image takes the place of a lost map, and views of any snapshot then show the newest state. A cut must never do that.
+ * Such a view has no overlay, so one call closes it. */
+int quorum_cut_erase_lost(struct gossip_quorum *quorum, struct gossip_update *update)
+{
+    int rv = 0;
+    for (size_t i = replica_view_table_count(quorum->views); i > 0 && rv == 0; i--) {
+        struct replica_view *view = replica_view_table_at(quorum->views, i - 1);
+        const struct replica_view_options *options = &replica_view_info(view)->options;
+        const struct attached_volume *attached = attached_volume_find(quorum->table, &options->volume);
+        if (replica_view_is_cut(options) && attached != NULL &&
+            replica_volume_state(attached->volume)->map_lost)
+            rv = replica_view_close(view, SIZE_MAX, &update->log);
+    }
+    return rv;
+}

@@ -310,6 +310,18 @@ static const struct replica_view_info *find_view(const struct node_mount *mount)
     return NULL;
 }
 
+/* A mount of a commit or a time keeps its view across a restart. By then its id may be ambiguous, or its history gone. */
+static bool is_same_cut(const struct node_mount *mount, const struct replica_view_info *info)
+{
+    char label[REPLICA_VIEW_LABEL_MAX + 1];
+    write_label(mount, label);
+    return replica_view_is_cut(&info->options) &&
+           strcmp(info->options.version.text, mount->options.version.text) == 0 &&
+           strcmp(info->options.label, label) == 0 && info->options.uid == mount->options.user &&
+           replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
+                                    mount->options.sub);
+}
+
 static void begin_view(struct node_mount *mount)
 {
     const struct replica_view_info *info = find_view(mount);
@@ -317,10 +329,10 @@ static void begin_view(struct node_mount *mount)
     assert(!mount->is_lent);
     if (info == NULL) {
         open_view(mount);
-    } else if (mounts_view_is_idle(info)) {
+    } else if (mounts_view_is_idle(info) && !is_same_cut(mount, info)) {
         close.view = info->options.id;
         mount->request = node_request(mount->node, &close, on_closed, mount);
-    } else if (fits(mount, info)) {
+    } else if (is_same_cut(mount, info) || fits(mount, info)) {
         take_view(mount, info);
     } else {
         snprintf(mount->message, sizeof mount->message,

@@ -15,11 +15,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-<<<<<<< HEAD
-from . import commits, entries, groups, mounts, settings, streams, trees, writers
-=======
-from . import changes, commits, entries, groups, mounts, settings, streams, writers
->>>>>>> 8cddf450 (Mounts: --follow, open files that grow, watch, and remora mounts)
+from . import changes, commits, entries, groups, mounts, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .show import CommitDetails, details, message_parameters

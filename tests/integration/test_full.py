@@ -93,7 +93,7 @@ class Capacity(unittest.TestCase):
         for voter, port in zip(voters, ports):
             voter.arguments += ["--metrics", f"127.0.0.1:{port}"]
         cluster.start()
-        cluster[1].cli("volume", "create", "v")
+        cluster[1].cli("volume", "create", "v", "--free-history", "off")
         for name in ("old", "new"):
             cluster[1].cli("put", "v", self.file(name, 6 * MIB), "/f", "-f")
         for voter in voters:
@@ -113,13 +113,13 @@ class Capacity(unittest.TestCase):
         writer = cluster.add("writer").start()
         writer.wait_cluster()
         self.assertRegex(writer.cli("put", "v", large, "/large", check=5).stderr,
-                         rb"raise --capacity .* history .* takes up to 6 MiB on a voter: .* --history 0")
+                         rb"raise --capacity .* history .* takes up to 6 MiB on a voter; .*remora volume gc --history NAME")
         remora.wait_for("a majority of the voters reports its refusal", lambda: reporting() >= 2)
         self.assertNotIn("voter_full", writer.tail())
 
     def test_a_voter_that_refuses_its_own_writes_says_so(self):
         node = remora.Node(self.directory, "n", remora.free_ports(1)[0], ["--capacity", "8M"]).start()
-        node.cli("volume", "create", "v")
+        node.cli("volume", "create", "v", "--free-history", "off")
         node.cli("put", "v", self.file("deleted", 5 * MIB), "/deleted")
         node.cli("rm", "v", "/deleted")
         large = self.file("large", 5 * MIB)
@@ -127,7 +127,7 @@ class Capacity(unittest.TestCase):
             with self.subTest(source), open(large, "rb") as f:
                 self.assertEqual(self.room_findings(node), [])
                 self.assertRegex(node.cli("put", "v", source, "/large", input=f.read(), check=5).stderr,
-                                 rb"history .* takes up to 5 MiB on this node: .* --history 0")
+                                 rb"history .* takes up to 5 MiB on this node; .*remora volume gc --history NAME")
                 self.assertEqual([finding["state"] for finding in self.room_findings(node)], ["wrong"])
                 self.assertIn("it stores 5 MiB of the 8 MiB that --capacity allows", node.tail())
                 self.assertEqual(node.stop(), 0)

@@ -67,8 +67,13 @@ enum gossip_peer_request_kind {
      * brought to whoever reads in order */
     GOSSIP_PEER_WAS_READ,
     /* bytes: evicts up to so many → nothing, if any were freed. NOSPACE: nothing is only cached; BUSY: it is in use, so
-     * ask again */
+     * ask again. With is_write, a voter also frees history */
     GOSSIP_PEER_MAKE_SPACE,
+    /* volume: asks its voters how far back they have the history (replica/horizon.h) → as FREE_HISTORY */
+    GOSSIP_PEER_HORIZON,
+    /* volume: its voters free its history now → for each voter: store, whether it has answered, the bytes that it freed,
+     * and what holds the rest (gossip/space.h). DENIED: the credential may not write to the volume */
+    GOSSIP_PEER_FREE_HISTORY,
     /* dry_run: lets go of contents that nothing needs here → struct gossip_released; BUSY: not now. Of those
      * in `offered` only, if there are any; else of those that `volume` names, if it is given */
     GOSSIP_PEER_RELEASE,
@@ -119,7 +124,8 @@ struct gossip_peer_request {
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     bool is_warm; /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
-    bool dry_run; /* RELEASE: only counts */
+    bool is_write; /* MAKE_SPACE */
+    bool dry_run;  /* RELEASE: only counts */
     const struct replica_content_id
         *offered; /* OFFER, RELEASE (at most GOSSIP_RELEASE_MAX): borrowed for the step */
     size_t offered_n;

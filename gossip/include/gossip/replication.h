@@ -24,7 +24,7 @@ struct gossip_replication_options {
     uint32_t floor_ms;
     /* Superseded and lost versions are kept for history_ms (7 days) while they are no more than so many
      * percent of the volume's bytes (10), and any for history_min_ms (an hour): others may be reading them.
-     * Known commit ids outlive the floor by history_ms. */
+     * Known commit ids outlive the floor by history_ms. A volume's own history_ms replaces all three. */
     uint64_t history_ms, history_min_ms;
     uint32_t history_percent;
 };

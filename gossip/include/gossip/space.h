@@ -1,23 +1,58 @@
-/* space: what a voter reports when it has no space for a commit. The shell reads it between steps. */
+/* space: what a voter does and reports when it has no space for a commit. The shell reads it between steps. */
 #ifndef GOSSIP_SPACE_H
 #define GOSSIP_SPACE_H
 
-#include <stdint.h>
+#include "gossip/member.h"
 
-#define GOSSIP_SPACE_ADVICE_SIZE 256
+#define GOSSIP_SPACE_ADVICE_SIZE 512
 
 struct gossip_peer;
+
+/* Why a voter could not find out which history is safe to free. The values are those of the protocol. */
+enum gossip_space_obstacle {
+    GOSSIP_SPACE_NO_OBSTACLE,
+    GOSSIP_SPACE_OLDER_NODE,  /* A node reads the volume, and its version cannot report its views. */
+    GOSSIP_SPACE_SILENT_NODE, /* A live node has not reported its views. */
+    GOSSIP_SPACE_OBSTACLES
+};
+
+/* What keeps a voter's history from being freed. The sizes are upper bounds, because versions can share data. */
+struct gossip_space_holders {
+    uint64_t retained_bytes;  /* of volumes that do not free their history */
+    uint64_t shown_bytes;     /* of versions that open views show */
+    uint64_t lost_bytes;      /* of lost versions */
+    struct replica_id viewer; /* a node with such a view */
+    enum gossip_space_obstacle obstacle;
+    struct replica_id obstacle_node;
+};
+void gossip_space_pack_holders(struct replica_buffer *out, const struct gossip_space_holders *holders);
+/* Errors: MALFORMED. */
+int gossip_space_read_holders(struct replica_pack_reader *reader, struct gossip_space_holders *ret_holders);
 
 struct gossip_space_status {
     /* Times since the start that file data of a commit did not fit on this node. A retry counts again. */
     uint64_t refusals;
     /* The size of the history of the volumes that this node votes for, which it cannot evict. */
     uint64_t history_bytes;
+    struct gossip_space_holders holders; /* as of the last attempt to free history */
+    uint64_t freed_bytes;                /* of history, since the start, before it had expired */
+    bool is_freeing;
 };
 struct gossip_space_status gossip_space_status(const struct gossip_peer *peer);
 
-/* A clause to append to an error about a full node: the size of its history, and how to free it. It begins
- * with "; ", and is empty if history_bytes is 0. where: "this node" or "a voter". */
-void gossip_space_advise(uint64_t history_bytes, const char *where, char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);
+/* History of one volume that was freed early. */
+struct gossip_space_freed {
+    struct replica_id volume;
+    uint64_t bytes;
+    bool is_requested; /* by an operator, and not for lack of space */
+};
+/* Returns what has been freed since the last call, one volume at a time. False: there is nothing more. */
+bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed);
+
+/* A clause to append to an error about a full node: the size of its history, what holds it, and how to free it. It
+ * begins with "; ", and is empty if there is no history. where: "this node" or "a voter". */
+void gossip_space_advise(const struct gossip_member *member, uint64_t history_bytes,
+                         const struct gossip_space_holders *holders, const char *where,
+                         char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);
 
 #endif

@@ -72,6 +72,8 @@ struct gossip_swarm_directory {
      * the space. Returns 0 if anything was freed. Errors: BUSY (a later attempt may succeed), NOSPACE. NULL: nothing is
      * ever evicted. */
     int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+    /* The same for data that a commit needs, for which a voter also frees history. NULL: make_space is used. */
+    int (*make_space_for_commit)(void *context, uint64_t bytes, struct gossip_update *update);
     /* Whether this node may read the volume and is not one of its voters. Only such volumes go through the cache group. NULL:
      * none does. */
     bool (*caches)(void *context, const struct replica_id *volume);
@@ -132,6 +134,8 @@ bool gossip_swarm_is_wanted_whole(const struct gossip_swarm *swarm, const struct
 /* Chunks of that range may have been evicted. This may be called at any time, also from make_space. */
 void gossip_swarm_note_evicted(struct gossip_swarm *swarm, const struct replica_content_id *content,
                                struct replica_range range);
+/* An attempt to make space has ended: the fetches that were told BUSY try again in the next step. */
+void gossip_swarm_note_space(struct gossip_swarm *swarm);
 /* Prefetching adapts to the size of the cache; 0, the default, is unlimited. */
 void gossip_swarm_set_cache_size(struct gossip_swarm *swarm, uint64_t bytes);
 

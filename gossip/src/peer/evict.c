@@ -391,6 +391,7 @@ int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, s
     rv = evict_batch(peer, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
     if (rv != REPLICA_E_NOSPACE || is_prefetch)
         return rv;
+    peer->evict.is_exhausted = true;
     if (is_worth_waiting(peer))
         return REPLICA_E_BUSY;
     peer_collect_soon(peer, update);

@@ -25,6 +25,11 @@ static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct go
     return peer_evict_for_fetch(context, bytes, is_prefetch, update);
 }
 
+static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_update *update)
+{
+    return peer_reclaim_for_commit(context, bytes, true, update);
+}
+
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
 {
     struct gossip_peer *peer = context;
@@ -127,6 +132,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     struct gossip_swarm_directory directory = {.context = peer,
                                                .holders = holders,
                                                .make_space = make_space,
+                                               .make_space_for_commit = make_space_for_commit,
                                                .former = former_voters,
                                                .may_read = may_read,
                                                .belongs = belongs,
@@ -157,6 +163,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
+    peer->quorum.make_space = make_space_for_commit;
+    peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : peer_pins_load(peer);
 }
@@ -211,6 +219,9 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     free((*peer)->collect.now);
     cache_close(&(*peer)->usage.cache);
     peer_pins_close(*peer);
+    peer_reclaim_close(&(*peer)->reclaim);
+    peer_shown_close(&(*peer)->shown);
+    peer_history_close(&(*peer)->history);
     replica_buffer_close(&(*peer)->forget.position);
     free(*peer);
     *peer = NULL;
@@ -278,12 +289,6 @@ static int compare_ms(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
     return (x > y) - (x < y);
-}
-
-struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)
-{
-    return (struct gossip_space_status){.refusals = peer->quorum.space_refusals,
-                                        .history_bytes = quorum_space_history_bytes(&peer->quorum)};
 }
 
 bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms)

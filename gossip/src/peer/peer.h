@@ -5,6 +5,7 @@
 #include "cache/cache.h"
 #include "gossip/group.h"
 #include "gossip/peer.h"
+#include "peer/reclaim.h"
 #include "quorum/quorum.h"
 #include "replica/rewind.h"
 #include "replication/attached_volume.h"
@@ -62,6 +63,7 @@ struct peer_evict {
     uint64_t evictions, evicted_bytes;
     enum peer_evict_stage stage;
     uint32_t left;        /* entries that this stage has yet to try */
+    bool is_exhausted;    /* The last call of peer_evict_for found nothing that it could evict now. */
     bool has_garbage;     /* The last search met a content that nothing references. */
     uint64_t searched_ms; /* when the stage PINNED last ended; 0: it is due */
     uint64_t unfinished;  /* bytes that a caller needs, and that timer steps go on looking for */
@@ -138,6 +140,9 @@ struct gossip_peer {
     int failed; /* the code with which the store failed; 0: it did not */
     struct peer_collect collect;
     struct peer_release release;
+    struct peer_reclaim reclaim;
+    struct peer_shown shown;
+    struct peer_history history;
     struct peer_evict evict;
     struct peer_usage usage;
     struct peer_pins pins;

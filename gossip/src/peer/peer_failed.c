@@ -34,6 +34,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
     for (size_t i = 0; i < peer->edits_n; i++)
         refuse_request(peer, peer->edits[i].token, update);
     peer->edits_n = 0;
+    peer_history_fail(peer, peer->failed, reason(peer->failed), update);
     peer_readiness_fail(peer, peer->failed, reason(peer->failed), update);
 }
 
@@ -58,6 +59,7 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
     switch (event->kind) {
     case GOSSIP_PEER_EVENT_MESSAGE:
         return event->module == GOSSIP_MODULE_MEMBER || event->module == GOSSIP_MODULE_SWARM ||
+               (event->module == GOSSIP_MODULE_REPLICATION && event->message.type == MESSAGE_VIEWS_ASK) ||
                (event->module == GOSSIP_MODULE_QUORUM && /* to refuse it */
                 (event->message.type == QUORUM_PREPARE || event->message.type == QUORUM_ASK));
     case GOSSIP_PEER_EVENT_START:

@@ -280,10 +280,16 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return fetch(peer, event, update);
     case GOSSIP_PEER_MAKE_SPACE:
         gossip_update_answer(update, event->request->token,
-                             peer_evict_for(peer, event->request->bytes, false, update), NULL, false);
+                             event->request->is_write
+                                 ? peer_reclaim_for_commit(peer, event->request->bytes, false, update)
+                                 : peer_evict_for(peer, event->request->bytes, false, update),
+                             NULL, false);
         return 0;
     case GOSSIP_PEER_RELEASE:
         return peer_release_begin(peer, event->request, update);
+    case GOSSIP_PEER_HORIZON:
+    case GOSSIP_PEER_FREE_HISTORY:
+        return peer_history_request(peer, event, update);
     case GOSSIP_PEER_PIN:
         return peer_pins_add(peer, event->request, update);
     case GOSSIP_PEER_UNPIN:

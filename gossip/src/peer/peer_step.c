@@ -222,6 +222,23 @@ static int deliver_all(struct gossip_peer *peer, const struct gossip_peer_event 
 
 /* Steps */
 
+static int replication_message(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                               struct gossip_update *update)
+{
+    switch (event->message.type) {
+    case MESSAGE_VIEWS_ASK:
+        return peer_shown_receive_ask(peer, &event->message, update);
+    case MESSAGE_VIEWS:
+        return peer_shown_receive(peer, &event->message, update);
+    case MESSAGE_HISTORY_ASK:
+        return peer_history_receive_ask(peer, event, update);
+    case MESSAGE_HISTORY:
+        return peer_history_receive(peer, event, update);
+    default:
+        return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
+    }
+}
+
 static int message(struct gossip_peer *peer, const struct gossip_peer_event *event,
                    struct gossip_update *update)
 {
@@ -233,7 +250,7 @@ static int message(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_MODULE_CONTROL:
         return to_control(peer, GOSSIP_CONTROL_EVENT_MESSAGE, event, NULL, NULL, update);
     case GOSSIP_MODULE_REPLICATION:
-        return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
+        return replication_message(peer, event, update);
     case GOSSIP_MODULE_QUORUM:
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_MESSAGE, event, NULL, update);
     case GOSSIP_MODULE_SWARM:
@@ -265,12 +282,26 @@ static int timer_of_failed(struct gossip_peer *peer, const struct gossip_peer_ev
     return rv != 0 ? rv : to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
 }
 
+static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                             struct gossip_update *update)
+{
+    const size_t count = update->map.count;
+    const int rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_TIMER, event, NULL, update);
+    if (rv == 0 && update->map.count > count)
+        peer_reclaim_note_expired(peer, update);
+    return rv;
+}
+
 /* Contents are let go of first: what this very step pins or names is not yet seen by those who look whether
  * anything needs a content, while whoever pins or names one sees that it has gone. */
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    int rv = peer_release_some(peer, update);
+    int rv = peer_history_continue(peer, event->time.now_ms, update);
+    if (rv == 0)
+        rv = peer_reclaim_continue(peer, event->time.now_ms, update);
+    if (rv == 0)
+        rv = peer_release_some(peer, update);
     if (rv == 0)
         rv = peer_collect(peer, event->time, update);
     if (rv == 0)
@@ -284,7 +315,7 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = to_control(peer, GOSSIP_CONTROL_EVENT_TIMER, event, NULL, NULL, update);
     if (rv == 0)
-        rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_TIMER, event, NULL, update);
+        rv = replication_timer(peer, event, update);
     if (rv == 0)
         rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)

@@ -17,6 +17,7 @@
 
 #include "gossip/member.h"
 #include "gossip/quorum.h"
+#include "gossip/space.h"
 #include "replication/attached_volume.h"
 #include "replication/replication.h"
 
@@ -173,6 +174,10 @@ struct gossip_quorum {
     uint64_t batch;          /* of the step in course */
     struct gossip_time time; /* likewise */
     uint64_t space_refusals; /* See gossip_space_status. */
+    struct gossip_space_holders space_holders;
+    /* As make_space_for_commit of gossip_swarm_directory. */
+    int (*make_space)(void *context, uint64_t bytes, struct gossip_update *update);
+    void *make_space_context;
     struct offer *offers;
     size_t offers_n, offers_capacity;
     struct offered *offered;
@@ -187,8 +192,8 @@ void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum
                         struct replica_views *views, const struct gossip_principal *self, uint64_t seed);
 void gossip_quorum_close(struct gossip_quorum *quorum);
 void quorum_voter_close(struct attached_voting *voting);
-/* quorum_space.c: the size of the history of all volumes that this node votes for. */
-uint64_t quorum_space_history_bytes(const struct gossip_quorum *quorum);
+/* quorum_space.c: the refusals, and the history of all volumes that this node votes for. */
+struct gossip_space_status quorum_space_status(const struct gossip_quorum *quorum);
 
 enum gossip_quorum_event_kind {
     GOSSIP_QUORUM_EVENT_START, /* takes up the commits that an earlier life left in flight */

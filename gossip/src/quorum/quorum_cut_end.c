@@ -16,6 +16,7 @@ int quorum_cut_end_open(struct gossip_quorum *quorum, struct reload *reload,
     struct replica_map map = *replica_volume_map(attached->volume);
     struct replica_layer layer;
     options->snapshot = job->build.snapshot;
+    options->version.stamp = job->cut.stamp;
     /* The commits of an older state are not known as a vector. An empty one claims none of them. */
     if (!job->has_layer && options->snapshot == job->base.apply_seq)
         options->vector = job->base.vector;

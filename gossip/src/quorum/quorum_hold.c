@@ -7,6 +7,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replication/trim.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -313,6 +314,7 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
         send_refused(attached, from, round, quorum->failed, update);
         return 0;
     }
+    trim_note_reader(quorum->replication, attached, from, event->time.now_ms);
     quorum_hold_send(attached, &volume->configuration, from, round, update);
     if (target.n > 0) /* who lacks it pulls no more than another voter says that it has */
         quorum_hold_send_to_seats(attached, &volume->configuration, &quorum->table->self, update);

@@ -19,6 +19,7 @@
 #include "quorum/quorum_voter.h"
 
 #include "replica/error.h"
+#include "replica/horizon.h"
 #include "replica/mutant.h"
 #include "replication/image.h"
 
@@ -187,6 +188,7 @@ static int finish_learning(struct attached_volume *attached, uint64_t batch, str
     quorum_learn_stop(attached->voting);
     if (rv != 0)
         return rv;
+    replica_volume_horizon_skip_history(attached->volume, &update->log);
     attached_volume_mark(attached, batch, update);
     update->again = true; /* and on, delta by delta */
     return 0;

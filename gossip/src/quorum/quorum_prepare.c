@@ -19,7 +19,7 @@ struct verdict {
     struct replica_dot dot;              /* KNOWN */
     uint64_t missing, arrived;           /* PENDING: contents, bytes */
     const struct replica_closure *stuck; /* PENDING, and nothing comes in any more; else NULL */
-    uint64_t history_bytes;              /* REFUSED for lack of space: quorum_space_history_bytes */
+    struct gossip_space_status space;    /* REFUSED for lack of space */
     bool
         carried; /* READY: all of the closure travels in the record, so nothing has to be kept for it. The proposal that creates a tag must be, since it excludes rivals */
 };
@@ -43,7 +43,7 @@ static void send_prepared(const struct attached_volume *attached,
     struct replica_buffer payload;
     assert(verdict.verdict == QUORUM_VERDICT_REFUSED || !attached->voting->is_checking);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 14);
+    replica_pack_array(&payload, 15);
     replica_pack_id(&payload, &attached->id);
     replica_pack_id(&payload, commit);
     replica_pack_uint(&payload, configuration->epoch);
@@ -56,7 +56,8 @@ static void send_prepared(const struct attached_volume *attached,
     replica_pack_uint(&payload, verdict.missing);
     replica_pack_uint(&payload, verdict.arrived);
     pack_lacking(&payload, verdict.stuck);
-    replica_pack_uint(&payload, verdict.history_bytes);
+    replica_pack_uint(&payload, verdict.space.history_bytes);
+    gossip_space_pack_holders(&payload, &verdict.space.holders);
     gossip_update_send(update, writer, GOSSIP_MODULE_QUORUM, QUORUM_PREPARED, &payload,
                        (verdict.verdict == QUORUM_VERDICT_READY && !verdict.carried) ||
                            verdict.verdict == QUORUM_VERDICT_KNOWN);
@@ -71,6 +72,7 @@ struct want_context {
     struct attached_volume *attached;
     struct replica_id commit, source, origin;
     struct replica_content_id ops_content;
+    bool is_applied; /* The map references its contents, and nothing would remove a need record. */
     struct gossip_update *update;
 };
 
@@ -80,7 +82,7 @@ static void need_and_want(void *context, const struct replica_content_id *conten
     const bool is_op_list = replica_content_id_equal(content, &c->ops_content);
     if (content->length == 0)
         return;
-    if (!REPLICA_MUTANT(KEEP_WITHOUT_NEEDS))
+    if (!c->is_applied && !REPLICA_MUTANT(KEEP_WITHOUT_NEEDS))
         replica_volume_need(c->attached->volume, &c->commit, content, &c->update->log);
     if (missing)
         gossip_update_note(c->update, GOSSIP_NOTE_WANT, is_op_list ? &c->attached->id : &c->origin,
@@ -91,12 +93,15 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
                         struct replica_closure *closure, const struct replica_id *source,
                         const struct replica_id *origin, struct gossip_update *update)
 {
+    const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
     struct want_context context = {.quorum = quorum,
                                    .attached = attached,
                                    .commit = closure->delta.commit,
                                    .source = *source,
                                    .origin = *origin,
                                    .ops_content = closure->delta.ops_content,
+                                   .is_applied = closure->delta.dot.seq > 0 &&
+                                                 replica_vector_covers_dot(applied, &closure->delta.dot),
                                    .update = update};
     uint64_t ops = closure->delta.op_count < SCAN_OPS_MAX ? closure->delta.op_count : SCAN_OPS_MAX;
     int rv;
@@ -337,7 +342,7 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         answer_prepare(attached, volume, prepare,
                        (struct verdict){.verdict = QUORUM_VERDICT_REFUSED,
                                         .code = REPLICA_E_NOSPACE,
-                                        .history_bytes = quorum_space_history_bytes(quorum)},
+                                        .space = quorum_space_status(quorum)},
                        time, update);
         prepare->report_at_ms = time.now_ms + REPORT_MS;
     } else if (time.now_ms >= prepare->report_at_ms) {
@@ -362,17 +367,20 @@ static void sweep_prepares(struct attached_voting *voting)
 }
 
 /* Takes in the contents that travel in the record, also those that are here already: should their bytes be
- * damaged, these take their place. */
-static int ingest_carried(struct gossip_quorum *quorum, const struct replica_delta *delta)
+ * damaged, these take their place. One for which space has to be made is fetched like any other. */
+static int ingest_carried(struct gossip_quorum *quorum, const struct replica_delta *delta,
+                          struct gossip_update *update)
 {
     for (size_t i = 0; i < delta->carried_n; i++) {
         struct replica_content_id id;
         int rv = replica_contents_ingest(quorum->table->contents, delta->carried[i].data,
                                          (size_t)delta->carried[i].id.length, &id);
-        if (rv != 0)
+        if (rv == REPLICA_E_NOSPACE)
+            rv = quorum->make_space(quorum->make_space_context, delta->carried[i].id.length, update);
+        else if (rv == 0 && !replica_content_id_equal(&id, &delta->carried[i].id))
+            rv = REPLICA_E_MISMATCH;
+        if (rv != 0 && rv != REPLICA_E_BUSY)
             return rv;
-        if (!replica_content_id_equal(&id, &delta->carried[i].id))
-            return REPLICA_E_MISMATCH;
     }
     return 0;
 }
@@ -393,7 +401,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         if (rv == 0)
             rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);
         if (rv == 0)
-            rv = ingest_carried(quorum, delta);
+            rv = ingest_carried(quorum, delta, update);
         if (rv == 0)
             rv = add_prepare(voting, delta, record, n, &prepare);
         if (rv == 0)
@@ -407,6 +415,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     if (rv != 0) {
         struct verdict verdict = {
             .verdict = rv == REPLICA_E_BUSY ? QUORUM_VERDICT_PENDING : QUORUM_VERDICT_REFUSED, .code = rv};
+        if (rv == REPLICA_E_NOSPACE)
+            verdict.space = quorum_space_status(quorum);
         send_prepared(attached, &volume->configuration, &delta->commit, &delta->node, verdict, time, update);
         return 0;
     }
@@ -430,7 +440,7 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
     *ret_verdict = (struct verdict){.verdict = QUORUM_VERDICT_REFUSED,
                                     .code = allowed ? quorum->failed : REPLICA_E_DENIED};
     if (ret_verdict->code == REPLICA_E_NOSPACE)
-        ret_verdict->history_bytes = quorum_space_history_bytes(quorum);
+        ret_verdict->space = quorum_space_status(quorum);
     if (ret_verdict->code != 0)
         return 0;
     if (epoch != volume->configuration.epoch || phase != (uint64_t)volume->configuration.phase) {

@@ -35,7 +35,8 @@ struct commit_answer {
     /* By how much `arrived` rose in all: the commit's progress. It is bounded, since one voter that restarts
      * again and again must not keep a commit waiting for ever */
     uint64_t progress;
-    uint64_t history_bytes; /* With a refusal for lack of space: the size of the voter's history. */
+    uint64_t history_bytes; /* With a refusal for lack of space: the size of the voter's history, */
+    struct gossip_space_holders holders; /* and what keeps it. */
 };
 
 /* Somebody who waits for a commit. */

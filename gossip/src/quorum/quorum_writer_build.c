@@ -12,8 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REASON_MAX (REPLICA_PATH_MAX + 512 + GOSSIP_SPACE_ADVICE_SIZE)
-#define MIB        ((uint64_t)1 << 20)
+/* A list of changes that does not fit is tried again while this node makes space. */
+#define SPACE_AGAIN_MS 10
+#define SPACE_WAIT_MS  25000
+#define REASON_MAX     (REPLICA_PATH_MAX + 512 + GOSSIP_SPACE_ADVICE_SIZE)
+#define MIB            ((uint64_t)1 << 20)
 
 /* SETTLING */
 
@@ -86,8 +89,9 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
         const int code = event->code;
         char reason[REASON_MAX], advice[GOSSIP_SPACE_ADVICE_SIZE] = "";
         if (code == REPLICA_E_NOSPACE) {
+            const struct gossip_space_status space = quorum_space_status(quorum);
             quorum->space_refusals++;
-            gossip_space_advise(quorum_space_history_bytes(quorum), "this node", advice);
+            gossip_space_advise(quorum->member, space.history_bytes, &space.holders, "this node", advice);
         }
         describe_unsettled(view, event, code, advice, reason);
         return quorum_writer_end_fail(quorum, commit, code, reason, update);
@@ -267,6 +271,13 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
     rv = commit->listed ? 0 : list_changes(quorum, commit, view, update);
     if (rv == 0 && commit->ops.size > REPLICA_DELTA_INLINE_MAX)
         rv = quorum_writer_store_list(quorum, commit);
+    if (rv == REPLICA_E_NOSPACE && event->time.now_ms < commit->progress_at_ms + SPACE_WAIT_MS) {
+        rv = quorum->make_space(quorum->make_space_context, commit->ops.size, update);
+        if (rv == 0 || rv == REPLICA_E_BUSY) {
+            gossip_update_wake(update, event->time.now_ms + SPACE_AGAIN_MS);
+            return 0;
+        }
+    }
     if (rv == REPLICA_E_NOSPACE)
         return quorum_writer_end_fail(quorum, commit, rv,
                                       "no space left on this node for the list of changes", update);

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REASON_MAX     768
+#define REASON_MAX     (512 + GOSSIP_SPACE_ADVICE_SIZE)
 #define PROGRESS_SHARE 2 /* how often the bytes of a commit may come to one voter and still be progress */
 
 void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
@@ -136,29 +136,31 @@ static const char *describe_outcome(const struct gossip_quorum *quorum, const st
                : "the drafts are kept";
 }
 
-static void describe_full_voters(const struct commit *commit, const struct gossip_volume *volume,
-                                 const char *outcome, char ret_text[REASON_MAX])
+static void describe_full_voters(const struct gossip_quorum *quorum, const struct commit *commit,
+                                 const struct gossip_volume *volume, const char *outcome,
+                                 char ret_text[REASON_MAX])
 {
     char advice[GOSSIP_SPACE_ADVICE_SIZE];
-    uint64_t history_bytes = 0;
+    const struct commit_answer *most = &commit->answers[0];
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
-        if (commit->answers[i].history_bytes > history_bytes)
-            history_bytes = commit->answers[i].history_bytes;
-    gossip_space_advise(history_bytes, "a voter", advice);
+        if (commit->answers[i].history_bytes > most->history_bytes)
+            most = &commit->answers[i];
+    gossip_space_advise(quorum->member, most->history_bytes, &most->holders, "a voter", advice);
     snprintf(ret_text, REASON_MAX,
              "no majority of the voters of \"%s\" has room for it; %s: raise --capacity or free disk space "
              "on the voters%s",
              volume->name, outcome, advice);
 }
 
-static void describe_refusal(const struct commit *commit, int code, const struct gossip_volume *volume,
-                             const char *outcome, char ret_text[REASON_MAX])
+static void describe_refusal(const struct gossip_quorum *quorum, const struct commit *commit, int code,
+                             const struct gossip_volume *volume, const char *outcome,
+                             char ret_text[REASON_MAX])
 {
     if (code == REPLICA_E_DENIED)
         snprintf(ret_text, REASON_MAX, "this node's credential may not write to the volume \"%s\"",
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
-        describe_full_voters(commit, volume, outcome, ret_text);
+        describe_full_voters(quorum, commit, volume, outcome, ret_text);
     else if (code == REPLICA_E_BUSY)
         snprintf(ret_text, REASON_MAX, "the voters of \"%s\" keep too much that is not committed yet; %s",
                  volume->name, outcome);
@@ -181,7 +183,7 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_volume *volume, int code, struct gossip_update *update)
 {
     char reason[REASON_MAX];
-    describe_refusal(commit, code, volume, describe_outcome(quorum, commit), reason);
+    describe_refusal(quorum, commit, code, volume, describe_outcome(quorum, commit), reason);
     return quorum_writer_end_fail(quorum, commit, code == REPLICA_E_LIMIT ? REPLICA_E_NOSPACE : code, reason,
                                   update);
 }
@@ -364,6 +366,8 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
     quorum_writer_gone_note(quorum, commit, seat, reader);
     if (reader->offset < reader->size) /* Earlier releases do not send this field. */
         replica_pack_read_uint(reader, UINT64_MAX, &commit->answers[seat].history_bytes);
+    if (reader->offset < reader->size)
+        gossip_space_read_holders(reader, &commit->answers[seat].holders);
     if (reader->failed)
         return REPLICA_E_MALFORMED;
     if (again) /* what is ready at once needs no patience */

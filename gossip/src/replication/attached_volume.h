@@ -56,6 +56,13 @@ struct attached_trim {
     uint64_t sweep_batch;     /* a sweep goes on once this batch is durable */
     uint64_t sweep_at_ms;     /* its next piece */
     uint64_t giving_until_ms; /* somebody may be taking an image */
+    /* peer/reclaim.h */
+    uint64_t polled_seq,
+        answered_seq; /* applied_seq at the last poll, and at the last one that all nodes answered */
+    struct replica_id
+        older_reader;         /* the last node that asked about the volume and cannot report its views */
+    uint64_t older_reader_ms; /* when it did, or when this node became a voter; 0: it is no voter */
+    uint64_t freed_bytes[2];  /* not logged yet: for lack of space, and on request */
 };
 
 struct attached_voting; /* quorum's part: closures, waiters, subscriptions */

@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replication/floor.h"
+#include "replication/trim.h"
 
 #include <assert.h>
 
@@ -66,6 +67,14 @@ void digest_send(struct gossip_replication *replication, struct gossip_update *u
         send_digest(replication, &to, first, false, update);
 }
 
+void digest_send_to(struct gossip_replication *replication, const struct replica_id *to,
+                    struct gossip_update *update)
+{
+    if (replication->table->n > 0)
+        send_digest(replication, to, gossip_random_below(&replication->random, replication->table->n), false,
+                    update);
+}
+
 struct digest_volume {
     struct replica_id volume;
     struct replica_vector committed, stored;
@@ -104,6 +113,8 @@ static int take_digest_volume(struct gossip_replication *replication,
     if (attached == NULL)
         return 0;
     attached_volume_note_reader(attached, &from->store, readable);
+    if (readable)
+        trim_note_reader(replication, attached, &from->store, event->time.now_ms);
     if (!replication_take_vectors(replication, &theirs->volume, &from->store, &theirs->committed,
                                   &theirs->stored, update))
         return 0;

@@ -100,6 +100,8 @@ void deltas_push_records(const struct attached_volume *attached, const struct re
 
 /* digest.c: one to somebody, about as many volumes as find place. */
 void digest_send(struct gossip_replication *replication, struct gossip_update *update);
+void digest_send_to(struct gossip_replication *replication, const struct replica_id *to,
+                    struct gossip_update *update);
 int digest_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
                    struct gossip_update *update);
 

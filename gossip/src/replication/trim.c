@@ -15,10 +15,24 @@
 
 /* Times as long as another's log is that of a volume's only voter: 1 GiB, some million commits */
 #define ALONE_LONGER  16
-#define SWEEP_STEP_MS 20    /* between pieces of a sweep, so that commits are applied in between */
+#define SWEEP_STEP_MS 20 /* between pieces of a sweep, so that commits are applied in between */
+#define NO_SHARE      UINT32_MAX
 #define NO_HISTORY_MS 60000 /* what a version has even so: readers may have begun */
 
 /* History */
+
+/* The node's settings, unless the volume has its own retention. That one is not limited to a share of the volume's size. */
+static struct gossip_replication_options retention_of(const struct gossip_replication *replication,
+                                                      const struct attached_volume *attached)
+{
+    const struct gossip_volume *volume = gossip_control_volume(replication->control, &attached->id);
+    struct gossip_replication_options options = replication->options;
+    if (volume != NULL && volume->history_ms != GOSSIP_HISTORY_DEFAULT) {
+        options.history_ms = volume->history_ms;
+        options.history_percent = NO_SHARE;
+    }
+    return options;
+}
 
 /* Between two times that are noted. Who wants no history is rid of it by the minute. */
 static uint64_t times_apart(const struct gossip_replication_options *options)
@@ -28,17 +42,16 @@ static uint64_t times_apart(const struct gossip_replication_options *options)
 
 /* Places before this one are past: nobody needs them whole, nor what only they name. One that is over its
  * share loses its oldest first, but nothing that a view here shows. */
-static uint64_t find_past(const struct gossip_replication *replication,
+static uint64_t find_past(const struct gossip_replication_options *options,
                           const struct attached_volume *attached, uint64_t views_seq, struct gossip_time time)
 {
-    const struct gossip_replication_options *options = &replication->options;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     uint64_t by_age =
         time.wall_ms > options->history_ms
             ? replica_volume_history_reached(attached->volume, time.wall_ms - options->history_ms)
             : 0;
     uint64_t by_size, next = replica_volume_history_next_time(attached->volume, state->swept_seq);
-    if (time.wall_ms <= options->history_min_ms ||
+    if (time.wall_ms <= options->history_min_ms || options->history_percent == NO_SHARE ||
         state->totals.history_bytes <= state->totals.bytes / 100 * options->history_percent)
         return by_age;
     by_size = replica_volume_history_reached(attached->volume, time.wall_ms - options->history_min_ms);
@@ -52,7 +65,7 @@ static int sweep_some(struct gossip_replication *replication, struct attached_vo
                       struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const uint64_t limit = replica_hlc_from_ms(replication->options.history_ms);
+    const uint64_t limit = replica_hlc_from_ms(retention_of(replication, attached).history_ms);
     struct attached_trim *trim = &attached->trim;
     int rv;
     if (event->time.now_ms >= trim->giving_until_ms &&
@@ -111,19 +124,35 @@ static int truncate_some(struct gossip_replication *replication, struct attached
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
+void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
+                      const struct replica_id *store, uint64_t now_ms)
+{
+    struct gossip_member_record record;
+    if (!gossip_member_find(replication->member, store, &record) ||
+        (record.features & GOSSIP_FEATURE_VERSIONS) != 0)
+        return;
+    attached->trim.older_reader = *store;
+    attached->trim.older_reader_ms = now_ms;
+}
+
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update)
 {
+    const struct gossip_replication_options retention = retention_of(replication, attached);
     uint64_t views_seq, past_seq;
     int rv;
+    if (!gossip_control_has_seat(replication->control, &attached->id, &replication->self))
+        attached->trim.older_reader_ms = 0;
+    else if (attached->trim.older_reader_ms == 0)
+        attached->trim.older_reader_ms = event->time.now_ms;
     if (image_is_coming(attached) || replica_volume_state(attached->volume)->map_lost ||
         update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     floor_promise(replication, attached, event->time, update);
-    replica_volume_history_note_time(attached->volume, event->time.wall_ms,
-                                     times_apart(&replication->options), &update->log);
+    replica_volume_history_note_time(attached->volume, event->time.wall_ms, times_apart(&retention),
+                                     &update->log);
     views_seq = replica_view_table_oldest_seq(replication->views, &attached->id);
-    past_seq = find_past(replication, attached, views_seq, event->time);
+    past_seq = find_past(&retention, attached, views_seq, event->time);
     rv = truncate_some(replication, attached, past_seq, update);
     if (!is_alone(replication, attached) && replica_volume_state(attached->volume)->base_seq < past_seq)
         past_seq = replica_volume_state(attached->volume)->base_seq; /* others may follow by the log */

@@ -299,7 +299,8 @@ struct swarm_fetch {
     bool is_awaited;      /* A reader has asked for this small content, so it goes before others. */
     bool begun;
     bool searching, scanning;
-    bool has_retried; /* for lack of space, since the last piece that was stored */
+    bool awaits_space; /* It could not begin, because space was still being made. */
+    bool has_retried;  /* for lack of space, since the last piece that was stored */
 };
 
 struct swarm_upload {
@@ -542,6 +543,8 @@ void swarm_fetch_awake(struct gossip_swarm *swarm, struct swarm_fetch *fetch); /
 /* swarm_space.c: space for what is fetched */
 /* Begins the content in the store, and reserves the space of a small one. Errors: NOSPACE, BUSY, those of the store. */
 int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* No node has the content: its reservation ends until the next search. */
+void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Whether a run of chunks of a large content may be requested now. The run may be shortened. */
 bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
 /* Reports refusals to those who want the content. True: the fetch pauses until its next search. */

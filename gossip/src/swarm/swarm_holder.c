@@ -382,8 +382,11 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
     else if (silent)
         patience_ms = swarm->options.request_ms_min; /* membership may be late to know it */
     if (!swarm_arrival_fail(swarm, fetch, silent ? REPLICA_E_UNAVAILABLE : REPLICA_E_ABSENT, patience_ms,
-                            update))
+                            update)) {
+        if (!hopeful)
+            swarm_space_release(swarm, fetch);
         swarm_holder_search_later(swarm, fetch);
+    }
 }
 
 static void start_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
@@ -408,6 +411,7 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
     swarm_fetch_awake(swarm, fetch);
     if (!fetch->begun) {
         const int rv = swarm_space_begin(swarm, fetch);
+        fetch->awaits_space = rv == REPLICA_E_BUSY;
         if (rv != 0) {
             swarm->no_memory = swarm->no_memory || rv == REPLICA_E_NOMEM;
             swarm_arrival_note_room(fetch, rv, update);

@@ -52,7 +52,9 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
         (bytes == REPLICA_CONTENTS_ALL && is_hopeless(swarm, lacking)))
         return rv;
     for (int i = 0; i < EVICTIONS && rv == REPLICA_E_NOSPACE; i++) {
-        rv = swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
+        rv = fetch->wants > 0 && swarm->directory.make_space_for_commit != NULL
+                 ? swarm->directory.make_space_for_commit(swarm->directory.context, lacking, swarm->update)
+                 : swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
         if (rv != 0)
             return rv;
         rv = replica_contents_reserve(swarm->contents, &fetch->content, bytes, &lacking);
@@ -87,6 +89,15 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
     if (rv != 0 || fetch->large != NULL)
         return rv;
     return reserve(swarm, fetch, REPLICA_CONTENTS_ALL, !is_demanded_whole(fetch), true);
+}
+
+/* A voter that was offline may want data that the others have freed. Its reservations would keep out the current data. */
+void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    uint64_t lacking;
+    (void)replica_contents_reserve(swarm->contents, &fetch->content, 0, &lacking);
+    if (fetch->large == NULL)
+        fetch->begun = false;
 }
 
 static uint64_t bytes_in_flight(const struct swarm_fetch *fetch)
@@ -203,6 +214,27 @@ bool swarm_space_retries(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 }
 
 /* Eviction */
+
+/* The lists are sorted by the time that is due, so a fetch that is due now moves to the front. */
+static void hasten_waiting(struct swarm_link *list)
+{
+    for (struct swarm_link *link = list->next, *next; link != list; link = next) {
+        struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_fetch, timer);
+        next = link->next;
+        if (fetch->searching ? !fetch->awaits_space : !fetch->large->lacks_space)
+            continue;
+        fetch->due_ms = 0;
+        swarm_link_remove(link);
+        swarm_link_append(list->next, link);
+    }
+}
+
+void gossip_swarm_note_space(struct gossip_swarm *swarm)
+{
+    hasten_waiting(&swarm->dry);
+    for (size_t level = 0; level < SWARM_SEARCH_LEVELS; level++)
+        hasten_waiting(&swarm->searching[level]);
+}
 
 bool gossip_swarm_is_wanted_whole(const struct gossip_swarm *swarm, const struct replica_content_id *content)
 {

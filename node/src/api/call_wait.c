@@ -35,6 +35,7 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
     struct node_space_waiter *waiter = &call->space_waiter;
     waiter->disk_bytes = bytes;
     waiter->capacity_bytes = needs_capacity ? bytes : 0;
+    waiter->is_read = call->method->effect == API_READS;
     waiter->timeout_ms = call->timeout_ms;
     waiter->done = on_space;
     waiter->context = call;

@@ -87,14 +87,13 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
         (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
         return;
     node_full_describe(api_node(call->api), usage);
-    doctor_say(
-        report, "room", DOCTOR_WRONG,
-        "raise --capacity, free disk space, lower --history (0 frees all history within two minutes), or "
-        "move volumes to other voters (`remora volume voters --set`)",
-        "this voter %s: %s",
-        capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
-                          : "has no room for more file data",
-        usage);
+    doctor_say(report, "room", DOCTOR_WRONG,
+               "raise --capacity, free disk space, free history (`remora volume gc --history NAME`), or "
+               "move volumes to other voters (`remora volume voters --set`)",
+               "this voter %s: %s",
+               capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
+                                 : "has no room for more file data",
+               usage);
 }
 
 static bool is_first_pin_of_volume(const struct gossip_peer *peer, size_t index)

@@ -2,6 +2,8 @@
  * node's copy. */
 #include "api/methods.h"
 
+#include "replica/horizon.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -287,7 +289,8 @@ static void reply_info(struct api_call *call, int code)
     api_pack_uint(&reply, "size", state->totals.bytes);
     api_pack_uint(&reply, "files", state->totals.files);
     api_pack_uint(&reply, "inodes", state->totals.inodes);
-    api_pack_uint(&reply, "history_size", state->totals.history_bytes);
+    api_pack_uint(&reply, "history_size",
+                  replica == NULL ? 0 : replica_volume_horizon(replica).history_bytes);
     api_pack_uint(&reply, "log_size", state->log_bytes);
     api_pack_uint(&reply, "log_commits", state->ordered_seq - state->base_seq);
     api_pack_key(&reply, "last_commit_ms");

@@ -1,6 +1,9 @@
 /* What happened to a volume: its commits, and the versions of its paths. */
 #include "api/methods.h"
 
+#include "replica/history.h"
+#include "replica/horizon.h"
+
 #define COMMITS_DEFAULT 100
 #define COMMITS_MAX     1000
 #define VERSIONS_MAX    1000
@@ -24,7 +27,8 @@ struct log {
     struct api_call *call;
     struct replica_buffer items;
     size_t n, limit;
-    bool more;
+    uint64_t whole_from; /* Earlier commits cannot be restored, and are not listed. */
+    bool more, is_cut;
 };
 
 static int pack_commit(void *context, uint64_t apply_seq, bool committed, const struct replica_delta *delta)
@@ -32,6 +36,9 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     struct log *log = context;
     struct gossip_token token = {.volume = delta->volume, .epoch = delta->dot.actor.epoch, .dot = delta->dot};
     char text[GOSSIP_TOKEN_TEXT_MAX];
+    log->is_cut = apply_seq != 0 && apply_seq < log->whole_from;
+    if (log->is_cut)
+        return 1;
     if (log->n == log->limit) {
         log->more = true;
         return 1;
@@ -70,6 +77,7 @@ static void reply_log(struct api_call *call, int code)
         return;
     }
     log.limit = (size_t)limit;
+    log.whole_from = replica_volume_whole_from(volume);
     replica_buffer_init(&log.items);
     code = replica_volume_commits(volume, before, log.limit + 1, pack_commit, &log);
     if (code < 0) {
@@ -78,12 +86,13 @@ static void reply_log(struct api_call *call, int code)
         return;
     }
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 3);
+    replica_pack_map(&reply, 4);
     api_pack_key(&reply, "commits");
     replica_pack_array(&reply, log.n);
     replica_buffer_append(&reply, log.items.data, log.items.size);
     api_pack_bool(&reply, "more", log.more);
-    api_pack_bool(&reply, "cut", !log.more && replica_volume_state(volume)->base_seq > 0);
+    api_pack_bool(&reply, "cut", log.is_cut || (!log.more && replica_volume_state(volume)->base_seq > 0));
+    api_pack_uint(&reply, "restorable_from", log.whole_from);
     replica_buffer_close(&log.items);
     api_call_reply(call, &reply);
 }
@@ -97,6 +106,7 @@ void api_volume_history_log(struct api_call *call)
 
 struct history {
     struct api_call *call;
+    const struct replica_volume *volume;
     const struct replica_map *map;
     struct replica_path path;
     struct replica_buffer items;
@@ -131,6 +141,10 @@ static bool is_same(struct history *history, const struct replica_version *versi
 static int pack_version(struct history *history, struct replica_path path,
                         const struct replica_version *version)
 {
+    bool is_kept;
+    const int rv = replica_volume_horizon_keeps(history->volume, version, &is_kept);
+    if (rv != 0 || !is_kept)
+        return rv;
     if (history->n == history->limit) {
         history->more = true;
         return 1;
@@ -190,6 +204,7 @@ static void reply_history(struct api_call *call, int code)
         api_volume_refresh_fail(call, code);
         return;
     }
+    history.volume = volume;
     history.map = replica_volume_map(volume);
     history.path = path.path;
     replica_buffer_init(&history.items);

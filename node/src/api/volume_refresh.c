@@ -1,5 +1,5 @@
 /* Bringing this node's copy of a volume up to what a majority holds. For that a private view that nobody owns
- * is opened at the newest state; the next sweep (background.c) closes it. */
+ * is opened at the newest state; if the call ends first, the next sweep (background.c) closes it. */
 #include "api/methods.h"
 #include "replica/pin_path.h"
 
@@ -14,16 +14,53 @@ struct refresh {
     struct replica_view_version version;
 };
 
-static void on_refreshed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_volume_refresh_horizon(struct api_call *call, const struct replica_id *volume, api_done_fn then)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON, .volume = *volume};
+    api_request(call, &request, then, NULL);
+}
+
+static void on_horizon(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     const struct refresh *refresh = call->state;
     (void)context;
+    (void)code;
+    (void)result;
+    (void)n;
+    refresh->done(call, 0);
+}
+
+static void on_closed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    (void)context;
+    (void)code;
+    (void)result;
+    (void)n;
+    api_volume_refresh_horizon(call, api_volume_refresh_of(call), on_horizon);
+}
+
+/* A view of the latest state is closed at once, because voters keep the history that it shows. */
+static void on_refreshed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct refresh *refresh = call->state;
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    struct replica_pack_reader reader;
+    size_t items;
+    (void)context;
     if (code == REPLICA_E_EXISTS) /* Another call has opened the view of this version meanwhile. */
         code = 0;
-    if (code != 0 && refresh->version.kind != REPLICA_VIEW_LATEST)
+    if (code != 0 && refresh->version.kind != REPLICA_VIEW_LATEST) {
         api_call_fail_answer(call, NULL, code, result, n);
-    else
+        return;
+    }
+    if (code != 0 || refresh->version.kind != REPLICA_VIEW_LATEST) {
         refresh->done(call, code);
+        return;
+    }
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    replica_pack_read_id(&reader, &request.view);
+    api_request(call, &request, on_closed, NULL);
 }
 
 static void label_cut(struct replica_view_options *options)

@@ -79,7 +79,9 @@ static const struct cli_option VOLUME_LIST[] = {
 static const struct cli_option VOLUME_VOTERS[] = {
     {0, "set", CLI_TEXT, "NODE,...", "make these nodes the voters; their number must be odd"}, END};
 static const struct cli_option GC[] = {
-    {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"}, END};
+    {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"},
+    {0, "history", CLI_TEXT, "NAME", "instead, free the history of this volume on all its voters"},
+    END};
 static const struct cli_option VERIFY[] = {LOCAL, END};
 static const struct cli_option VOLUME_RENAME[] = {{'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
                                                   END};
@@ -323,7 +325,9 @@ const struct cli_verb CLI_VERBS[] = {
      VERIFY, 1, 1, cli_verb_volume_fsck},
     {"volume gc", "", "delete unreferenced data and evict cached data on this node",
      "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"
-     "vote for. Evicted data is fetched again when it is next read.",
+     "vote for. Evicted data is fetched again when it is next read. With --history, the voters of a\n"
+     "volume free its overwritten and deleted versions now, except for tagged data, lost versions and what\n"
+     "open views show. Freed versions cannot be restored.",
      GC, 0, 0, cli_verb_volume_gc},
     {"volume clone", "SOURCE[@X] NAME",
      "create a volume as a copy of a volume or version, without copying data",

@@ -292,6 +292,7 @@ static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint6
     struct node_space_waiter *waiter = &fetch->space_waiter;
     waiter->disk_bytes = disk_bytes;
     waiter->capacity_bytes = capacity_bytes;
+    waiter->is_read = true;
     waiter->timeout_ms = fetch->fetching->timeout_ms;
     waiter->done = on_space;
     waiter->context = fetch;

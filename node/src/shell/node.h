@@ -170,6 +170,7 @@ struct node_space_waiter {
     uint64_t disk_bytes;     /* that the operation needs above the floor; may be 0 */
     uint64_t capacity_bytes; /* that it needs of --capacity or --cache-size; may be 0 */
     uint32_t timeout_ms;     /* without progress; 0: NODE_SPACE_TIMEOUT_MS */
+    bool is_read;            /* A voter frees no history for it. */
     /* Called once, and never from within node_make_space. 0: try again. Errors: NOSPACE (nothing more can be evicted),
      * CANCELLED (the node is stopping, or is_abandoned returned true). */
     void (*done)(struct node_space_waiter *waiter, int code);

@@ -1,5 +1,5 @@
 /* A voter that has no space for commits reports it: in the log, to `remora doctor` and as a metric. The writer gets an
- * error, but is often on another machine. */
+ * error, but is often on another machine. It also logs the history that it frees to avoid that. */
 #include "shell/node_internal.h"
 
 #include <assert.h>
@@ -31,15 +31,32 @@ void node_full_describe(struct node *node, char ret_text[NODE_FULL_TEXT])
 
 void node_full_advise(const struct node *node, char ret_text[GOSSIP_SPACE_ADVICE_SIZE])
 {
-    gossip_space_advise(gossip_space_status(node->peer).history_bytes, "this node", ret_text);
+    const struct gossip_space_status status = gossip_space_status(node->peer);
+    gossip_space_advise(gossip_peer_member(node->peer), status.history_bytes, &status.holders, "this node",
+                        ret_text);
+}
+
+static void log_freed(struct node *node)
+{
+    struct gossip_space_freed freed;
+    while (gossip_space_take_freed(node->peer, &freed)) {
+        const struct gossip_volume *volume =
+            gossip_control_volume(gossip_peer_control(node->peer), &freed.volume);
+        node_log(NODE_LOG_INFO, "history_freed", "volume=%s bytes=%llu reason=%s text=\"%s\"",
+                 volume == NULL ? "?" : volume->name, (unsigned long long)freed.bytes,
+                 freed.is_requested ? "gc" : "space",
+                 freed.is_requested ? "this voter has freed the history on request"
+                                    : "this voter has freed the oldest history to make space for a commit");
+    }
 }
 
 void node_full_check(struct node *node)
 {
     struct node_full *full = &node->space.full;
     const uint64_t refusals = node_full_refusals(node), now_ms = node_now_ms();
-    char usage[NODE_FULL_TEXT];
+    char usage[NODE_FULL_TEXT], advice[GOSSIP_SPACE_ADVICE_SIZE];
     assert(node_loop_is_here(node->loop));
+    log_freed(node);
     if (refusals <= full->seen)
         return;
     full->seen = refusals;
@@ -48,11 +65,11 @@ void node_full_check(struct node *node)
         return;
     full->log_at_ms = now_ms + LOG_AGAIN_MS;
     node_full_describe(node, usage);
-    node_log(
-        NODE_LOG_WARNING, "voter_full",
-        "refusals=%llu text=\"this voter has no space for a commit: %s; raise --capacity, free disk space, "
-        "or lower --history\"",
-        (unsigned long long)refusals, usage);
+    node_full_advise(node, advice);
+    node_log(NODE_LOG_WARNING, "voter_full",
+             "refusals=%llu text=\"this voter has no space for a commit: %s; raise --capacity or free disk "
+             "space%s\"",
+             (unsigned long long)refusals, usage, advice);
 }
 
 bool node_full_refused_recently(struct node *node)

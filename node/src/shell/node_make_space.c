@@ -15,8 +15,9 @@
 #include <assert.h>
 
 /* Readers and other programs may take the space before the operation does. */
-#define ATTEMPTS_MAX 16
-#define SYNC_POLL_MS 2
+#define ATTEMPTS_MAX    16
+#define SYNC_POLL_MS    2
+#define FREEING_POLL_MS 5 /* while the peer frees history */
 
 static uint64_t max_u64(uint64_t a, uint64_t b)
 {
@@ -93,7 +94,9 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
         else
             waiter->is_refused = !node_space_is_coming(node, &waiter->wait, code, timeout_ms);
     }
-    schedule_round(node, code == 0 ? 0 : NODE_SPACE_AGAIN_MS);
+    schedule_round(node, code == 0                                    ? 0
+                         : gossip_space_status(node->peer).is_freeing ? FREEING_POLL_MS
+                                                                      : NODE_SPACE_AGAIN_MS);
 }
 
 /* Whether evicted data has to leave the disk before an operation can succeed. */
@@ -156,6 +159,7 @@ static void run_round(void *context)
         const uint64_t bytes = lacking_bytes(waiter, &usage, usage.headroom);
         waiter->is_asked = bytes > 0;
         request.bytes = max_u64(request.bytes, bytes);
+        request.is_write = request.is_write || (bytes > 0 && !waiter->is_read);
     }
     if (node->make_space.waiters == NULL) {
         node->make_space.is_busy = false;

@@ -239,6 +239,8 @@ static void write_store(struct replica_buffer *page, struct node *node)
           node->failed != 0);
     counter(page, "remora_space_refusals_total",
             "Commits and puts that this voter refused for lack of space.", node_full_refusals(node));
+    counter(page, "remora_history_freed_bytes_total", "History that this voter has freed before it expired.",
+            gossip_space_status(node->peer).freed_bytes);
     counter(page, "remora_syncs_total", "Times that the disk was told to keep what was written.",
             node->syncs);
     counter(page, "remora_damaged_contents_total", "Found damaged or missing, and set aside.",

@@ -42,7 +42,8 @@ uint64_t replica_volume_history_next_time(const struct replica_volume *volume, u
  * goes beyond the last checkpoint. */
 bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uint64_t contents_seq,
                                 struct replica_kv_batch *log);
-/* From this place on states are whole, with the contents that they name. */
+/* From this place on states are whole, with the contents that they name, as far as this node has heard
+ * from the voters (replica/horizon.h). */
 uint64_t replica_volume_whole_from(const struct replica_volume *volume);
 bool replica_volume_is_sweeping(const struct replica_volume *volume);
 /* A bounded piece of it; what earlier steps wrote must be applied. ids_hlc: known ids whose stamps are not

@@ -39,6 +39,7 @@ struct replica_version {
     uint64_t apply_seq;
     bool tombstone;
     bool lost;                  /* set by history and lost walks */
+    uint64_t replaced_hlc;      /* likewise: of the version with the next higher stamp; 0: there is none */
     struct replica_id node;     /* the writer's store */
     uint64_t time_ms;           /* the writer's clock */
     struct replica_entry entry; /* points into bytes; of a LINK in a shown read: the object's entry */

@@ -67,6 +67,7 @@ struct replica_view_version {
     enum replica_view_version_kind kind;
     char text[REPLICA_TAG_NAME_MAX + 1]; /* X as it was written; a commit id, or its prefix, in lower case */
     uint64_t time_ms;                    /* of TIME, while the view is being opened */
+    struct replica_stamp stamp;          /* of COMMIT and TIME, once the view is open: where the cut is */
 };
 
 struct replica_view_options {
@@ -327,6 +328,8 @@ int replica_view_table_refers(struct replica_views *views, const struct replica_
 int replica_view_table_needs(struct replica_views *views, const struct replica_content_id *content,
                              bool *ret_needs);
 
+/* The lowest snapshot that the view reads: a directory that it has moved keeps its snapshot through reloads. */
+uint64_t replica_view_oldest_seq(const struct replica_view *view);
 /* The lowest snapshot that any view of volume holds; UINT64_MAX if none. */
 uint64_t replica_view_table_oldest_seq(const struct replica_views *views, const struct replica_id *volume);
 

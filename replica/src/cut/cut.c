@@ -143,7 +143,9 @@ static int walk_places(const struct replica_volume *volume, const struct replica
 /* A sweep may begin between two steps, so each step checks that all versions it needs are still in the map. */
 static int check_retained(const struct replica_volume *volume, const struct replica_cut *cut)
 {
-    const uint64_t swept = replica_volume_whole_from(volume);
+    /* A list of changes needs no file data. */
+    const uint64_t swept =
+        cut->goal == REPLICA_CUT_TREE ? replica_volume_whole_from(volume) : volume_sweep_reach(volume);
     const uint64_t oldest = swept > volume->places.start_seq ? swept : volume->places.start_seq;
     if (cut->goal == REPLICA_CUT_TREE)
         return cut->prefix_seq >= oldest ? 0 : REPLICA_E_EXPIRED;

@@ -48,6 +48,17 @@ void map_key_append_target(struct map_key *key, const struct replica_target_name
     map_key_append_path(key, parent, last);
 }
 
+int map_key_exists(const struct replica_map *map, const struct map_key *key, bool *ret_exists)
+{
+    struct replica_buffer value;
+    int rv;
+    replica_buffer_init(&value);
+    rv = replica_kv_get(map->kv, key->bytes, key->size, &value);
+    replica_buffer_close(&value);
+    *ret_exists = rv == 0;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int map_key_parse_target(const uint8_t *bytes, size_t n, char ret_text[REPLICA_PATH_MAX + 1],
                          struct replica_target_name *ret_name)
 {

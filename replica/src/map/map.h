@@ -31,6 +31,7 @@ void map_key_append(struct map_key *key, const void *data, size_t n);
 void map_key_append_inverted(struct map_key *key, uint64_t seq); /* 00, then ~seq big-endian */
 void map_key_append_target(struct map_key *key, const struct replica_target_name *name);
 void map_key_append_path(struct map_key *key, struct replica_path parent, struct replica_path name);
+int map_key_exists(const struct replica_map *map, const struct map_key *key, bool *ret_exists);
 /* The target in `n` bytes of a target-key; the path is put together in ret_text. Errors: CORRUPT. */
 int map_key_parse_target(const uint8_t *bytes, size_t n, char ret_text[REPLICA_PATH_MAX + 1],
                          struct replica_target_name *ret_name);
@@ -56,6 +57,9 @@ struct map_sweep {
     struct map_key newest;             /* of those about the same as it */
     bool nothing, older;               /* the newest says that there is nothing; older ones stay */
     bool rewound;                      /* a version may be in the map twice: replica/rewind.h */
+    uint64_t freed_seq;   /* Versions that were replaced up to this place may have been released early. */
+    uint64_t at_hlc;      /* of the version that was looked at last */
+    uint64_t expired_hlc; /* the horizon of the versions whose data this sweep has given up */
 };
 /* About max records of it. AGAIN until 0. */
 int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,
@@ -72,6 +76,13 @@ void map_reference_put(const struct replica_map *map, const struct replica_apply
 /* … until its record, which has this key, is removed. */
 void map_reference_forget(const struct replica_map *map, const uint8_t *key, size_t n,
                           const struct replica_version *version, struct replica_kv_batch *pending);
+
+/* Whether the version, whose record has this key, still references its content. */
+int map_reference_is_kept(const struct replica_map *map, const uint8_t *key, size_t n,
+                          const struct replica_version *version, bool *ret_is_kept);
+/* Whether any name has this content now. */
+int map_reference_is_current(const struct replica_map *map, const struct replica_content_id *content,
+                             bool *ret_is_current);
 
 /* Whether both are files with the same bytes, whatever else differs. */
 bool map_apply_keeps_bytes(const struct replica_entry *one, const struct replica_entry *other);

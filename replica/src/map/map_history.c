@@ -17,6 +17,7 @@
 struct outline {
     struct replica_stamp stamp, base;
     uint64_t apply_seq;
+    uint64_t replaced_hlc;
     uint64_t likeness; /* equal for versions that differ at most in their mtime; 0: like no other */
     char prefix;
     bool tombstone, directory, lost;
@@ -146,6 +147,8 @@ static int gather(const struct replica_map *map, const struct replica_target_nam
     if (rv != 0 || versions->n == 0)
         return rv;
     qsort(versions->items, versions->n, sizeof versions->items[0], newest_first);
+    for (size_t i = 1; i < versions->n; i++)
+        versions->items[i].replaced_hlc = versions->items[i - 1].stamp.hlc;
     mark_lost(versions);
     return 0;
 }
@@ -166,6 +169,7 @@ static int read_version(const struct replica_map *map, const struct replica_targ
     replica_buffer_close(&value);
     ret_version->apply_seq = outline->apply_seq;
     ret_version->lost = outline->lost;
+    ret_version->replaced_hlc = outline->replaced_hlc;
     return rv;
 }
 

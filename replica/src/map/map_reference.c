@@ -54,6 +54,18 @@ void map_reference_forget(const struct replica_map *map, const uint8_t *key, siz
         replica_kv_batch_delete(pending, reference.bytes, reference.size);
 }
 
+int map_reference_is_kept(const struct replica_map *map, const uint8_t *key, size_t n,
+                          const struct replica_version *version, bool *ret_is_kept)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    struct map_key reference;
+    assert(n >= head + MAP_VERSION_SIZE);
+    *ret_is_kept = false;
+    return reference_key(map, key + head, n - head - MAP_VERSION_SIZE, version, &reference)
+               ? map_key_exists(map, &reference, ret_is_kept)
+               : 0;
+}
+
 int map_reference_exists(struct replica_kv *kv, char prefix, const struct replica_id *volume,
                          const struct replica_content_id *content, bool *ret_exists)
 {
@@ -254,4 +266,19 @@ int replica_map_reference_current_names(const struct replica_map *map,
                                         void *context)
 {
     return map_reference_names_at(map->kv, 'r', map, MAP_NOW, content, visit, context);
+}
+
+static int stop_at_name(void *context, struct replica_path path)
+{
+    (void)context;
+    (void)path;
+    return 1;
+}
+
+int map_reference_is_current(const struct replica_map *map, const struct replica_content_id *content,
+                             bool *ret_is_current)
+{
+    const int rv = replica_map_reference_current_names(map, content, stop_at_name, NULL);
+    *ret_is_current = rv > 0;
+    return rv > 0 ? 0 : rv;
 }

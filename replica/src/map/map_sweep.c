@@ -109,23 +109,60 @@ static bool is_of_tag(const uint8_t *key, size_t n)
            replica_tag_is_target(&name);
 }
 
+/* Raises the horizon to the version's successor. For a version that lost on arrival, that is the winner at its place. */
+static int note_expired(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
+                        const struct replica_version *version)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    struct map_sweep *sweep = sweeping->sweep;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct replica_version winner;
+    uint64_t hlc = sweep->at_hlc;
+    int rv = 0;
+    if (key[0] == 'f') {
+        replica_version_init(&winner);
+        rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+        if (rv == 0)
+            rv = replica_map_get(sweeping->map, &name, superseded, &winner);
+        hlc = rv == 0 ? winner.stamp.hlc : version->stamp.hlc;
+        *sweeping->reads += 1;
+        replica_version_close(&winner);
+    }
+    if (hlc > sweep->expired_hlc)
+        sweep->expired_hlc = hlc;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Adds a version that stays to the size of the history, unless its data is its successor's or was freed early. */
+static int count_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
+                         const struct replica_version *version)
+{
+    bool shares = false, is_kept = true;
+    int rv = key[0] == 'e' ? shares_bytes(sweeping, version, &shares) : 0;
+    if (rv == 0 && superseded <= sweeping->sweep->freed_seq &&
+        version->entry.blob.kind == REPLICA_BLOB_CONTENT) {
+        rv = map_reference_is_kept(sweeping->map, key, n, version, &is_kept);
+        *sweeping->reads += 1;
+    }
+    sweeping->sweep->history_bytes += shares || !is_kept ? 0 : version->entry.size;
+    return rv;
+}
+
 /* Whether a version can go. superseded: the place from which on another one counted; UINT64_MAX: it still
  * counts */
 static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
                          const struct replica_version *version)
 {
-    struct map_sweep *sweep = sweeping->sweep;
-    bool shares = false;
+    const bool has_data = !version->tombstone && version->entry.size > 0;
     int rv = 0;
     if (superseded == UINT64_MAX)
         return sweep_newest(sweeping, key, n, version);
-    if (superseded <= sweep->contents_seq) {
-        rv = forget_superseded(sweeping, key, n, version);
-    } else if (!version->tombstone && version->entry.size > 0 && !is_of_tag(key, n)) {
-        rv = key[0] == 'e' ? shares_bytes(sweeping, version, &shares) : 0;
-        sweep->history_bytes += shares ? 0 : version->entry.size;
-    }
-    return rv;
+    if (superseded > sweeping->sweep->contents_seq)
+        return has_data && !is_of_tag(key, n) ? count_version(sweeping, key, n, superseded, version) : 0;
+    if (has_data && version->entry.blob.kind == REPLICA_BLOB_CONTENT)
+        rv = note_expired(sweeping, key, n, superseded, version);
+    return rv != 0 ? rv : forget_superseded(sweeping, key, n, version);
 }
 
 static int sweep_record(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded)
@@ -141,6 +178,7 @@ static int sweep_record(struct sweeping *sweeping, const uint8_t *key, size_t n,
         rv = map_version_decode(value, value_n, &version);
         if (rv == 0)
             rv = sweep_version(sweeping, key, n, superseded, &version);
+        sweep->at_hlc = version.stamp.hlc;
         replica_version_close(&version);
     } else if (superseded == UINT64_MAX) { /* a count of 0, or a name that is no link any more */
         static const uint8_t none[8];

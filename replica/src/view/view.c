@@ -10,13 +10,14 @@
 #define VIEW_ITEMS          (12 + 2 * VIEW_COMMIT_ITEMS + 4)
 #define VIEW_ITEMS_FORMAT_2 (VIEW_ITEMS - 2)        /* a store of format 2 says nothing of parts */
 #define VIEW_ITEMS_LINKED   (VIEW_ITEMS + 1)        /* with a requested sub-path that led through links */
-#define VIEW_ITEMS_VERSION  (VIEW_ITEMS_LINKED + 2) /* of a tag, a commit or a time */
+#define VIEW_ITEMS_VERSION  (VIEW_ITEMS_LINKED + 3) /* of a tag, a commit or a time */
 #define PARTS_UNKNOWN       UINT64_MAX              /* until all of such a view is loaded */
 
 static void pack_version(struct replica_buffer *out, const struct replica_view_version *version)
 {
     replica_pack_uint(out, version->kind);
     replica_pack_cstr(out, version->text);
+    replica_pack_stamp(out, &version->stamp);
 }
 
 static void read_version(struct replica_pack_reader *reader, struct replica_view_options *options)
@@ -26,6 +27,7 @@ static void read_version(struct replica_pack_reader *reader, struct replica_view
     uint64_t kind;
     replica_pack_read_uint(reader, REPLICA_VIEW_TIME, &kind);
     replica_pack_read_str(reader, REPLICA_TAG_NAME_MAX, &text.text, &text.size);
+    replica_pack_read_stamp(reader, &version->stamp);
     if (reader->failed)
         return;
     version->kind = (enum replica_view_version_kind)kind;
@@ -446,18 +448,22 @@ const struct replica_view_info *replica_view_info(const struct replica_view *vie
     return &view->info;
 }
 
+uint64_t replica_view_oldest_seq(const struct replica_view *view)
+{
+    uint64_t oldest = view->info.options.snapshot;
+    for (size_t i = 0; i < view->grafts_n; i++)
+        if (view->grafts[i]->snapshot < oldest)
+            oldest = view->grafts[i]->snapshot;
+    return oldest;
+}
+
 uint64_t replica_view_table_oldest_seq(const struct replica_views *views, const struct replica_id *volume)
 {
     uint64_t floor = UINT64_MAX;
     for (size_t i = 0; i < views->n; i++) {
         const struct replica_view *view = views->items[i];
-        if (!replica_id_equal(&view->info.options.volume, volume))
-            continue;
-        if (view->info.options.snapshot < floor)
-            floor = view->info.options.snapshot;
-        for (size_t j = 0; j < view->grafts_n; j++)
-            if (view->grafts[j]->snapshot < floor)
-                floor = view->grafts[j]->snapshot;
+        if (replica_id_equal(&view->info.options.volume, volume) && replica_view_oldest_seq(view) < floor)
+            floor = replica_view_oldest_seq(view);
     }
     return floor;
 }

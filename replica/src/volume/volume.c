@@ -170,6 +170,8 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
     if (rv == 0)
         rv = load_record(volume, replica_log_key_history(&options->volume), volume_history_read);
     if (rv == 0)
+        rv = load_record(volume, replica_log_key_horizon(&options->volume), volume_horizon_read);
+    if (rv == 0)
         rv = load_record(volume, replica_log_key_image(&options->volume), read_image_mark);
     if (rv == 0)
         rv = load_record(volume, replica_log_key_rewound(&options->volume), read_rewound);

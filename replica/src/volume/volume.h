@@ -4,6 +4,7 @@
 
 #include "map/map.h"
 #include "replica/history.h"
+#include "replica/horizon.h"
 #include "volume/log_key.h"
 
 /* A commit id may have several dots, as a writer that hears nothing asks another voter to mint. Whether all
@@ -59,6 +60,15 @@ struct volume_places {
     } search;
 };
 
+/* replica/horizon.h */
+struct volume_horizon {
+    uint64_t expired_hlc, freed_hlc, skipped_hlc;
+    uint64_t freed_seq; /* States before this place may lack data that was freed early. */
+    /* Not stored: the last report of the voters, and the place that corresponds to it. */
+    struct replica_horizon voters;
+    uint64_t voters_seq;
+};
+
 struct replica_volume {
     struct replica_volume_state state;
     struct replica_kv *log;
@@ -84,6 +94,7 @@ struct replica_volume {
     struct map_sweep sweep;
     struct replica_log_key sweep_ids; /* how far the known ids were looked through; empty: not begun */
     uint64_t sweep_history_before;    /* history_bytes when it began */
+    struct volume_horizon horizon;
     struct replica_volume_mark mark;
     struct replica_volume_job job;
     struct volume_places places;
@@ -95,6 +106,10 @@ void replica_volume_mark_map(const struct replica_volume *volume, uint64_t appli
                              struct replica_kv_batch *map);
 void volume_history_write(const struct replica_volume *volume, struct replica_kv_batch *log);
 int volume_history_read(struct replica_volume *volume, const struct replica_buffer *value);
+/* From this place on, no sweep has touched the states. Their data may have been freed early. */
+uint64_t volume_sweep_reach(const struct replica_volume *volume);
+void volume_horizon_write(const struct replica_volume *volume, struct replica_kv_batch *log);
+int volume_horizon_read(struct replica_volume *volume, const struct replica_buffer *value);
 int volume_checkpoint_read(struct replica_volume *volume, const struct replica_buffer *value);
 
 /* What is known of a commit id. A retry elsewhere mints it again, so it may have several dots. */

@@ -18,6 +18,11 @@ static uint64_t lower(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 /* What was removed may be forgotten once nothing can be applied again, or come, that is older. */
 static uint64_t removals(const struct replica_volume *volume)
 {
@@ -107,10 +112,14 @@ static void count_history(struct replica_volume *volume)
     volume->state.totals.history_bytes = volume->sweep.history_bytes + (now > before ? now - before : 0);
 }
 
+uint64_t volume_sweep_reach(const struct replica_volume *volume)
+{
+    return higher(volume->state.swept_seq, volume->swept_contents_seq);
+}
+
 uint64_t replica_volume_whole_from(const struct replica_volume *volume)
 {
-    return volume->state.swept_seq > volume->swept_contents_seq ? volume->state.swept_seq
-                                                                : volume->swept_contents_seq;
+    return higher(volume_sweep_reach(volume), higher(volume->horizon.freed_seq, volume->horizon.voters_seq));
 }
 
 bool replica_volume_is_sweeping(const struct replica_volume *volume)
@@ -125,7 +134,12 @@ int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t
     if (!volume->sweeping)
         return 0;
     volume->sweep.rewound = volume->state.rewound;
+    volume->sweep.freed_seq = volume->horizon.freed_seq;
     rv = map_sweep(&volume->map, &volume->sweep, RECORDS_MAX, reads, map);
+    if (volume->sweep.expired_hlc > volume->horizon.expired_hlc) {
+        volume->horizon.expired_hlc = volume->sweep.expired_hlc;
+        volume_horizon_write(volume, log);
+    }
     if (rv != 0)
         return rv;
     if (volume->job.active)

@@ -81,6 +81,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_WRITE_BEFORE_PUNCH] = "test_contents_crash/a_chunk_is_fetched_again_before_its_punch",
     [REPLICA_MUTANT_EVICT_WHAT_A_STEP_NEEDS] =
         "test_world_store/a_voter_keeps_cached_data_that_a_commit_references",
+    [REPLICA_MUTANT_FREE_WHAT_OTHERS_SHOW] =
+        "test_world_reclaim/an_old_view_keeps_what_it_shows_and_nothing_else",
+    [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
+    [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
+        "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights/a_voters_word_needs_a_voters_credential",
 };

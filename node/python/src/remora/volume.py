@@ -478,6 +478,14 @@ class Volume:
         call(self._socket, "volume.set", name=self.name, **settings.parameters(self._socket, history, free_history))
 
     @method
+    def free_history(self) -> int:
+        """Frees the history on all voters now, like `remora volume gc --history`, and returns the bytes freed per voter.
+
+            print(volume.free_history(), "bytes freed")
+        """
+        return int(call(self._socket, "volume.free_history", name=self.name)["bytes"])
+
+    @method
     def log(self, limit: int = 100) -> list[entries.LogEntry]:
         """Returns the latest commits, newest first.
 

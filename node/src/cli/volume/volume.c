@@ -3,6 +3,7 @@
 #include "cli/output/format.h"
 #include "cli/output/json.h"
 #include "cli/patience.h"
+#include "cli/volume/free_history.h"
 #include "cli/volume/settings.h"
 #include "replica/plural.h"
 
@@ -415,7 +416,10 @@ int cli_verb_volume_gc(struct cli *cli)
     struct cli_result result;
     char size[CLI_SIZE_TEXT];
     uint64_t contents;
-    int code = cli_connect(cli);
+    int code;
+    if (cli_text(cli, "history") != NULL)
+        return cli_free_history(cli, cli_text(cli, "history"));
+    code = cli_connect(cli);
     if (code != 0)
         return code;
     begin_params(&params, 1);

@@ -24,13 +24,14 @@ export function commits(store, name) {
   const more = h("button", { type: "button", hidden: true, onclick: () => load(last) }, "Show earlier commits");
   const lost = h("section.changes.lost", { hidden: true });
   let last = 0;
+  let restorableFrom = 0; // The state before this commit has lost data.
   let seen = -1;
   let loads = 0; // the newest counts, whichever is answered first
   let loading = -1; // what is being asked for, as load has it; -1: nothing
 
   /** A directory that was removed comes back with all that was in it. @param {any} commit @param {any} change */
   function wayBack(commit, change) {
-    if (!store.writes || !change.deleted || change.kind !== "directory") return null;
+    if (!store.writes || !change.deleted || change.kind !== "directory" || commit.seq <= restorableFrom) return null;
     const button = h("button", { type: "button", "aria-label": `Restore ${shown(change.path)}` }, "Restore");
     button.addEventListener("click", async () => {
       button.disabled = true;
@@ -85,6 +86,7 @@ export function commits(store, name) {
     const applied = statusOf(store, name)?.applied ?? -1;
     try {
       const answer = await call("volume.log", { name, local: true, limit: PAGE, before: before || null });
+      restorableFrom = answer.restorable_from;
       if (mine !== loads) return;
       const items = answer.commits.map(item);
       if (before === 0) list.replaceChildren(...items);

@@ -151,6 +151,7 @@ class OneNode(unittest.TestCase):
         self.refused(2, "exists already", "volume", "clone", "a", "b")
         self.refused(2, "cannot be the name", "volume", "clone", "a", "c@t")
         self.refused(1, "nowhere", "volume", "clone", "nowhere", "c")
+        self.refused(2, "missing", "cp", "a:x", "b:")
         self.refused(1, "-r", "cp", "a:d", "b:new")
         self.refused(1, "No such file", "cp", "a:nothing", "b:new")
         self.refused(1, "/x: a file cannot replace", "cp", "a:x", "b:/")
@@ -169,21 +170,24 @@ class OneNode(unittest.TestCase):
 
 
 class Limits(remora.AloneTest):
-    def check_refusals(self, n, name):
+    def test_a_tree_beyond_one_commit_is_refused_before_anything_is_published(self):
+        """Long paths reach the limit with few files. Two commits of nine copies each build the tree."""
         node = self.node
         create(node, "v", {"only": b"1"})
         node.cli("tag", "v", "small")
-        fill(node, "v", n, name)
+        fill(node, "v", *scale((1000, "/".join(["x" * 250] * 15)), (21000, "x" * 150)))
+        with node.api() as api:
+            source = api.view("v")
+            copies = [["", f"copy{i}"] for i in range(18)]
+            self.assertRaisesRegex(ApiError, "TOOBIG", api.call, "view.copy", view=api.view("v"), source=source, paths=copies)
+            for half in copies[:9], copies[9:]:
+                api.call("view.copy", view=api.view("v"), source=source, paths=half)
         before = commits(node, "v")
         for command in (("volume", "clone", "v", "clone"), ("restore", "v@small")):
-            self.assertIn(b"limit of one commit", node.cli(*command, check=None).stderr)
-        self.assertEqual((commits(node, "v"), names(node)), (before, ["v"]))
+            self.assertIn(b"limit of one commit", node.cli(*command, check=5).stderr)
+        self.assertEqual(commits(node, "v"), before)
         with node.api() as api:
             self.assertEqual(len(api.call("volume.list", deleted=True)["volumes"]), 1)
-
-    def test_a_tree_beyond_one_commit_is_refused_before_anything_is_published(self):
-        """Long paths reach the limit with few files."""
-        self.check_refusals(*scale((18000, "/".join(["x" * 250] * 15)), (400000, "x" * 150)))
 
     @full("400,000 files")
     def test_400_000_files_with_short_names_are_one_commit(self):

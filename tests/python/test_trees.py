@@ -44,4 +44,5 @@ def test_a_clone_is_independent_and_files_can_be_copied_back(volume):
         volume.copy_from(clone, ["d"], "/")
     volume.copy_from(clone, ["d"], "/", recursive=True)
     volume.copy_from(clone.name, ["d/b"], "e")
-    assert changes(clone, volume) == [("added", "e"), ("added", "later")]
+    volume.copy_from(clone, ["d/a", "d/b"], "new")
+    assert [path for _, path in changes(clone, volume)] == ["e", "later", "new", "new/a", "new/b"]

@@ -63,6 +63,7 @@ struct node_api {
     struct api_unpublished *unpublished;
     struct api_pin_keeper *keepers; /* pin_keeper.c */
     size_t warm_contents; /* that the warms of strangers have listed as missing; volume_warm.c limits them */
+    size_t op_list_bytes; /* that calls have built and still hold; tree.c limits them */
 };
 
 /* socket.c: listens at api->socket_path, as api->listen_fd. Errors: those of node_api_new. */

@@ -1,5 +1,6 @@
 #include "api/tree.h"
 
+#include "api/api_internal.h"
 #include "api/fs.h"
 #include "replica/view_reader.h"
 
@@ -7,6 +8,9 @@
 
 #define STEP_NAMES                                                                                           \
     4096 /* names compared between two checks of whether the client has gone: a few milliseconds */
+
+/* Of all calls together. The peer holds a copy of each list while it starts the commit. */
+#define OP_LIST_BYTES_MAX (4 * REPLICA_OPS_SIZE_MAX)
 
 enum { SOURCE, TARGET };
 
@@ -16,10 +20,19 @@ static void destroy_pictures(struct api_tree *tree)
     replica_view_picture_destroy(&tree->pictures[TARGET]);
 }
 
+static void count_bytes(struct api_tree *tree)
+{
+    if (tree->api == NULL)
+        return;
+    tree->api->op_list_bytes += tree->ops.bytes.size - tree->counted_bytes;
+    tree->counted_bytes = tree->ops.bytes.size;
+}
+
 void api_tree_close(struct api_tree *tree)
 {
     destroy_pictures(tree);
     replica_op_list_close(&tree->ops);
+    count_bytes(tree);
 }
 
 static void run_read(struct api_call *call)
@@ -40,7 +53,14 @@ static void on_read(struct api_call *call)
 {
     struct api_tree *tree = call->state;
     destroy_pictures(tree);
-    tree->read_done(call, tree->code);
+    tree->api = call->api;
+    count_bytes(tree);
+    if (tree->code == 0 && tree->counted_bytes > 0 && call->api->op_list_bytes > OP_LIST_BYTES_MAX)
+        api_call_fail(
+            call, REPLICA_E_BUSY,
+            "too many large copies are in progress on this node, so nothing was committed; try again later");
+    else
+        tree->read_done(call, tree->code);
 }
 
 /* Returns 0, or answers the call. */

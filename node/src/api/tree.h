@@ -23,13 +23,15 @@ struct api_tree {
     api_tree_read_fn read;
     void (*read_done)(struct api_call *call, int code);
     int code;
+    struct node_api *api; /* whose op_list_bytes include counted_bytes */
+    size_t counted_bytes;
     struct node_space_wait space_wait;
     api_done_fn commit_done;
 };
 void api_tree_close(struct api_tree *tree);
 
 /* Runs `read` on a worker and finishes the op list. Then calls done on the loop with the result. If one of the views
- * has been closed, the call is answered instead. */
+ * has been closed, or the op lists of all calls take too much memory, the call is answered instead. */
 void api_tree_read(struct api_call *call, api_tree_read_fn read,
                    void (*done)(struct api_call *call, int code));
 

@@ -15,7 +15,8 @@ struct copying {
     size_t paths_n;
     bool merges;
     struct replica_entry parent;
-    struct api_path from, to; /* the pair in progress */
+    struct api_path from, to;  /* the pair in progress */
+    struct api_path directory; /* the last one whose missing entries were added to the ops */
 };
 
 static void free_copying(void *state)
@@ -44,18 +45,29 @@ static int read_pair(struct replica_pack_reader *reader, struct copying *copying
                                                             : REPLICA_E_INVALID;
 }
 
+/* Several sources usually go into one directory, which must get only one op. */
+static const struct replica_entry *take_parent(struct copying *copying)
+{
+    struct replica_path directory, name;
+    replica_path_split(copying->to.path, &directory, &name);
+    if (replica_bytes_compare(directory.text, directory.size, copying->directory.text,
+                              copying->directory.path.size) == 0)
+        return NULL;
+    api_fs_path_set(&copying->directory, directory.text, directory.size);
+    return &copying->parent;
+}
+
 static int copy_pair(struct api_call *call, struct replica_view *source, struct replica_view *target)
 {
-    const struct copying *copying = call->state;
+    struct copying *copying = call->state;
     struct replica_tree_copy_options options = {.source = {.view = source, .path = copying->from.path},
                                                 .target = {.view = target, .path = copying->to.path},
-                                                .parent = &copying->parent,
                                                 .merges = copying->merges};
     int rv = api_tree_find(source, copying->from.path);
-    if (rv == REPLICA_E_NOTFOUND && !copying->merges) { /* The target is removed. */
-        options.parent = NULL;
+    if (rv == 0)
+        options.parent = take_parent(copying);
+    else if (rv == REPLICA_E_NOTFOUND && !copying->merges) /* The target is removed. */
         rv = api_tree_find(target, copying->to.path);
-    }
     return rv != 0 ? rv : api_tree_add_copy(call, options);
 }
 

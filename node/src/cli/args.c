@@ -415,8 +415,12 @@ static int split_target(struct parser *parser)
     const char **word = &args->words[args->words_n - 1], *path;
     const size_t n = cli_path_after_volume(*word, &path);
     if (strcmp(args->verb->name, "cp") != 0 || args->words_n < 3 || n == 0 || (*word)[n] != ':' ||
-        (*word)[n + 1] == '\0' || (strlen(args->volume) == n && memcmp(args->volume, *word, n) == 0))
+        (strlen(args->volume) == n && memcmp(args->volume, *word, n) == 0))
         return 0;
+    if ((*word)[n + 1] == '\0') {
+        snprintf(parser->message, CLI_MESSAGE_MAX, "\"%.200s\": the path after the colon is missing", *word);
+        return -1;
+    }
     args->target_volume = strndup(*word, n);
     *word = path;
     if (args->target_volume == NULL)

@@ -329,10 +329,9 @@ const struct cli_verb CLI_VERBS[] = {
      "volume free its overwritten and deleted versions now, except for tagged data, lost versions and what\n"
      "open views show. Freed versions cannot be restored.",
      GC, 0, 0, cli_verb_volume_gc},
-    {"volume clone", "SOURCE[@X] NAME",
-     "create a volume as a copy of a volume or version, without copying data",
-     "The clone has the files of SOURCE, but neither its history nor its tags, and is independent of it\n"
-     "afterwards. It gets the voters of SOURCE if they are online, so that no file data is transferred.\n"
+    {"volume clone", "VOL[@X] NEW", "create a volume as a copy of a volume or version, without copying data",
+     "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
+     "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"
      "If the command fails, the new volume is deleted.",
      NULL, 2, 2, cli_verb_volume_clone},
     {"volume rename", "NAME NEW", "rename a volume",

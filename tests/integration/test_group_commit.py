@@ -176,9 +176,10 @@ class Api(GroupTest):
 class Command(GroupTest):
     def test_size_and_rank_come_from_options_or_from_the_environment(self):
         self.ranks(2, label="job")
-        commands = [self.start(self.nodes[0], self.volume, "--group", "g", "--json", WORLD_SIZE="2", RANK="0"),
+        commands = [self.start(self.nodes[0], self.volume, "--group", "g", "--json", "-m", "step 1", WORLD_SIZE="2", RANK="0"),
                     self.start(self.nodes[1], self.volume, "--group", "g", "--json", "--size", "2", "--rank", "1", WORLD_SIZE="9", RANK="8")]
         self.assertEqual([json.loads(self.finish(command, 0)[0])["commit"] for command in commands], [self.commits()[0]["commit"]] * 2)
+        self.assertEqual(self.commits()[0]["message"], "step 1")
 
     def test_bad_options_and_a_timeout(self):
         self.ranks(1, label="job")

@@ -104,6 +104,20 @@ class Watching(Following):
         self.publish("step", b"next")
         self.assertEqual(self.take(1), [("modified", "step")])
 
+    def test_a_tag_that_moved_before_the_history_is_a_gap(self):
+        self.begin("--history", "0")
+        self.publish("f", b"one")
+        self.voter.cli("tag", "v", "production")
+        self.watch(name="v@production")
+        self.publish("f", b"two")
+        self.voter.cli("tag", "v", "production", "--force")
+
+        def poll():
+            return self.watcher.call("volume.watch", cursor=self.cursor, **self.params)
+
+        self.cursor = wait_for("the old tree is gone", lambda: (reply := poll())["gap"] and reply["cursor"])
+        self.expect_nothing()
+
     def test_a_cursor_of_another_node_is_a_gap(self):
         self.begin()
         self.watch()

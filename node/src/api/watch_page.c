@@ -91,7 +91,7 @@ static int add_op(void *context, const struct replica_op *op)
     struct walk *walk = context;
     struct watch_page *page = walk->page;
     if (op->target == REPLICA_TARGET_OBJECT)
-        return REPLICA_E_ABSENT;
+        return replica_tag_is_object(&op->object) ? 0 : REPLICA_E_ABSENT;
     if (walk->seen++ < page->cursor.ops)
         return 0;
     if (is_full(page))

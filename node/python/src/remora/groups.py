@@ -90,7 +90,10 @@ def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
     """Returns the result of view.group_commit. `own` is the view of the calling handle."""
     mounted = _choose_mount(own, volume)
     try:
-        answer = _commit_own(own, params) if mounted is None else _arrive(connection_to(own.socket_path), mounted, params)
+        if mounted is None:
+            answer = _commit_own(own, params)
+        else:
+            answer = _arrive(connection_to(own.socket_path), mounted, params)
     except Gone:
         raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
     warn_of_unseen(volume, answer)

@@ -116,7 +116,7 @@ class Alone(remora.AloneTest):
         self.assertIn(b"read-only", self.node.cli("rm", f"v@{commit}", "a", check=1).stderr)
 
 
-class FreshCache(unittest.TestCase):
+class Caches(unittest.TestCase):
     def test_a_node_without_history_serves_an_old_commit(self):
         old = os.urandom(300_000)
         with remora.Cluster(1) as cluster:
@@ -166,6 +166,21 @@ class FreshCache(unittest.TestCase):
             os.unlink(f"{at}/weights")
         self.assertEqual(caught.exception.errno, errno.EROFS)
         cache.cli("umount", at)
+
+    def test_a_version_whose_data_the_voters_have_freed_is_refused(self):
+        """The cache still has the records of the version, and has not heard that its data is gone."""
+        commands = [("tag", "{}", "late"), ("volume", "clone", "{}", "copy"), ("pin", "{}")] + [("mount", "{}", "{at}")] * FUSE
+        with remora.Cluster(1) as cluster:
+            voter, cache = cluster[1], cluster.add("cache").start()
+            voter.cli("volume", "create", "v")
+            cache.wait_cluster()
+            for command in commands:
+                version = "v@" + put(voter, "f", os.urandom(300_000))
+                put(voter, "f", b"new")
+                cache.cli("ls", "v")
+                remora.wait_for("the data is freed", lambda: b"KiB" in voter.cli("volume", "gc", "--history", "v").stdout)
+                words = [word.format(version, at=os.path.join(cluster.directory, "at")) for word in command]
+                self.assertIn(b"older than the history", cache.cli(*words, check=1).stderr)
 
 
 @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without features")

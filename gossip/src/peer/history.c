@@ -5,6 +5,7 @@
  * repetition gets the result and does not start another run. */
 #include "peer/peer.h"
 
+#include "quorum/quorum_cut.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
@@ -29,6 +30,7 @@ struct history_request {
     uint64_t token, round, ask_ms;
     struct replica_id volume;
     bool frees;
+    bool is_for_cut; /* The token is that of a VIEW_OPEN, which waits for the horizon. */
     struct gossip_seats seats;
     struct history_answer answers[GOSSIP_SEATS_MAX];
 };
@@ -177,7 +179,7 @@ static void send_ask(const struct gossip_peer *peer, const struct history_reques
     replica_buffer_close(&payload);
 }
 
-static int adopt_horizon(const struct gossip_peer *peer, const struct history_request *request,
+static int adopt_horizon(struct gossip_peer *peer, const struct history_request *request,
                          struct gossip_update *update)
 {
     struct attached_volume *attached = attached_volume_find(&peer->table, &request->volume);
@@ -195,6 +197,8 @@ static int adopt_horizon(const struct gossip_peer *peer, const struct history_re
         earliest.freed_hlc =
             horizon->freed_hlc < earliest.freed_hlc ? horizon->freed_hlc : earliest.freed_hlc;
     }
+    if (request->is_for_cut)
+        quorum_cut_set_horizon(&peer->quorum, request->token, is_answered ? earliest.freed_hlc : 0, update);
     return attached == NULL || !is_answered
                ? 0
                : replica_volume_horizon_adopt(attached->volume, earliest, &update->reads);
@@ -249,7 +253,8 @@ int peer_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct goss
             continue;
         }
         rv = adopt_horizon(peer, request, update);
-        answer_caller(request, update);
+        if (!request->is_for_cut)
+            answer_caller(request, update);
         *request = history->requests[--history->requests_n];
     }
     return rv;
@@ -258,7 +263,9 @@ int peer_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct goss
 int peer_history_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                          struct gossip_update *update)
 {
-    const struct gossip_volume *volume = gossip_control_volume(peer->control, &event->request->volume);
+    const bool is_for_cut = event->request->kind == GOSSIP_PEER_VIEW_OPEN;
+    const struct gossip_volume *volume = gossip_control_volume(
+        peer->control, is_for_cut ? &event->request->view_options.volume : &event->request->volume);
     const bool frees = event->request->kind == GOSSIP_PEER_FREE_HISTORY;
     struct peer_history *history = &peer->history;
     struct history_request *request;
@@ -283,8 +290,11 @@ int peer_history_request(struct gossip_peer *peer, const struct gossip_peer_even
         0)
         return REPLICA_E_NOMEM;
     request = &history->requests[history->requests_n++];
-    *request = (struct history_request){
-        .token = token, .round = gossip_random_next(&peer->random), .volume = volume->id, .frees = frees};
+    *request = (struct history_request){.token = token,
+                                        .round = gossip_random_next(&peer->random),
+                                        .volume = volume->id,
+                                        .frees = frees,
+                                        .is_for_cut = is_for_cut};
     gossip_configuration_seats(&volume->configuration, &request->seats);
     for (size_t i = 0; i < request->seats.n; i++)
         request->answers[i].heard_ms = event->time.now_ms;
@@ -331,7 +341,8 @@ int peer_history_receive(struct gossip_peer *peer, const struct gossip_peer_even
 void peer_history_fail(struct gossip_peer *peer, int code, const char *reason, struct gossip_update *update)
 {
     for (size_t i = 0; i < peer->history.requests_n; i++)
-        quorum_answer_code(update, peer->history.requests[i].token, code, reason, false);
+        if (!peer->history.requests[i].is_for_cut)
+            quorum_answer_code(update, peer->history.requests[i].token, code, reason, false);
     peer->history.requests_n = 0;
 }
 

@@ -96,6 +96,18 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
     return 0;
 }
 
+/* This node may have the records of a version whose data the voters have deleted, so they are asked for their horizon
+ * during the reload. If that request is refused, the caller has its answer. */
+static int open_cut(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                    const struct gossip_quorum_event *open, struct gossip_update *update)
+{
+    const size_t requests_before = peer->history.requests_n;
+    const int rv = peer_history_request(peer, event, update);
+    return rv != 0 || peer->history.requests_n == requests_before
+               ? rv
+               : gossip_quorum_step(&peer->quorum, open, update);
+}
+
 static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *event,
                      struct gossip_update *update)
 {
@@ -133,6 +145,8 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
         replica_buffer_close(&payload);
         return 0;
     }
+    if (replica_view_is_cut(&options) && request->mode != GOSSIP_RELOAD_LOCAL)
+        return open_cut(peer, event, &e, update);
     return gossip_quorum_step(&peer->quorum, &e, update);
 }
 

@@ -136,7 +136,7 @@ struct peer_history {
     struct history_job *jobs; /* HISTORY_JOBS_MAX; NULL until the first one */
 };
 
-/* GOSSIP_PEER_HORIZON and GOSSIP_PEER_FREE_HISTORY. Errors: NOMEM. */
+/* GOSSIP_PEER_HORIZON, GOSSIP_PEER_FREE_HISTORY, and the horizon for the GOSSIP_PEER_VIEW_OPEN of a cut. Errors: NOMEM. */
 int peer_history_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                          struct gossip_update *update);
 int peer_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);

@@ -50,6 +50,7 @@ int quorum_cut_prepare(struct gossip_quorum *quorum, struct reload *reload,
     job = reload->cut = calloc(1, sizeof *job);
     if (job == NULL)
         return REPLICA_E_NOMEM;
+    job->awaits_horizon = goal == REPLICA_CUT_TREE && reload->mode != GOSSIP_RELOAD_LOCAL;
     if (version->kind == REPLICA_VIEW_COMMIT)
         rv = replica_cut_init_commit(&job->asked, goal, version->text);
     else if (version->kind == REPLICA_VIEW_TIME &&
@@ -63,6 +64,19 @@ int quorum_cut_prepare(struct gossip_quorum *quorum, struct reload *reload,
         job->asked.position_n = after->size;
     }
     return rv;
+}
+
+void quorum_cut_set_horizon(struct gossip_quorum *quorum, uint64_t token, uint64_t freed_hlc,
+                            struct gossip_update *update)
+{
+    for (size_t i = 0; i < quorum->reloads_n; i++) {
+        struct cut_job *job = quorum->reloads[i]->cut;
+        if (job != NULL && quorum->reloads[i]->token == token) {
+            job->awaits_horizon = false;
+            job->freed_hlc = freed_hlc;
+            update->again = true;
+        }
+    }
 }
 
 void quorum_cut_free(struct gossip_quorum *quorum, struct reload *reload)
@@ -216,8 +230,8 @@ static void end_step(struct gossip_quorum *quorum, struct reload *reload, enum r
                      int code, struct gossip_time time, struct gossip_update *update)
 {
     struct cut_job *job = reload->cut;
-    if (code == REPLICA_E_EXISTS) {
-        quorum_cut_end_fail(quorum, reload, code, update);
+    if (code == REPLICA_E_EXISTS || (code == 0 && job->cut.stamp.hlc < job->freed_hlc)) {
+        quorum_cut_end_fail(quorum, reload, code != 0 ? code : REPLICA_E_EXPIRED, update);
         return;
     }
     if (code != 0) {
@@ -337,6 +351,8 @@ int quorum_cut_continue(struct gossip_quorum *quorum, struct reload *reload, str
         return 0;
     }
     gossip_update_wake(update, reload->progress_at_ms + reload->timeout_ms);
+    if (job->awaits_horizon)
+        return 0;
     if (time.now_ms < job->retry_at_ms) {
         gossip_update_wake(update, job->retry_at_ms);
         return 0;

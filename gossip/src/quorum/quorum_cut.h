@@ -21,6 +21,8 @@ enum cut_phase {
 struct cut_job {
     struct replica_cut asked, cut; /* As the caller gave it, and as far as the source has come. */
     enum cut_phase phase;
+    bool awaits_horizon;
+    uint64_t freed_hlc;          /* The voters lack data of the trees before this hlc (replica/horizon.h). */
     struct gossip_snapshot base; /* This node's state after the reload. A source must have applied as much. */
     /* The sources of this pass: first this node, then the voters. The last one is the current source. */
     struct replica_id sources[1 + GOSSIP_VOTERS_MAX];
@@ -34,8 +36,8 @@ struct cut_job {
     struct replica_buffer part; /* TREE: the part that is being built in. CHANGES: all parts so far. */
     struct replica_layer_build build;
     bool has_layer;
-    uint64_t listed_bytes,
-        report_at_ms;             /* The size of all parts of a tree, which the caller is told as progress. */
+    uint64_t listed_bytes; /* Of all parts of a tree. The caller is told this as progress. */
+    uint64_t report_at_ms;
     struct replica_buffer erased; /* The position of replica_layer_erase. */
 };
 
@@ -45,6 +47,9 @@ struct cut_job {
 int quorum_cut_prepare(struct gossip_quorum *quorum, struct reload *reload,
                        const struct gossip_volume *volume, const struct replica_path *after,
                        struct gossip_time time, struct gossip_update *update);
+/* Gives the voters' horizon to the opening with that token, which waits for it unless its mode is LOCAL. */
+void quorum_cut_set_horizon(struct gossip_quorum *quorum, uint64_t token, uint64_t freed_hlc,
+                            struct gossip_update *update);
 /* What the reload must show is applied here. */
 void quorum_cut_begin(struct reload *reload, const struct attached_volume *attached,
                       struct gossip_update *update);

@@ -152,9 +152,6 @@ void api_fs_put(struct api_call *call);
 void api_volume_free_history(struct api_call *call);
 
 /* volume_refresh.c */
-/* Asks the voters how far back they have the volume's history (replica/horizon.h), then calls `then` with a NULL context.
- * If none answers within half a second, this node's last knowledge stays. The call's state is not used. */
-void api_volume_refresh_horizon(struct api_call *call, const struct replica_id *volume, api_done_fn then);
 /* Brings this node's copy of a volume up to what a majority holds (QUORUM; LOCAL: leaves it), and its horizon, then calls
  * done; code tells whether that worked. The call's state is taken by this: the functions below need it until
  * done has put its own in the place. */

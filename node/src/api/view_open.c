@@ -18,7 +18,6 @@ struct opening {
     struct replica_view_version at;
     bool private, attached, local;
     char label[REPLICA_VIEW_LABEL_MAX + 1];
-    struct gossip_peer_request request;
 };
 
 static void reply_opened(struct api_call *call)
@@ -73,17 +72,6 @@ static void on_opened(struct api_call *call, void *context, int code, const uint
     request.view = opening->view;
     request.volume = opening->volume;
     api_request(call, &request, on_reloaded_for_open, NULL);
-}
-
-/* A view of a commit or a time waits for the voters' horizon, so that it is refused if its data has been freed. */
-static void request_view(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    const struct opening *opening = call->state;
-    (void)context;
-    (void)code;
-    (void)result;
-    (void)n;
-    api_request(call, &opening->request, on_opened, NULL);
 }
 
 /* An attached view is what it was opened as. 0, or the call is answered. */
@@ -221,9 +209,5 @@ void api_view_open(struct api_call *call)
     request.view_options.sub = opening->sub.path;
     request.view_options.uid = call->uid;
     memcpy(request.view_options.label, opening->label, sizeof opening->label);
-    opening->request = request;
-    if (replica_view_is_cut(&request.view_options))
-        api_volume_refresh_horizon(call, &volume->id, request_view);
-    else
-        request_view(call, NULL, 0, NULL, 0);
+    api_request(call, &request, on_opened, NULL);
 }

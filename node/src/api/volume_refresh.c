@@ -14,12 +14,6 @@ struct refresh {
     struct replica_view_version version;
 };
 
-void api_volume_refresh_horizon(struct api_call *call, const struct replica_id *volume, api_done_fn then)
-{
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON, .volume = *volume};
-    api_request(call, &request, then, NULL);
-}
-
 static void on_horizon(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     const struct refresh *refresh = call->state;
@@ -30,13 +24,16 @@ static void on_horizon(struct api_call *call, void *context, int code, const uin
     refresh->done(call, 0);
 }
 
+/* If no voter answers within half a second, this node's last knowledge of the horizon stays. */
 static void on_closed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON,
+                                                .volume = *api_volume_refresh_of(call)};
     (void)context;
     (void)code;
     (void)result;
     (void)n;
-    api_volume_refresh_horizon(call, api_volume_refresh_of(call), on_horizon);
+    api_request(call, &request, on_horizon, NULL);
 }
 
 /* A view of the latest state is closed at once, because voters keep the history that it shows. */

@@ -43,8 +43,8 @@ struct replica_cut {
     uint64_t prefix_seq;          /* All commits up to this place are within the cut. */
     uint64_t last_seq;            /* No later commit is. If it equals prefix_seq, the cut is that snapshot. */
     uint64_t newest_seq;          /* The place of `newest`; 0: only its stamp is known. */
-    struct replica_cut_commit
-        newest; /* The commit with the highest stamp. Its details are set for CHANGES. */
+    /* The commit with the highest stamp. Its details are set for CHANGES. */
+    struct replica_cut_commit newest;
     uint8_t position[REPLICA_CUT_POSITION_MAX]; /* LISTING continues after this target. */
     size_t position_n;
     struct replica_id candidates[REPLICA_CUT_CANDIDATES_MAX]; /* Set by the error EXISTS. */

@@ -38,10 +38,16 @@ def fill(node, volume, n, name="file", data=lambda i: b"%d" % i):
             entries = [{"path": f"d{i // 100}/{name}{i}", "kind": "file", "data": data(i)} for i in range(first, min(n, first + 1000))]
             api.call("fs.put", view=view, entries=entries, parents=True)
         api.commit(view, timeout_ms=600000)
+    catch_up(node, volume)
 
 
 def diff(node, *arguments):
     return node.cli("diff", *arguments).stdout.decode().splitlines()
+
+
+def catch_up(node, volume):
+    """Waits until the node has applied all commits. On a busy machine, a very large one exceeds the default timeout."""
+    node.cli("ls", volume, "--timeout", "600")
 
 
 def info(node, volume):
@@ -195,10 +201,12 @@ class Limits(remora.AloneTest):
         create(node, "v", {"only": b"1"})
         node.cli("tag", "v", "small")
         fill(node, "v", 400000)
-        node.cli("volume", "clone", "v", "clone")
+        node.cli("volume", "clone", "v", "clone", "--timeout", "600")
+        catch_up(node, "clone")
         self.assertEqual((commits(node, "clone"), diff(node, "v", "clone")), (1, []))
         before = commits(node, "v")
-        node.cli("restore", "v@small")
+        node.cli("restore", "v@small", "--timeout", "600")
+        catch_up(node, "v")
         self.assertEqual((commits(node, "v"), diff(node, "v@small", "v")), (before + 1, []))
 
 

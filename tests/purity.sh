@@ -101,8 +101,8 @@ fi
 
 # A folder needs another one if a file of it includes a header there. shell/node.h is how all of them see the node that they are parts of,
 # and the files in which programs begin stand above them all.
-find "$source/node/src" -name '*.[ch]' ! -name '*main*.c' -print0 | xargs -0 grep -HoE '^#include "[a-z]+/[a-z_/]+\.h"' |
-    sed -E 's|^.*/node/src/||; s|^([a-z]+)/[^:]*:#include "([a-z]+)/([a-z_/]+)\.h"$|\1 \2 \3|' |
+find "$source/node/src" -name '*.[ch]' ! -name '*main*.c' -print0 | xargs -0 grep -HoE '^#include "[a-z0-9]+/[a-z0-9_/]+\.h"' |
+    sed -E 's|^.*/node/src/||; s|^([a-z0-9]+)/[^:]*:#include "([a-z0-9]+)/([a-z0-9_/]+)\.h"$|\1 \2 \3|' |
     awk 'NF == 3 && $1 != $2 && $2 " " $3 != "shell node" { print $1, $2 }' | sort -u >"$work/arrows"
 [ -s "$work/arrows" ] || { echo "no folders were found below $source/node/src"; exit 1; }
 if ! tsort "$work/arrows" >"$work/order" 2>&1; then

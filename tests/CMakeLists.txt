@@ -165,9 +165,11 @@ target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LI
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)
 
 # tests/integration/test_NAME.py drives real nodes as processes. Sanitizers see a slice of them, through which most of a node's code runs.
-set(SLICE "^test_(bad_input|cli_errors|cli_json|damage|hostile_app|mount_writing|policy)$")
+set(SLICE "^test_(bad_input|cli_errors|cli_json|damage|hostile_app|mount_writing|policy|s3_mocks)$")
 add_executable(peers integration/peers.c)
 target_link_libraries(peers PRIVATE remora_node)
+add_executable(s3_driver integration/s3_driver.c) # for buckets.py
+target_link_libraries(s3_driver PRIVATE remora_node)
 file(GLOB HOSTILE CONFIGURE_DEPENDS integration/hostile/*.c) # a member that test_hostile.py sets loose on them
 add_executable(hostile ${HOSTILE})
 target_include_directories(hostile PRIVATE ../replica/src ../gossip/src)

@@ -19,6 +19,7 @@
 #
 #   REMORA_FUZZ_SECONDS=10    how long a fuzz target runs; hours find more
 #   REMORA_OLDER=PATH         the `remora` of a release without features, for the test of the upgrade rule, which is skipped otherwise
+#   REMORA_S3_SERVERS=DIR     where s3_servers.sh installs MinIO and the other S3 servers (~/.cache/remora/s3-servers)
 #   REMORA_SEED=S             the first of the seeds that are simulated. They are always the same, but for `full`, which draws fresh ones
 #   REMORA_SOAK_SECONDS=3600  how long nodes are killed under mixed work. From half an hour on the test also says what they take more and more of
 #   REMORA_DIFFERENTIAL_SECONDS=3600   how long the differential tests run random programs
@@ -73,6 +74,7 @@ for stage; do
         ;;
     release)
         build release
+        sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
         if [ $full = yes ]; then
             pass release -LE integration
             export REMORA_TEST_LONG=1

@@ -21,7 +21,7 @@ CALLS = {
     "show": ("v {commit}",),
     "restore": ("v tree/gone{n}", "cp v tree/f tree/gone{n}", "rm v tree/gone{n}"), "version": ("",), "help": ("",),
 }
-ELSEWHERE = ("node", "cluster init", "cluster leave")  # the settings of a node; what begins or ends its cluster
+ELSEWHERE = ("node", "cluster init", "cluster leave", "bucket check")  # the settings of a node; what begins or ends its cluster; what needs a server
 # Values of options, with others that they need.
 VALUES = {
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",

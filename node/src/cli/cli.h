@@ -153,6 +153,7 @@ int cli_verb_keygen(struct cli *cli);
 int cli_verb_wait(struct cli *cli);
 int cli_verb_doctor(struct cli *cli);
 int cli_verb_bench(struct cli *cli);
+int cli_verb_bucket_check(struct cli *cli);
 int cli_verb_volume_create(struct cli *cli);
 int cli_verb_volume_clone(struct cli *cli);
 int cli_verb_volume_list(struct cli *cli);

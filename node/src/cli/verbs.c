@@ -277,6 +277,13 @@ const struct cli_verb CLI_VERBS[] = {
      "rate limits, uses at most a quarter of the free disk space, and leaves no files behind. Exits with 1\n"
      "if a part could not be measured.",
      BENCH, 0, 1, cli_verb_bench},
+    {"bucket check", "URL", "test access to an S3 bucket, and name what is missing",
+     "URL is s3://BUCKET or s3://BUCKET/PREFIX. The command lists the prefix, writes two small objects\n"
+     "there, reads them, also through presigned URLs, and deletes them. It prints the endpoint, the region\n"
+     "and the source of the credentials, which come from AWS's variables and files (docs/s3.md). It needs\n"
+     "no node. Exits with 7 if credentials or permissions are missing or wrong, with 3 if the server is\n"
+     "unavailable, and with 5 if the bucket is full.",
+     NULL, 1, 1, cli_verb_bucket_check},
     {"cluster init", "", "bootstrap a cluster with this node (run once)",
      "Fails if a cluster already exists.", NULL, 0, 0, cli_verb_cluster_init},
     {"cluster members", "", "list the nodes of the cluster", NULL, NULL, 0, 0, cli_verb_cluster_members},

@@ -1,0 +1,23 @@
+/* answer: what an XML body of S3 or STS says about success or failure. No I/O; any thread. */
+#ifndef S3_ANSWER_H
+#define S3_ANSWER_H
+
+#include "s3/page.h"
+#include "s3/settings.h"
+
+#define S3_CODE_MAX 63
+
+struct s3_answer {
+    enum { S3_ANSWER_UNKNOWN, S3_ANSWER_ERROR, S3_ANSWER_COPY, S3_ANSWER_DELETE } kind;
+    char code[S3_CODE_MAX + 1]; /* of the error, or the first of a batch; only letters, digits and dots */
+    /* The server's free text, cut. It may quote the request, so it is matched and never shown. */
+    char text[256];
+    char region[S3_REGION_MAX + 1]; /* a valid name, or empty */
+    char etag[S3_ETAG_MAX + 1];     /* of a copy */
+    size_t errors_n;                /* keys of a batch that were not deleted */
+};
+
+/* Anything malformed is S3_ANSWER_UNKNOWN, with empty fields. */
+void s3_answer_parse(const void *data, size_t n, struct s3_answer *ret_answer);
+
+#endif

@@ -1,0 +1,30 @@
+/* credentials: an access key, and the documents in which temporary ones arrive. No I/O; any thread. */
+#ifndef S3_CREDENTIALS_H
+#define S3_CREDENTIALS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define S3_SECRET_MAX 255
+#define S3_TOKEN_MAX  16383 /* AWS's are usually below 4 KiB; other servers put whole policies into them */
+
+struct s3_credentials {
+    char key_id[S3_SECRET_MAX + 1];
+    char secret[S3_SECRET_MAX + 1];
+    char token[S3_TOKEN_MAX + 1]; /* empty for a long-term key */
+    uint64_t expires_ms;          /* wall clock; 0: unknown or never */
+};
+
+/* Each returns MALFORMED if the key id or the secret is missing, or if a value is too long or has a control character
+ * in it. The credentials are then wiped. White space around a value is dropped, such as the newline that a
+ * Kubernetes secret often ends with. */
+int s3_credentials_set(struct s3_credentials *credentials, const char *key_id, const char *secret,
+                       const char *token);
+/* The JSON of credential_process, of container endpoints and of the instance metadata service. */
+int s3_credentials_parse_json(struct s3_credentials *credentials, const void *data, size_t n);
+/* The XML of AssumeRoleWithWebIdentity. */
+int s3_credentials_parse_xml(struct s3_credentials *credentials, const void *data, size_t n);
+
+void s3_credentials_wipe(struct s3_credentials *credentials);
+
+#endif

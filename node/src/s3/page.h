@@ -1,0 +1,30 @@
+/* page: one page of a listing (ListObjectsV2). No I/O; any thread. */
+#ifndef S3_PAGE_H
+#define S3_PAGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define S3_PAGE_MAX 1000 /* entries, as in S3 */
+#define S3_ETAG_MAX 127
+
+struct s3_entry {
+    char *key;      /* whole, and decoded. It is untrusted, and need not be a valid path */
+    bool is_prefix; /* keys were rolled up at the delimiter; the other fields are zero */
+    uint64_t size;
+    uint64_t modified_ms;
+    char etag[S3_ETAG_MAX + 1]; /* with its quotes. It identifies a version, and is not a checksum */
+};
+
+struct s3_page {
+    struct s3_entry *entries; /* in the server's order */
+    size_t entries_n;
+    char *next_token; /* NULL on the last page. Any page may be empty */
+};
+
+/* Errors: MALFORMED, NOMEM. */
+int s3_page_parse(const void *data, size_t n, struct s3_page *ret_page);
+void s3_page_close(struct s3_page *page);
+
+#endif

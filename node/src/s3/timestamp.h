@@ -1,0 +1,11 @@
+/* timestamp: the times in listings and credentials. Any thread. */
+#ifndef S3_TIMESTAMP_H
+#define S3_TIMESTAMP_H
+
+#include <stdint.h>
+
+/* RFC 3339, such as "2026-01-31T12:00:00.5Z" or "...+01:00", to whole seconds since 1970, in milliseconds. Without a
+ * zone it is UTC. Errors: MALFORMED. */
+int s3_timestamp_parse(const char *text, uint64_t *ret_ms);
+
+#endif

@@ -35,14 +35,23 @@ def rotate(bench, way, has_idle_mount):
 
 def by_put(bench):
     """100 checkpoints of 30 MiB, of which three are kept, on voters with --capacity 250M: put and rm"""
-    for has_idle_mount in (False, True):
-        rotate(bench, rotation.ByPut, has_idle_mount)
+    rotate(bench, rotation.ByPut, False)
+
+
+def by_put_beside_idle_mount(bench):
+    """the same, while an idle mount on another node shows the first checkpoint"""
+    rotate(bench, rotation.ByPut, True)
 
 
 def by_mount(bench):
-    """the same through a mount that is never reloaded"""
-    for has_idle_mount in (False, True):
-        rotate(bench, rotation.ByMount, has_idle_mount)
+    """the same rotation through a mount that is never reloaded"""
+    rotate(bench, rotation.ByMount, False)
 
 
-ROWS = {"rotation-put": by_put, "rotation-mount": by_mount}
+def by_mount_beside_idle_mount(bench):
+    """the same, while an idle mount on another node shows the first checkpoint"""
+    rotate(bench, rotation.ByMount, True)
+
+
+ROWS = {"rotation-put": by_put, "rotation-put-idle": by_put_beside_idle_mount,
+        "rotation-mount": by_mount, "rotation-mount-idle": by_mount_beside_idle_mount}

@@ -4,12 +4,14 @@ import shutil
 
 KEEP = 3
 SHARDS = 3
+MIB = 1 << 20
+FILLER = os.urandom(MIB - 16)
 
 
 def write_shards(directory, size):
-    """Random data, so that checkpoints share no chunks. Returns it."""
+    """Each MiB begins with random bytes of its own, so that checkpoints share no chunks. Returns the shards."""
     os.mkdir(directory)
-    shards = [os.urandom(size // SHARDS) for _ in range(SHARDS)]
+    shards = [b"".join(os.urandom(16) + FILLER for _ in range(size // SHARDS // MIB)) for _ in range(SHARDS)]
     for rank, data in enumerate(shards):
         with open(os.path.join(directory, f"shard{rank}"), "wb") as file:
             file.write(data)

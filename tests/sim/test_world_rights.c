@@ -263,6 +263,64 @@ static void make_pull(const struct rights *rights, const struct gossip_principal
     replica_pack_bool(out, true);
 }
 
+static void make_views_ask(const struct rights *rights, const struct gossip_principal *from,
+                           struct replica_buffer *out)
+{
+    (void)rights;
+    (void)from;
+    replica_pack_array(out, 2);
+    replica_pack_uint(out, 1 /* round */);
+    replica_pack_bool(out, false);
+}
+
+static void make_views(const struct rights *rights, const struct gossip_principal *from,
+                       struct replica_buffer *out)
+{
+    (void)from;
+    replica_pack_array(out, 2);
+    replica_pack_uint(out, 1 /* round */);
+    replica_pack_array(out, 3);
+    replica_pack_id(out, &rights->three.volume);
+    replica_pack_uint(out, REPLICA_SHOWN_SINCE);
+    replica_vector_pack(out, &(struct replica_vector){.n = 0});
+}
+
+static void pack_history_ask(const struct rights *rights, bool frees, struct replica_buffer *out)
+{
+    replica_pack_array(out, 4);
+    replica_pack_id(out, &rights->three.volume);
+    replica_pack_uint(out, 1 /* round */);
+    replica_pack_bool(out, frees);
+    replica_vector_pack(out, &(struct replica_vector){.n = 0});
+}
+
+static void make_horizon_ask(const struct rights *rights, const struct gossip_principal *from,
+                             struct replica_buffer *out)
+{
+    (void)from;
+    pack_history_ask(rights, false, out);
+}
+
+static void make_free_ask(const struct rights *rights, const struct gossip_principal *from,
+                          struct replica_buffer *out)
+{
+    (void)from;
+    pack_history_ask(rights, true, out);
+}
+
+static void make_history(const struct rights *rights, const struct gossip_principal *from,
+                         struct replica_buffer *out)
+{
+    (void)from;
+    replica_pack_array(out, 8);
+    replica_pack_id(out, &rights->three.volume);
+    replica_pack_uint(out, 1 /* round */);
+    replica_pack_bool(out, true);
+    for (int i = 0; i < 4; i++)
+        replica_pack_uint(out, 0);
+    gossip_space_pack_holders(out, &(struct gossip_space_holders){.lost_bytes = 0});
+}
+
 static void make_deltas(const struct rights *rights, const struct gossip_principal *from,
                         struct replica_buffer *out)
 {
@@ -452,6 +510,11 @@ static const struct row ROWS[] = {
     {"push", GOSSIP_MODULE_REPLICATION, SYNC_PUSH, make_deltas, "xxxxxx"},
     {"image offer", GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_OFFER, make_image_offer, "xxxxxx"},
     {"image pull", GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_PULL, make_image_pull, "xaaaxa"},
+    {"views ask", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS_ASK, make_views_ask, "xxxxxa"},
+    {"views", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, make_views, "xttttt"},
+    {"horizon ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_horizon_ask, "xaaaxa"},
+    {"free ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_free_ask, "xaaxxa"},
+    {"history", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, make_history, "xxxxxx"},
     {"prepare", GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, make_prepare, "xaadda"},
     {"mint", GOSSIP_MODULE_QUORUM, QUORUM_MINT, make_mint, "xaaxxa"},
     {"replicate", GOSSIP_MODULE_QUORUM, QUORUM_REPLICATE, make_replicate, "xxxxxx"},

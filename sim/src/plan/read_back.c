@@ -61,7 +61,7 @@ static bool may_be_past(const struct reading *reading, const char *path)
               replica_view_lookup(view, (struct replica_path){path, strlen(path)}, &shown) == 0 &&
               replica_stamp_is_zero(&shown.stamp);
     replica_version_close(&shown);
-    return run->plan->settings[SETTING_HISTORY] != 0 && drafted;
+    return (run->plan->settings[SETTING_HISTORY] != 0 || run->plan->settings[SETTING_FREES] != 0) && drafted;
 }
 
 static void read_below(struct reading reading, const char *dir);

@@ -41,13 +41,32 @@ static void open_view(struct run *run, size_t node, size_t at)
 
 bool work_add_volume(struct run *run, size_t at)
 {
+    const struct gossip_control_request freeing = {
+        .kind = GOSSIP_CONTROL_CREATE,
+        .name = names[at],
+        .if_missing = true,
+        .version = 2,
+        .settings = {.has_frees_history = true, .frees_history = true}};
     struct replica_id volume;
+    if (run->plan->settings[SETTING_FREES] != 0 &&
+        world_call_wait(run->world, world_cluster_control(run->world, 0, &freeing)) != 0)
+        return false;
     if (world_cluster_create(run->world, 0, names[at], &volume) != 0)
         return false;
     for (size_t node = 0; node < run->nodes; node++)
         if (world_view_open(run->world, node, &volume, &run->views[node][at].id) != 0)
             return false;
     return true;
+}
+
+static void free_history(struct run *run, size_t node, const struct replica_id *id)
+{
+    const struct replica_view *view = world_view_find(run->world, node, id);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY};
+    if (view == NULL)
+        return;
+    request.volume = replica_view_info(view)->options.volume;
+    (void)world_call_request(run->world, node, &request);
 }
 
 /* The registry */
@@ -184,6 +203,8 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         break;
     case STEP_RELOAD:
         (void)world_view_reload_start(run->world, node, view);
+        if (run->plan->settings[SETTING_FREES] != 0)
+            free_history(run, node, view);
         break;
     default:
         read_file(run, step, node, view);

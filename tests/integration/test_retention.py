@@ -76,6 +76,24 @@ class Rotation(unittest.TestCase):
         self.rotate(rotation.ByMount, "cache")
 
 
+class Returning(unittest.TestCase):
+    @remora.full("the voter waits ten seconds for data that has been freed")
+    def test_a_full_voter_that_was_offline_catches_up(self):
+        with remora.Cluster(3, arguments=["--capacity", "50M"]) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            saver = rotation.ByPut(cluster[1], cluster.directory)
+            for step in range(40):
+                if step == 8:
+                    self.assertEqual(cluster[3].stop(), 0)
+                if step == 28:
+                    cluster[3].start().wait_cluster()
+                    cluster[1].cli("wait", "--redundant")
+                    self.assertEqual(cluster[2].stop(), 0)
+                last = saver.prepare(6 * MIB)
+                saver.save(step)
+            self.assertEqual(cluster[3].cli("cat", "v", "/step39/shard0").stdout, last[0])
+
+
 class Requested(unittest.TestCase):
     def test_gc_frees_the_history_on_all_voters_except_what_must_stay(self):
         cluster = remora.Cluster(3)
@@ -153,6 +171,18 @@ class Alone(unittest.TestCase):
         self.assertEqual(node.cli("cat", "v@best", "/f").stdout, data)
         node.cli("tag", "v", "best", "--delete")
         put(node, "/g", 5 * MIB)
+
+    def test_a_file_with_two_names_is_freed_after_both(self):
+        node = self.start("--capacity", "8M")
+        put(node, "/f", 5 * MIB)
+        with node.api() as api:
+            view = api.view("v")
+            api.call("fs.link", view=view, **{"from": "f", "to": "g"})
+            api.commit(view)
+        node.cli("rm", "v", "/f")
+        node.cli("put", "v", "-", "/h", input=os.urandom(5 * MIB), check=5)
+        node.cli("rm", "v", "/g")
+        put(node, "/h", 5 * MIB)
 
     def test_many_small_files_rotate(self):
         """Their list of changes is a content too, and needs space."""

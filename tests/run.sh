@@ -76,8 +76,8 @@ for stage; do
         build release
         sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
         if [ $full = yes ]; then
-            pass release -LE integration
             export REMORA_TEST_LONG=1
+            pass release -LE integration
             pass release -L integration -LE timed
             attempt ctest --test-dir build/release --output-on-failure -L timed
             unset REMORA_TEST_LONG

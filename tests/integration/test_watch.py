@@ -5,7 +5,7 @@ import signal
 import subprocess
 import unittest
 
-from remora import REMORA, ApiError, scale, wait_for
+from remora import REMORA, ApiError, full, scale, wait_for
 from test_follow import Following
 from test_mount_waits import read
 
@@ -104,6 +104,7 @@ class Watching(Following):
         self.publish("step", b"next")
         self.assertEqual(self.take(1), [("modified", "step")])
 
+    @full("the sweep of history runs once a minute")
     def test_a_tag_that_moved_before_the_history_is_a_gap(self):
         self.begin("--history", "0")
         self.publish("f", b"one")

@@ -331,10 +331,10 @@ static uint64_t sent_by(const struct scene *scene, size_t node)
 }
 
 /* Every node has a gigabit link, and each message takes 50 µs at each end besides. A voter that pushed a commit to all of
- * its subscribers at once would be busy for longer than a commit takes. */
+ * its subscribers at once would be busy for longer than a commit takes. The short runs have 300 followers. */
 static void a_thousand_followers_do_not_slow_commits(void **state)
 {
-    const size_t followers = trials(1000);
+    const size_t followers = trials(getenv("REMORA_TEST_LONG") != NULL ? 1000 : 300);
     uint64_t alone_ms, followed_ms, lag_ms, sent[3];
     struct world_options options;
     struct scene scene;

@@ -165,8 +165,9 @@ static int load_one(void *context, const uint8_t *record, size_t n)
     struct replica_dot dot;
     if (replica_delta_decode(record, n, &delta) != 0)
         return REPLICA_E_CORRUPT;
-    if (voting->kept_n >= PROPOSALS_MAX ||
-        replica_volume_find(attached->volume, NULL, &delta.commit, &state->stored, &dot) == 0)
+    if (voting->kept_n >= PROPOSALS_MAX || find_kept(voting, &delta.commit) != NULL ||
+        (replica_volume_find(attached->volume, NULL, &delta.commit, &state->stored, &dot) == 0 &&
+         !replica_vector_covers_dot(&state->base, &dot)))
         return 0;
     return add_kept(voting, &delta, bytes_of(&delta, n));
 }
@@ -222,16 +223,21 @@ static int start_release(struct attached_volume *attached, struct kept *kept, st
 int quorum_proposals_release(struct attached_volume *attached, const struct replica_id *commit,
                              struct gossip_update *update)
 {
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
     struct kept *kept = find_kept(attached->voting, commit);
     struct replica_dot dot;
     int rv;
     if (kept == NULL || kept->releasing)
         return 0;
-    rv = replica_volume_find(attached->volume, &update->log, commit,
-                             &replica_volume_state(attached->volume)->stored, &dot);
-    if (rv == 0) /* committed long ago: its writer does not remember the id any more */
-        drop_kept(attached->voting, commit);
-    return rv == REPLICA_E_NOTFOUND ? start_release(attached, kept, update) : rv;
+    rv = replica_volume_find(attached->volume, &update->log, commit, &state->stored, &dot);
+    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
+        return rv;
+    /* Applying a delta removes its proposal, but a commit that arrived in an image is never applied here. */
+    if (rv == REPLICA_E_NOTFOUND || (replica_vector_covers_dot(&state->base, &dot) &&
+                                     replica_vector_covers(&state->applied, &state->stored)))
+        return start_release(attached, kept, update);
+    drop_kept(attached->voting, commit);
+    return 0;
 }
 
 int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -315,25 +321,23 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
 
 /* Asking */
 
-/* Tells the writer how its proposal stands, so that it says if it gave the id up. *ret_gone: the id has a dot
- * by now, and there is nothing to keep. */
+/* Tells the writer how its proposal stands, so that it says if it gave the id up. */
 static int ask_one(struct gossip_quorum *quorum, struct attached_volume *attached,
                    const struct gossip_volume *volume, struct kept *kept, struct gossip_time time,
-                   struct gossip_update *update, bool *ret_gone)
+                   struct gossip_update *update)
 {
+    const struct replica_id commit = kept->commit;
     bool first = kept->ask_at_ms == 0; /* an earlier life's: its writer may be about to ask itself */
     struct replica_dot dot;
     int rv;
-    *ret_gone = false;
     kept->ask_at_ms = time.now_ms + ASK_MS;
     if (first || kept->releasing)
         return 0;
     rv = replica_volume_find(attached->volume, &update->log, &kept->commit,
                              &replica_volume_state(attached->volume)->stored, &dot);
     update->reads++;
-    *ret_gone = rv == 0;
     if (rv != REPLICA_E_NOTFOUND)
-        return rv;
+        return rv == 0 ? quorum_proposals_release(attached, &commit, update) : rv;
     if (kept->is_part && !gossip_member_is_alive(quorum->member, &kept->writer) &&
         !REPLICA_MUTANT(GROUP_KEEP_PARTS))
         return start_release(attached, kept, update);
@@ -347,19 +351,21 @@ int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_v
                                  struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
+    if (attached->took_image) {
+        const int rv = quorum_proposals_load(attached);
+        if (rv != 0)
+            return rv;
+        attached->took_image = false;
+    }
     if (time.now_ms < voting->ask_at_ms) {
         gossip_update_wake(update, voting->ask_at_ms);
         return 0;
     }
     for (size_t i = voting->kept_n; i > 0 && update->reads < GOSSIP_STEP_READS_MAX; i--) {
         struct kept *kept = &voting->kept[i - 1];
-        bool gone = false;
-        int rv =
-            time.now_ms >= kept->ask_at_ms ? ask_one(quorum, attached, volume, kept, time, update, &gone) : 0;
+        int rv = time.now_ms >= kept->ask_at_ms ? ask_one(quorum, attached, volume, kept, time, update) : 0;
         if (rv != 0)
             return rv;
-        if (gone)
-            *kept = voting->kept[--voting->kept_n];
     }
     voting->ask_at_ms = voting->kept_n == 0 ? 0 : time.now_ms + LOOK_MS;
     if (voting->kept_n > 0)

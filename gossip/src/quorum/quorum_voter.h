@@ -146,7 +146,7 @@ void quorum_count_want(struct attached_volume *attached, const struct replica_ve
 int quorum_proposals_keep(struct attached_volume *attached, const struct replica_delta *delta,
                           const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
                           struct gossip_update *update);
-/* Gives up a proposal, if it is kept and has no dot here. Errors: CORRUPT, IO, NOMEM. */
+/* Gives up a proposal, if it is kept and no stored delta needs it. Errors: CORRUPT, IO, NOMEM. */
 int quorum_proposals_release(struct attached_volume *attached, const struct replica_id *commit,
                              struct gossip_update *update);
 /* The delta that was minted from this proposal was discarded by a change of voters: the proposal is kept

@@ -416,6 +416,7 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
     }
     assert(image->phase == IMAGE_SYNCING);
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
+    attached->took_image = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
         gossip_update_blame(update, &image->source, rv, "gives an image that is not what it promised");
         audit_hear_mismatch(replication, attached, &image->source, update);

@@ -130,14 +130,6 @@ static uint64_t stamp_max(const struct replica_volume_state *state, struct gossi
     return base > UINT64_MAX - ahead ? UINT64_MAX : base + ahead;
 }
 
-/* Whether the control log has decided to commit a group's attempt with that stamp. */
-static bool is_decided(const struct gossip_quorum *quorum, const struct replica_id *commit, uint64_t hlc)
-{
-    uint64_t verdict;
-    return gossip_control_verdict(quorum->control, commit, 0, &verdict) == 0 && verdict == hlc &&
-           !REPLICA_MUTANT(GROUP_DRIVERS_COMPETE);
-}
-
 /* The proposal, if its closure is here. Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
 static int read_proposal(const struct attached_volume *attached,
                          const struct gossip_configuration *configuration, const struct replica_id *commit,
@@ -179,9 +171,9 @@ static int mint(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     replica_buffer_init(&proposal);
     replica_buffer_init(&record);
     rv = read_proposal(attached, configuration, commit, update, &proposal, &delta);
-    /* Only its writer has a proposal minted. But several voters may drive one group commit, and each prepares it under its
-     * own name, so they would send each other back for ever. */
-    if (rv == 0 && !replica_id_equal(&delta.node, writer) && !is_decided(quorum, commit, hlc))
+    /* Only its writer has a proposal minted. Several voters may drive one group commit, so this is no error: each prepares it
+     * again under its own name, and then asks another coordinator. */
+    if (rv == 0 && !replica_id_equal(&delta.node, writer))
         rv = REPLICA_E_STALE;
     if (rv == 0 && !has_causes(attached, configuration, &actor, &delta)) {
         quorum_count_want(attached, &delta.deps, NULL, update);

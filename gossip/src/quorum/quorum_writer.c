@@ -415,6 +415,10 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
         return rv;
     if (view != NULL && commit->phase == COMMIT_SETTLING && commit->draft == 0)
         return quorum_writer_build_settle_next(commit, view, update);
+    if (commit->phase == COMMIT_BUILDING && update->reads >= GOSSIP_STEP_READS_MAX) {
+        update->again = true; /* The views of a group all begin at once. */
+        return 0;
+    }
     if ((view != NULL || commit->role == COMMIT_MERGED) && commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
     return check_time(quorum, commit, event, update);

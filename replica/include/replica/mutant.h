@@ -61,7 +61,6 @@
     X(GROUP_MINT_WITHOUT_VERDICT, "a merged commit is minted only after a verdict to commit")                \
     X(GROUP_ABORT_AFTER_PROPOSING, "after it has proposed the verdict, the gatherer cannot abort")           \
     X(GROUP_ABANDON_DECIDED, "a voter ignores ABANDON for a commit that has a verdict")                      \
-    X(GROUP_DRIVERS_COMPETE, "any voter may have a decided commit minted, whoever prepared it last")         \
     X(GROUP_MINT_BY_NEW_VOTERS, "an attempt is minted only by the voters that it began with")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")

@@ -5,12 +5,14 @@
  * whose payload is bytes of the input in which 0xc1, a byte that MessagePack never uses, stands for a piece
  * of the world by number (ids, a delta record, …); a message that this node sent, sent back by somebody, with
  * a byte changed; time; a local request; a new life on what the last one left, or on that with a record of
- * its log damaged. */
+ * its log damaged. The highest message types stand for well-formed messages about a group commit, because an attempt's id
+ * is random. */
 #include "control/control.h"
 #include "damage.h"
 #include "gossip/peer.h"
 #include "memory_contents.h"
 #include "peer/peer.h"
+#include "quorum/quorum_group.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
 
@@ -25,6 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 #define SENT_MAX         32
 #define MEMBERS          5 /* this node is the first; 1 and 2 are voters, 3 a cache, 4 may only read */
 #define PIECES           21
+#define GROUP_FROM       224 /* A message type or a kind of request from here on is about a group commit. */
 #define CONTENT_SIZE_HAD 70000
 
 struct sent {
@@ -78,6 +81,7 @@ static void write_past(struct world *world, bool member)
     volume.creator = world->principals[0].store;
     volume.voters_wanted = 3;
     volume.index = 1;
+    volume.features = GOSSIP_FEATURES;
     volume.configuration =
         (struct gossip_configuration){.epoch = 1, .phase = GOSSIP_PHASE_FINAL, .minting = 1};
     for (size_t i = 0; i < 3; i++)
@@ -382,12 +386,96 @@ static void send(struct world *world, enum gossip_module module, uint8_t type, s
     free(exact);
 }
 
+/* An attempt that this node knows as a gatherer or as a member, or an invented one. */
+static struct group_attempt pick_attempt(struct world *world)
+{
+    const struct gossip_quorum *quorum = &world->peer->quorum;
+    const uint8_t byte = next(world);
+    if (byte % 4 == 0 && quorum->groups_n > 0)
+        return quorum->groups[byte / 4 % quorum->groups_n]->attempt;
+    if (byte % 4 == 1 && quorum->group_members_n > 0)
+        return quorum->group_members[0]->attempt;
+    return (struct group_attempt){
+        .id = id(byte), .gatherer = world->principals[byte % 3].store, .minting = 1 + byte / 128};
+}
+
+static void make_join(struct world *world, struct gossip_update *update)
+{
+    struct group_join join = {.volume = world->volume, .name = "g", .ranks_n = 1};
+    join.view = id(next(world) % 4);
+    join.round = next(world) % 4;
+    join.standing = (enum group_standing)(next(world) % (GROUP_LEFT + 1));
+    join.size = 1 + next(world) % 3u;
+    join.ranks[0] = next(world) % join.size;
+    if (join.standing > GROUP_OVERDUE) {
+        join.attempt = pick_attempt(world);
+        join.part = id(next(world)); /* 0x40 is the proposal among the pieces. */
+        join.is_orphan = next(world) % 2;
+        join.code = -(next(world) % 64);
+    }
+    quorum_group_wire_send_join(&join, &world->volume, 1, false, update);
+}
+
+static void make_news(struct world *world, struct gossip_update *update)
+{
+    const struct gossip_quorum *quorum = &world->peer->quorum;
+    const struct group_attempt attempt = pick_attempt(world);
+    struct group_news news = {.volume = world->volume,
+                              .view = world->view,
+                              .round = quorum->group_members_n > 0 ? quorum->group_members[0]->round : 0,
+                              .attempt = attempt.id,
+                              .minting = attempt.minting};
+    news.status = (enum group_status)(next(world) % (GROUP_ENDED + 1));
+    news.outcome.code = -(next(world) % 64);
+    news.outcome.dot.actor = (struct replica_actor){.store = world->principals[1].store, .epoch = 1};
+    news.outcome.dot.seq = next(world) % 4;
+    news.outcome.hlc = 1000 + news.outcome.dot.seq;
+    quorum_group_wire_send_news(&news, &world->volume, update);
+}
+
+/* A voter confirms the proposal of a commit in flight. */
+static void make_prepared(struct world *world, struct gossip_update *update)
+{
+    const struct gossip_quorum *quorum = &world->peer->quorum;
+    const struct replica_id commit =
+        quorum->commits_n > 0 ? quorum->commits[next(world) % quorum->commits_n]->id : id(0x40);
+    const uint64_t fields[] = {1 /* epoch */, GOSSIP_PHASE_FINAL, QUORUM_VERDICT_READY, 0, 1000 /* hlc */, 1};
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 12);
+    replica_pack_id(&payload, &world->volume);
+    replica_pack_id(&payload, &commit);
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        replica_pack_uint(&payload, fields[i]);
+    replica_pack_dot(&payload, &(struct replica_dot){.seq = 0});
+    replica_pack_uint(&payload, 0);
+    replica_pack_uint(&payload, 0);
+    gossip_update_send(update, &world->volume, GOSSIP_MODULE_QUORUM, QUORUM_PREPARED, &payload, false);
+    replica_buffer_close(&payload);
+}
+
+/* One byte of the message may be changed, unless `at` lies beyond it. */
+static void say_of_group(struct world *world, uint8_t type, size_t from, size_t at)
+{
+    struct gossip_update update;
+    gossip_update_init(&update);
+    (type % 3 == 0 ? make_join : type % 3 == 1 ? make_news : make_prepared)(world, &update);
+    if (at < update.bytes.size)
+        update.bytes.data[at] ^= next(world);
+    send(world, GOSSIP_MODULE_QUORUM, update.sends[0].type, from, &update.bytes);
+    gossip_update_close(&update);
+}
+
 static void say(struct world *world)
 {
     enum gossip_module module = (enum gossip_module)(next(world) % GOSSIP_MODULE_N);
     uint8_t type = next(world);
     size_t from = 1 + next(world) % (MEMBERS - 1), n = next(world);
     struct replica_buffer payload;
+    if (type >= GROUP_FROM) {
+        say_of_group(world, type, from, n);
+        return;
+    }
     replica_buffer_init(&payload);
     for (size_t i = 0; i < n && world->at < world->n; i++) {
         uint8_t byte = next(world);
@@ -427,7 +515,8 @@ static void request(struct world *world)
     static const enum gossip_peer_request_kind kinds[] = {
         GOSSIP_PEER_VIEW_OPEN, GOSSIP_PEER_VIEW_EDIT, GOSSIP_PEER_COMMIT, GOSSIP_PEER_RELOAD,
         GOSSIP_PEER_FETCH,     GOSSIP_PEER_OFFER,     GOSSIP_PEER_CONTROL};
-    struct gossip_peer_request request = {.kind = kinds[next(world) % (sizeof kinds / sizeof kinds[0])],
+    const uint8_t kind = next(world);
+    struct gossip_peer_request request = {.kind = kinds[kind % (sizeof kinds / sizeof kinds[0])],
                                           .token = ++world->token,
                                           .view = world->view,
                                           .volume = world->volume,
@@ -442,6 +531,10 @@ static void request(struct world *world)
     request.view_options.volume = world->volume;
     request.control = (struct gossip_control_request){
         .kind = GOSSIP_CONTROL_CREATE, .name = "other", .if_missing = true, .voters_wanted = 1};
+    if (kind >= GROUP_FROM) {
+        request.kind = kind % 8 == 7 ? GOSSIP_PEER_WITHDRAW : GOSSIP_PEER_COMMIT;
+        request.group = (struct gossip_group_call){.name = "g", .size = 1 + kind % 2u, .rank = kind / 2u % 2};
+    }
     if (request.kind == GOSSIP_PEER_VIEW_OPEN) {
         if (replica_view_find(world->peer->views, &world->view) == NULL)
             request.mode = GOSSIP_RELOAD_LOCAL;

@@ -16,7 +16,8 @@ SIZE = 3 << 19  # more than a chunk, so that holders are asked what they have
 # What it does → what is said of it; None: nothing can be said, or it may all be late and lost.
 AS_A_CACHE = {"forge": "makes no sense", "slander": None, "echo": "", "dots": "does not allow", "vectors": "does not allow", "stamps": None, "twins": None, "misfits": None,
               "promises": None, "bytes": None, "pour": None, "flood": None, "asks": None,
-              "deaf": None, "wishes": None, "turns": None, "lures": None, "bulk": None, "forgotten": "does not allow"}
+              "deaf": None, "wishes": None, "turns": None, "lures": None, "bulk": None, "forgotten": "does not allow",
+              "groups": "does not allow"}
 AS_A_VOTER = {"image": "not what it promised", "echo": None, "promises": None, "bytes": "do not match their hash", "flood": None, "vectors": None,
               "forgotten": "never said"}
 
@@ -66,7 +67,7 @@ class Hostile(unittest.TestCase):
             self.assertTrue(any(said in line for line in lines), f"{name}: nobody says who it is: {lines}")
 
     def fill(self, cluster):
-        cluster[1].cli("volume", "create", "v")
+        cluster[1].cli("volume", "create", "v", "--history", "1h")  # A setting enables group commits, too.
         cluster[1].cli("put", "v", "-", "/large", input=os.urandom(SIZE))
 
     def test_with_a_caches_key(self):

@@ -5,6 +5,7 @@
 
 #include "control/control.h"
 #include "peer/peer.h"
+#include "quorum/quorum_group.h"
 #include "replica/delta.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
@@ -411,6 +412,29 @@ static void make_mint(const struct rights *rights, const struct gossip_principal
     replica_pack_uint(out, 1);
 }
 
+/* A rank leaves a group that nobody knows. */
+static void make_group_join(const struct rights *rights, const struct gossip_principal *from,
+                            struct replica_buffer *out)
+{
+    const struct group_join join = {.volume = rights->three.volume, .standing = GROUP_LEFT};
+    struct gossip_update update;
+    gossip_update_init(&update);
+    quorum_group_wire_send_join(&join, &from->store, 1, false, &update);
+    replica_buffer_append(out, update.bytes.data, update.bytes.size);
+    gossip_update_close(&update);
+}
+
+static void make_group_news(const struct rights *rights, const struct gossip_principal *from,
+                            struct replica_buffer *out)
+{
+    const struct group_news news = {.volume = rights->three.volume};
+    struct gossip_update update;
+    gossip_update_init(&update);
+    quorum_group_wire_send_news(&news, &from->store, &update);
+    replica_buffer_append(out, update.bytes.data, update.bytes.size);
+    gossip_update_close(&update);
+}
+
 static void make_ask(const struct rights *rights, const struct gossip_principal *from,
                      struct replica_buffer *out)
 {
@@ -523,6 +547,8 @@ static const struct row ROWS[] = {
     {"held", GOSSIP_MODULE_QUORUM, QUORUM_HELD, make_held, "xxxxxx"},
     {"refused", GOSSIP_MODULE_QUORUM, QUORUM_REFUSED, make_refused, "xxxxxx"},
     {"abandon", GOSSIP_MODULE_QUORUM, QUORUM_ABANDON, make_abandon, "xttttt"},
+    {"group join", GOSSIP_MODULE_QUORUM, QUORUM_GROUP_JOIN, make_group_join, "xttxxt"},
+    {"group news", GOSSIP_MODULE_QUORUM, QUORUM_GROUP_NEWS, make_group_news, "xxxxxt"},
     {"bytes", GOSSIP_MODULE_SWARM, SWARM_ASK, make_bytes, "xtttdt"},
 };
 
@@ -609,6 +635,7 @@ static void a_voters_word_needs_a_voters_credential(void **state)
         {"image offer", GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_OFFER, make_image_offer, NULL},
         {"replicate", GOSSIP_MODULE_QUORUM, QUORUM_REPLICATE, make_replicate, NULL},
         {"held", GOSSIP_MODULE_QUORUM, QUORUM_HELD, make_held, NULL},
+        {"group news", GOSSIP_MODULE_QUORUM, QUORUM_GROUP_NEWS, make_group_news, NULL},
     };
     struct gossip_principal from = principal_of(GOSSIP_ROLE_CACHE, NULL, false);
     struct rights rights;

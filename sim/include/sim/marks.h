@@ -30,6 +30,10 @@ struct world;
     X(COMMIT_ACROSS_LIVES, "a node started with a stamped commit in flight")                                 \
     X(COMMIT_THAWED_AT_START, "a node started with a frozen commit that had no stamp")                       \
     X(COMMIT_OF_MANY, "a commit was so large that its op list is a content")                                 \
+    X(GROUP_COMMITTED, "a group commit was minted")                                                          \
+    X(GROUP_ABORTED, "a member of a group thawed after it had said READY")                                   \
+    X(GROUP_ACROSS_LIVES, "a node started as a READY member of a group")                                     \
+    X(GROUP_TAKEN_OVER, "a voter drove a group commit after its gatherer had fallen silent")                 \
     X(RELOAD_UNAVAILABLE, "a reload was answered UNAVAILABLE")                                               \
     X(RELOAD_AHEAD, "a reload showed a commit that had not returned yet")                                    \
     X(DELTA_WAITS, "a voter stored a delta that it could not hold yet")                                      \

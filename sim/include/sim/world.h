@@ -235,11 +235,15 @@ int world_call_code(const struct world_call *call); /* WORLD_PENDING until there
 const struct replica_buffer *world_call_answer(const struct world_call *call);
 /* Runs until it is answered or gone; returns its code. */
 int world_call_wait(struct world *world, struct world_call *call);
+/* The caller goes away, so a call that is still pending ends with WORLD_GONE. */
+void world_call_cancel(struct world *world, struct world_call *call);
 
 /* All founders up, and every node that is up knows the cluster. */
 bool world_cluster_begin(struct world *world, uint64_t ms);
 /* Runs until every up node knows it too. */
 int world_cluster_create(struct world *world, size_t node, const char *name, struct replica_id *ret_volume);
+/* Enables all features for a volume, and runs until every up node knows that. */
+int world_cluster_enable_features(struct world *world, size_t node, const char *name);
 int world_view_open(struct world *world, size_t node, const struct replica_id *volume,
                     struct replica_id *ret_view);
 /* A view survives a restart of its node. */
@@ -286,6 +290,10 @@ struct world_call *world_edit_rename_start(struct world *world, size_t node, con
 struct world_call *world_edit_put_start(struct world *world, size_t node, const struct replica_id *view,
                                         const char *path, const void *bytes, size_t n);
 struct world_call *world_view_commit_start(struct world *world, size_t node, const struct replica_id *view);
+/* One rank's call of a group commit. The volume needs world_cluster_enable_features. timeout_ms 0: as of any commit. */
+struct world_call *world_view_group_commit_start(struct world *world, size_t node,
+                                                 const struct replica_id *view,
+                                                 const struct gossip_group_call *group, uint32_t timeout_ms);
 struct world_call *world_view_reload_start(struct world *world, size_t node, const struct replica_id *view);
 
 /* Oracles */

@@ -4,6 +4,24 @@
 #include <stddef.h>
 
 static const char *const tests[REPLICA_MUTANT_N] = {
+    [REPLICA_MUTANT_GROUP_READY_BEFORE_SYNC] = "test_world_group_faults/a_slow_member_loses_power",
+    [REPLICA_MUTANT_GROUP_THAW_ON_SILENCE] = "test_world_group_faults/a_ready_member_is_cut_off",
+    [REPLICA_MUTANT_GROUP_FORGET_ATTEMPT] = "test_world_group_faults/a_member_restarts_after_the_verdict",
+    [REPLICA_MUTANT_GROUP_HEAR_ANY_ROUND] = "test_world_group/news_of_an_earlier_round_are_ignored",
+    [REPLICA_MUTANT_GROUP_COMMIT_ALONE] = "test_world_group/a_waiting_view_neither_commits_nor_closes",
+    [REPLICA_MUTANT_GROUP_MERGE_BEFORE_READY] = "test_world_group_faults/a_slow_member_loses_power",
+    [REPLICA_MUTANT_GROUP_MERGE_CONFLICTS] = "test_world_group/different_changes_of_a_path_fail_the_group",
+    [REPLICA_MUTANT_GROUP_MERGE_WITHOUT_CAUSES] = "test_world_group_liar/a_part_has_an_invented_dependency",
+    [REPLICA_MUTANT_GROUP_PREPARED_BEFORE_SYNC] =
+        "test_world_group_faults/all_voters_lose_power_after_the_verdict",
+    [REPLICA_MUTANT_GROUP_MINT_WITHOUT_VERDICT] = "test_world_group_faults/the_control_log_has_no_quorum",
+    [REPLICA_MUTANT_GROUP_ABORT_AFTER_PROPOSING] =
+        "test_world_group_faults/a_member_restarts_after_the_verdict",
+    [REPLICA_MUTANT_GROUP_ABANDON_DECIDED] = "test_world_group_faults/voters_finish_a_decided_commit_alone",
+    [REPLICA_MUTANT_GROUP_MINT_BY_NEW_VOTERS] =
+        "test_world_group_faults/a_decided_attempt_ends_with_its_voters",
+    [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
+    [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",
     [REPLICA_MUTANT_SEND_AFTER_OWN_WRITES] = "test_world_safeguards/an_answer_waits_for_what_came_before",
     [REPLICA_MUTANT_ANSWER_BEFORE_SYNC] = "test_world_faults/power_is_lost_at_any_moment",
     [REPLICA_MUTANT_COUNT_UNSYNCED] = "test_world_safeguards/an_own_copy_counts_once_it_is_synced",

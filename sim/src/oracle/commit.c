@@ -21,6 +21,9 @@ void commit_started(struct world *world, struct world_call *call)
 {
     struct oracle *oracle = world->oracle;
     assert(call->code == WORLD_PENDING);
+    if (call->ranks > 0) /* group.c names its attempts. */
+        return;
+    call->oracle.waiting = oracle_group_find_waiting(world, &call->view);
     call->oracle.in_flight = id_in_flight(world, call->node, &call->view);
     oracle->committing = world_grow(oracle->committing, oracle->committing_n, &oracle->committing_capacity,
                                     sizeof *oracle->committing);
@@ -215,6 +218,11 @@ static void succeeded(struct world *world, struct world_call *call)
         world_fail(world, "node %zu answers a commit with an unreadable token", call->node);
         return;
     }
+    if (call->ranks > 0)
+        oracle_group_succeeded(world, call, &token.dot);
+    /* If the rank had already been refused, that answer waited for an earlier sync than this one. */
+    if (call->oracle.waiting != NULL && call->oracle.waiting->code == WORLD_PENDING && token.dot.seq > 0)
+        world_fail(world, "node %zu: a plain commit published a view on which ranks waited", call->node);
     note_due(world, call);
     world_trace(world, "node %zu: commit %llu has dot %02x %llu", call->node, (unsigned long long)call->token,
                 token.dot.actor.store.bytes[0], (unsigned long long)token.dot.seq);

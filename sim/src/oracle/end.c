@@ -262,7 +262,13 @@ static void check_node(struct world *world, size_t node)
 bool world_converge(struct world *world, uint64_t ms)
 {
     size_t last = WORLD_NODE_NONE;
+    uint64_t rested_ms;
     rest_reach(world, ms);
+    rested_ms = world_now(world);
+    if (rest_counts_all(world))
+        oracle_group_end(world);
+    if (world_now(world) > rested_ms) /* A voter may have finished a commit meanwhile. */
+        rest_reach(world, ms);
     for (size_t i = 0; i < world->options.nodes && !world->failed; i++) {
         if (!rest_counts(world, i))
             continue;

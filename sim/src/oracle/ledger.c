@@ -116,6 +116,7 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
         world_fail(world, "node %zu stored a commit that had been given up, its drafts thawed", node);
     name_commit(world, node, seen);
     commit_minted(world, node, seen);
+    oracle_group_minted(world, node, seen);
 }
 
 void ledger_stored(struct world *world, size_t node, size_t volume, const struct replica_dot *dot)

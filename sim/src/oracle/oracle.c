@@ -27,6 +27,7 @@ struct oracle *oracle_new(size_t nodes)
         (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(struct replica_vector)};
     oracle->parts = (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = REPLICA_ID_SIZE};
     oracle_control_init(oracle);
+    oracle_group_init(oracle);
     return oracle;
 }
 
@@ -44,6 +45,7 @@ void oracle_destroy(struct oracle **ref)
     hash_table_close(&oracle->causes);
     hash_table_close(&oracle->parts);
     oracle_control_close(oracle);
+    oracle_group_close(oracle);
     free(oracle->acknowledged);
     free(oracle->committing);
     free(oracle->due);
@@ -120,6 +122,7 @@ void oracle_after_step(struct world *world, size_t node)
     for (size_t i = 0; i < world->oracle->volumes_n; i++)
         oracle_replica_look(world, node, i);
     commit_follow(world, node);
+    oracle_group_look(world, node);
     bounds_look(world, node);
 }
 
@@ -200,6 +203,8 @@ void oracle_node_loaded(struct world *world, size_t node)
         if (!world->nodes[node].went_back) /* else it may have been, in the time that the disk has lost */
             ledger_refuse(world, node, &info->commit_id);
     }
+    if (!world->oracle->history_lost)
+        oracle_group_node_loaded(world, node);
     world->nodes[node].went_back = false;
     if (gossip_peer_behind(world->nodes[node].peer, NULL) > 0)
         oracle_mark(world, WORLD_MARK_MAP_BEHIND);

@@ -21,7 +21,8 @@ struct oracle_call {
     struct replica_id commit;    /* its own, once seen; of one in several parts the first … */
     struct replica_id part;      /* … and the newest */
     size_t calls_at_answer;      /* how many calls had begun when it was answered */
-    bool superseded;             /* of an edit: no later commit has to publish it */
+    const struct world_call *waiting; /* of a plain commit: a rank that waited on its view when it began */
+    bool superseded;                  /* of an edit: no later commit has to publish it */
 };
 
 struct oracle *oracle_new(size_t nodes);

@@ -4,6 +4,7 @@
  *   replica.c    what one store holds, orders and applies: never without its causes, its bytes, or another's name for it
  *   snapshot.c   equal vectors mean equal states; a commit is whole or absent
  *   commit.c     answers to commits: ordered after what had returned, never lost, never both refused and done
+ *   group.c      group commits: all or nothing, with the changes of all members, and nothing left behind
  *   reload.c     answers to reloads: nothing that had returned is missing, nothing is shown and then gone
  *   contents.c   what a node says that it has of a content
  *   bounds.c     steps, queues and messages: all within limits, none gone without a reason
@@ -105,6 +106,7 @@ struct oracle {
     struct hash_table decided;        /* index → term */
     uint64_t decided_index;           /* the highest */
     struct hash_table configurations; /* (volume, epoch, phase) → hash of the voters */
+    struct oracle_groups *groups;
     uint64_t marks[WORLD_MARKS];
 };
 
@@ -150,6 +152,19 @@ void commit_follow(struct world *world, size_t node);
 void commit_started(struct world *world, struct world_call *call);
 void commit_answered(struct world *world, struct world_call *call);
 
+/* group.c */
+void oracle_group_init(struct oracle *oracle);
+void oracle_group_close(struct oracle *oracle);
+void oracle_group_look(struct world *world, size_t node);
+void oracle_group_node_loaded(struct world *world, size_t node);
+void oracle_group_minted(struct world *world, size_t node, struct delta_seen *delta);
+/* The call of a rank that still waits for the others on that view, or NULL. */
+const struct world_call *oracle_group_find_waiting(const struct world *world, const struct replica_id *view);
+void oracle_group_succeeded(struct world *world, const struct world_call *call,
+                            const struct replica_dot *dot);
+/* Runs until the nodes have released everything that belonged to group commits. */
+void oracle_group_end(struct world *world);
+
 /* reload.c */
 /* A node starts with this view, whose disk is as it was some time ago: what it shows now is where it begins
  * again. */
@@ -177,6 +192,7 @@ void bounds_end(struct world *world);
 /* Whether this node has to come to rest: all do, or, if there is a core (world_link_set_core), those in it;
  * the others stay as they are. */
 bool rest_counts(const struct world *world, size_t node);
+bool rest_counts_all(const struct world *world);
 /* Ends all faults of those who count, and runs until nothing is under way among them. ms: for each wait. What
  * does not come to rest is the world's failure. */
 void rest_reach(struct world *world, uint64_t ms);

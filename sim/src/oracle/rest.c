@@ -16,7 +16,7 @@ bool rest_counts(const struct world *world, size_t node)
     return !any;
 }
 
-static bool all_count(const struct world *world)
+bool rest_counts_all(const struct world *world)
 {
     bool all = true;
     for (size_t i = 0; i < world->options.nodes; i++)
@@ -114,7 +114,7 @@ static bool node_is_quiet(struct quiet *quiet, size_t node)
     if (world->nodes[node].peer == NULL)
         return false;
     quiet->why = "it has not found its cluster";
-    if (all_count(world) && !has_cluster(world->nodes[node].peer))
+    if (rest_counts_all(world) && !has_cluster(world->nodes[node].peer))
         return false;
     quiet->why = "a commit is in flight";
     if (!views_are_quiet(world, node))
@@ -204,7 +204,7 @@ static bool come_upon_damage(struct world *world)
 
 static void calm_down(struct world *world)
 {
-    if (all_count(world))
+    if (rest_counts_all(world))
         world_link_heal(world);
     world_network_set_filter(world, NULL, NULL);
     world_network_release(world);
@@ -236,7 +236,7 @@ void rest_reach(struct world *world, uint64_t ms)
         changes = count_changes(world);
         world_run_for(world, QUIET_MS);
     } while (!world->failed && count_changes(world) != changes);
-    if (!all_count(world)) /* what others had under way may have come in between */
+    if (!rest_counts_all(world)) /* what others had under way may have come in between */
         (void)world_run_until(world, is_quiet, &quiet, ms);
     if (!world->failed && !is_quiet(&quiet))
         world_fail(world, "it does not stay at rest: node %zu: %s", quiet.node, quiet.why);

@@ -44,6 +44,10 @@
 #define RANGES_MAX       8   /* reads of each version */
 #define OPERATIONS_AHEAD 12  /* about as many file operations as one content needs */
 #define SPREAD_MS        500 /* in which a version reaches the other nodes */
+#define GROUPS_PERCENT   35  /* of the plans have group commits */
+#define GROUPS_MAX       6
+#define RANKS_MAX        5
+#define GROUP_MS         400 /* from the last rank's arrival to the answer, with slow disks */
 
 enum stream {
     STREAM_SETTINGS = 300,
@@ -52,7 +56,8 @@ enum stream {
     STREAM_ROUNDS,
     STREAM_CLONES,
     STREAM_NETWORK,
-    STREAM_STORE
+    STREAM_STORE,
+    STREAM_GROUPS
 };
 
 struct drawing {
@@ -120,11 +125,12 @@ static void draw_settings(struct drawing *drawing, uint64_t seed, const struct p
 
 /* Work */
 
-/* These kinds have functions of their own: draw_clone, draw_narrow, draw_store_faults and draw_versions. */
+/* These kinds have functions of their own: draw_clone, draw_narrow, draw_store_faults, draw_versions and draw_groups. */
 static bool is_drawn_apart(int kind)
 {
     return kind == STEP_CLONE || kind == STEP_NARROW || kind == STEP_RANGE || kind == STEP_CACHE ||
-           kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC;
+           kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC || kind == STEP_JOIN ||
+           kind == STEP_CANCEL || kind == STEP_WITHDRAW;
 }
 
 static void set_weights(struct drawing *drawing, const uint64_t usual[STEPS_N], int zero_percent)
@@ -318,9 +324,9 @@ static int64_t draw_moment(struct drawing *drawing)
     return plan->steps[draw(drawing, 0, (int64_t)plan->n - 1)].at_ms + draw(drawing, 0, SOON_MS);
 }
 
-static void add_fault(struct drawing *drawing, enum plan_kind kind)
+static void add_fault(struct drawing *drawing, enum plan_kind kind, int64_t at_ms)
 {
-    struct plan_step step = {.at_ms = draw_moment(drawing), .kind = kind};
+    struct plan_step step = {.at_ms = at_ms, .kind = kind};
     int64_t length_ms = FOR_MS_MIN << draw(drawing, 0, FOR_DOUBLINGS);
     step.values[FIELD_FOR] = draw(drawing, length_ms / 2, length_ms);
     step.values[FIELD_NODE] = draw(drawing, 0, drawing->plan->settings[SETTING_NODES] - 1);
@@ -359,7 +365,7 @@ static void draw_faults(struct drawing *drawing, uint64_t ops)
     while (n-- > 0) {
         enum plan_kind kind = draw_kind(drawing);
         if (kind != STEPS_N)
-            add_fault(drawing, kind);
+            add_fault(drawing, kind, draw_moment(drawing));
     }
 }
 
@@ -392,7 +398,7 @@ static void draw_shape(struct drawing *drawing)
 static void draw_narrow(struct drawing *drawing)
 {
     for (int64_t n = draw(drawing, 1, NARROWS_MAX); n > 0; n--)
-        add_fault(drawing, STEP_NARROW);
+        add_fault(drawing, STEP_NARROW, draw_moment(drawing));
 }
 
 static void draw_clone(struct drawing *drawing)
@@ -509,6 +515,73 @@ static void draw_versions(struct drawing *drawing)
     }
 }
 
+/* Group commits */
+
+/* Most ranks write a path of their own. A few come twice, give another size, or go away again. */
+static void add_rank(struct drawing *drawing, struct plan_step step)
+{
+    const int64_t rank = step.values[FIELD_RANK];
+    if (chance(drawing, 85)) {
+        step.kind = chance(drawing, 3) ? STEP_BULK : STEP_PUT;
+        step.values[FIELD_PATH] = chance(drawing, 90) ? rank : draw(drawing, 0, PLAN_PATHS_N - 1);
+        step.values[FIELD_BYTES] = draw_bytes(drawing);
+        step.values[FIELD_FILL] = draw(drawing, 2, 1000000);
+        plan_add(drawing->plan, &step);
+    }
+    step.kind = STEP_JOIN;
+    step.at_ms += AFTER_MS;
+    step.values[FIELD_RANKS] += chance(drawing, 1);
+    if (!chance(drawing, 2))
+        plan_add(drawing->plan, &step);
+    if (!chance(drawing, 6))
+        return;
+    step.kind = chance(drawing, 30) ? STEP_JOIN : chance(drawing, 50) ? STEP_CANCEL : STEP_WITHDRAW;
+    step.at_ms += draw(drawing, 0, GROUP_MS);
+    if (step.kind == STEP_JOIN)
+        step.values[FIELD_NODE] = draw(drawing, 0, drawing->plan->settings[SETTING_NODES] - 1);
+    plan_add(drawing->plan, &step);
+}
+
+/* The plan's other faults seldom hit the few milliseconds of a phase, so a group gets some of its own. */
+static void add_group_faults(struct drawing *drawing, int64_t at_ms, int64_t volume)
+{
+    static const enum plan_kind kinds[] = {STEP_KILL, STEP_POWER, STEP_POWER, STEP_DIE,  STEP_DIE,
+                                           STEP_CUT,  STEP_CLOG,  STEP_PAUSE, STEP_WIPE, STEP_NOISE};
+    const int64_t *settings = drawing->plan->settings;
+    const int64_t length_ms = 4 * (settings[SETTING_DELAY_MAX] + settings[SETTING_SYNC_MAX]);
+    struct plan_step voters = {.kind = STEP_VOTERS};
+    for (int64_t n = draw(drawing, 0, 2); n > 0; n--) {
+        const enum plan_kind kind = kinds[draw(drawing, 0, sizeof kinds / sizeof *kinds - 1)];
+        add_fault(drawing, kind, at_ms + draw(drawing, 0, length_ms));
+    }
+    if (settings[SETTING_CANDIDATES] == 0 || !chance(drawing, 30))
+        return;
+    voters.at_ms = at_ms + draw(drawing, at_ms < ROUND_MS / 2 ? -at_ms : -ROUND_MS / 2, length_ms);
+    voters.values[FIELD_VOLUME] = volume;
+    voters.values[FIELD_NODES] = draw_voters(drawing);
+    plan_add(drawing->plan, &voters);
+}
+
+/* Some groups run amid the other work, whose uncommitted edits they publish too, and some after it. */
+static void draw_groups(struct drawing *drawing)
+{
+    const int64_t *settings = drawing->plan->settings;
+    int64_t at_ms = draw(drawing, 0, drawing->at_ms);
+    for (int64_t n = draw(drawing, 1, GROUPS_MAX); n > 0; n--) {
+        struct plan_step step = {.at_ms = at_ms};
+        step.values[FIELD_VOLUME] = draw(drawing, 0, settings[SETTING_VOLUMES] - 1);
+        step.values[FIELD_NAME] = draw(drawing, 0, 1);
+        step.values[FIELD_RANKS] = draw(drawing, 1, RANKS_MAX);
+        for (; step.values[FIELD_RANK] < step.values[FIELD_RANKS]; step.values[FIELD_RANK]++) {
+            step.at_ms += draw(drawing, 0, GAP_MS);
+            step.values[FIELD_NODE] = draw(drawing, 0, settings[SETTING_NODES] - 1);
+            add_rank(drawing, step);
+        }
+        add_group_faults(drawing, step.at_ms, step.values[FIELD_VOLUME]);
+        at_ms = step.at_ms + draw(drawing, 0, chance(drawing, 50) ? 2 * GROUP_MS : 4 * PAUSE_MS);
+    }
+}
+
 /* A drawn bound gives way to a fixed one. */
 static void put_in_order(const struct plan_size *size, int64_t *settings, enum plan_setting min,
                          enum plan_setting max)
@@ -565,5 +638,8 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
         draw_store_faults(&drawing, ops);
     if (chance(&drawing, VERSIONS_PERCENT))
         draw_versions(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_GROUPS);
+    if (chance(&drawing, GROUPS_PERCENT))
+        draw_groups(&drawing);
     apply_fixed(size, ret_plan);
 }

@@ -44,6 +44,7 @@ struct run {
     struct view {
         struct replica_id id;      /* zero: not open */
         struct world_call *opened; /* the answer may still come; NULL: was not asked for */
+        struct world_call *joined; /* the last rank's call of a group commit; NULL: none */
     } views[PLAN_NODES_MAX][PLAN_VOLUMES_MAX];
 };
 

@@ -78,7 +78,9 @@ enum plan_setting {
     X(LOSS, "loss", 0, 100)                                                                                  \
     X(DOUBLE, "double", 0, 100)                                                                              \
     X(LATE, "late", 0, 100)                                                                                  \
-    X(RATE, "rate", 1, 1000000)
+    X(RATE, "rate", 1, 1000000)                                                                              \
+    X(RANKS, "ranks", 1, 256)                                                                                \
+    X(RANK, "rank", 0, 255)
 
 enum plan_field {
 #define X(symbol, ...) FIELD_##symbol,
@@ -95,6 +97,10 @@ enum plan_field {
     X(REMOVE, "remove", "a file or an empty directory goes", FIELD_NODE, FIELD_VOLUME, FIELD_PATH)           \
     X(RENAME, "rename", "a path gets another name", FIELD_NODE, FIELD_VOLUME, FIELD_PATH, FIELD_TARGET)      \
     X(COMMIT, "commit", "what the view has written is published", FIELD_NODE, FIELD_VOLUME)                  \
+    X(JOIN, "join", "a rank calls the group commit of that name", FIELD_NODE, FIELD_VOLUME, FIELD_NAME,      \
+      FIELD_RANKS, FIELD_RANK)                                                                               \
+    X(CANCEL, "cancel", "the rank that last joined on the view goes away", FIELD_NODE, FIELD_VOLUME)         \
+    X(WITHDRAW, "withdraw", "the view's commit is not wanted any more", FIELD_NODE, FIELD_VOLUME)            \
     X(RELOAD, "reload", "the view shows what is newest", FIELD_NODE, FIELD_VOLUME)                           \
     X(READ, "read", "a file's bytes are wanted", FIELD_NODE, FIELD_VOLUME, FIELD_PATH)                       \
     X(RANGE, "range", "some chunks of a file are read; the first wraps around its end", FIELD_NODE,          \

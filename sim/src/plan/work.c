@@ -39,6 +39,14 @@ static void open_view(struct run *run, size_t node, size_t at)
     view->opened = world_view_open_start(run->world, node, &volume->id);
 }
 
+static bool has_group_commits(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->n; i++)
+        if (plan->steps[i].kind == STEP_JOIN)
+            return true;
+    return false;
+}
+
 bool work_add_volume(struct run *run, size_t at)
 {
     const struct gossip_control_request freeing = {
@@ -51,7 +59,8 @@ bool work_add_volume(struct run *run, size_t at)
     if (run->plan->settings[SETTING_FREES] != 0 &&
         world_call_wait(run->world, world_cluster_control(run->world, 0, &freeing)) != 0)
         return false;
-    if (world_cluster_create(run->world, 0, names[at], &volume) != 0)
+    if (world_cluster_create(run->world, 0, names[at], &volume) != 0 ||
+        (has_group_commits(run->plan) && world_cluster_enable_features(run->world, 0, names[at]) != 0))
         return false;
     for (size_t node = 0; node < run->nodes; node++)
         if (world_view_open(run->world, node, &volume, &run->views[node][at].id) != 0)
@@ -179,10 +188,21 @@ static void read_file(struct run *run, const struct plan_step *step, size_t node
     replica_version_close(&version);
 }
 
+static struct world_call *join(struct run *run, const struct plan_step *step, size_t node,
+                               const struct replica_id *view)
+{
+    const struct gossip_group_call group = {.name = names[step->values[FIELD_NAME]],
+                                            .size = (uint32_t)step->values[FIELD_RANKS],
+                                            .rank = (uint32_t)step->values[FIELD_RANK]};
+    return world_view_group_commit_start(run->world, node, view, &group, 0);
+}
+
 static void use_view(struct run *run, size_t at, size_t node, const struct replica_id *view)
 {
     const struct plan_step *step = &run->plan->steps[at];
     const char *path = PLAN_PATHS[step->values[FIELD_PATH]];
+    const struct gossip_peer_request withdraw = {.kind = GOSSIP_PEER_WITHDRAW, .view = *view};
+    struct world_call **joined = &run->views[node][step->values[FIELD_VOLUME]].joined;
     switch (step->kind) {
     case STEP_PUT:
         if (atlas_may_write(run, node))
@@ -200,6 +220,16 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         break;
     case STEP_COMMIT:
         (void)world_view_commit_start(run->world, node, view);
+        break;
+    case STEP_JOIN:
+        *joined = join(run, step, node, view);
+        break;
+    case STEP_CANCEL:
+        if (*joined != NULL)
+            world_call_cancel(run->world, *joined);
+        break;
+    case STEP_WITHDRAW:
+        (void)world_call_request(run->world, node, &withdraw);
         break;
     case STEP_RELOAD:
         (void)world_view_reload_start(run->world, node, view);

@@ -67,7 +67,7 @@ void call_answer(struct world *world, size_t node, const struct gossip_answer *a
     assert(answer->token >= 1);
     assert(answer->token <= world->calls_n);
     call = world->calls[answer->token - 1];
-    if (!answer->final)
+    if (!answer->final || call->is_cancelled) /* The answer may have been waiting for a sync. */
         return;
     if (call->node == node && call->code == WORLD_GONE && node_at(world, node)->failed)
         return; /* what needs no writing is answered even so */
@@ -95,6 +95,19 @@ void call_gone(struct world *world, size_t node, bool but_fetches)
         if (call->node == node && call->code == WORLD_PENDING && !(but_fetches && call->fetches))
             call->code = WORLD_GONE;
     }
+}
+
+void world_call_cancel(struct world *world, struct world_call *call)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_CANCEL, .token = call->token};
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST, .request = &request};
+    if (call->code != WORLD_PENDING)
+        return;
+    world_trace(world, "node %zu: the caller of %s %llu goes", call->node, call_name(call->kind),
+                (unsigned long long)call->token);
+    call->code = WORLD_GONE;
+    call->is_cancelled = true;
+    shell_step(world, call->node, &event);
 }
 
 uint64_t world_call_token(const struct world_call *call)

@@ -7,8 +7,8 @@
 
 struct everywhere {
     const struct world *world;
-    const char *name; /* NULL: the cluster itself */
-    size_t node;      /* WORLD_NODE_NONE: every one that is up */
+    const char *name;  /* NULL: the cluster itself */
+    uint32_t features; /* that the volume must have */
 };
 
 static bool is_known_everywhere(void *context)
@@ -16,14 +16,17 @@ static bool is_known_everywhere(void *context)
     const struct everywhere *everywhere = context;
     for (size_t i = 0; i < everywhere->world->options.nodes; i++) {
         const struct gossip_peer *peer = everywhere->world->nodes[i].peer;
+        const struct gossip_volume *volume;
         struct replica_id cluster;
         if (peer == NULL)
             continue;
         cluster = gossip_control_cluster(gossip_peer_control(peer));
         if (replica_id_is_zero(&cluster))
             return false;
-        if (everywhere->name != NULL &&
-            gossip_control_volume_by_name(gossip_peer_control(peer), everywhere->name) == NULL)
+        if (everywhere->name == NULL)
+            continue;
+        volume = gossip_control_volume_by_name(gossip_peer_control(peer), everywhere->name);
+        if (volume == NULL || (volume->features & everywhere->features) != everywhere->features)
             return false;
     }
     return true;
@@ -67,4 +70,15 @@ int world_cluster_create(struct world *world, size_t node, const char *name, str
     *ret_volume = gossip_control_volume_by_name(gossip_peer_control(node_at(world, node)->peer), name)->id;
     (void)oracle_watch(world, ret_volume);
     return 0;
+}
+
+int world_cluster_enable_features(struct world *world, size_t node, const char *name)
+{
+    const struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET, .name = name, .features = GOSSIP_FEATURES};
+    struct everywhere everywhere = {.world = world, .name = name, .features = GOSSIP_FEATURES};
+    const int rv = world_call_wait(world, world_cluster_control(world, node, &request));
+    if (rv != 0)
+        return rv;
+    return world_run_until(world, is_known_everywhere, &everywhere, KNOWN_MS_MAX) ? 0 : REPLICA_E_UNAVAILABLE;
 }

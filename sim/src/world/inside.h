@@ -194,7 +194,9 @@ struct world_call {
     int code;
     struct replica_buffer answer;
     struct replica_id view;
-    size_t volume; /* index of the watched one; SIZE_MAX: none */
+    size_t volume;        /* index of the watched one; SIZE_MAX: none */
+    uint32_t ranks, rank; /* of a group commit; otherwise 0 */
+    bool is_cancelled;
     enum edit_kind edit;
     char *path, *to; /* to: of a rename */
     uint8_t *bytes;

@@ -51,30 +51,42 @@ struct replica_view *world_view_find(const struct world *world, size_t node, con
 }
 
 static struct world_call *start_on_view(struct world *world, size_t node, enum call_kind kind,
-                                        enum gossip_peer_request_kind request_kind,
-                                        const struct replica_id *view)
+                                        struct gossip_peer_request *request)
 {
     struct world_call *call = call_add(world, kind, node);
-    struct gossip_peer_request request = {
-        .kind = request_kind, .view = *view, .timeout_ms = world->options.commit_timeout_ms};
-    struct replica_view *found = world_view_find(world, node, view);
-    call->view = *view;
+    struct replica_view *found = world_view_find(world, node, &request->view);
+    if (request->timeout_ms == 0)
+        request->timeout_ms = world->options.commit_timeout_ms;
+    call->view = request->view;
+    call->ranks = request->group.size;
+    call->rank = request->group.rank;
     if (found != NULL)
         call->volume = oracle_index(world, &replica_view_info(found)->options.volume);
-    world_trace(world, "node %zu is asked for %s (%llu)", node, call_name(kind),
-                (unsigned long long)call->token);
-    call_ask(world, call, &request);
+    world_trace(world, "node %zu is asked for %s%s (%llu)", node, call->ranks > 0 ? "group " : "",
+                call_name(kind), (unsigned long long)call->token);
+    call_ask(world, call, request);
     return call;
 }
 
 struct world_call *world_view_commit_start(struct world *world, size_t node, const struct replica_id *view)
 {
-    return start_on_view(world, node, CALL_COMMIT, GOSSIP_PEER_COMMIT, view);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = *view};
+    return start_on_view(world, node, CALL_COMMIT, &request);
+}
+
+struct world_call *world_view_group_commit_start(struct world *world, size_t node,
+                                                 const struct replica_id *view,
+                                                 const struct gossip_group_call *group, uint32_t timeout_ms)
+{
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = *view, .group = *group, .timeout_ms = timeout_ms};
+    return start_on_view(world, node, CALL_COMMIT, &request);
 }
 
 struct world_call *world_view_reload_start(struct world *world, size_t node, const struct replica_id *view)
 {
-    return start_on_view(world, node, CALL_RELOAD, GOSSIP_PEER_RELOAD, view);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .view = *view};
+    return start_on_view(world, node, CALL_RELOAD, &request);
 }
 
 int world_view_commit(struct world *world, size_t node, const struct replica_id *view)

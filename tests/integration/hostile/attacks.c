@@ -2,8 +2,10 @@
 #include "hostile.h"
 
 #include "process/loop.h"
+#include "quorum/quorum_group.h"
 #include "replica/merkle.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -582,6 +584,29 @@ static void answer_forgotten(struct hostile *hostile, const struct peer *to, uin
     hostile_say_to_all(hostile, GOSSIP_MODULE_CONTROL, CONTROL_APPEND, &payload);
 }
 
+/* Joins groups that never complete, asks for the verdicts of invented attempts, and announces outcomes. */
+static void invent_groups(struct hostile *hostile)
+{
+    struct group_join join = {.volume = hostile->volume, .view = new_id(hostile), .size = 2, .ranks_n = 1};
+    const struct group_news news = {.volume = hostile->volume, .status = GROUP_ENDED, .attempt = join.view};
+    struct gossip_update update;
+    gossip_update_init(&update);
+    snprintf(join.name, sizeof join.name, "%u", (unsigned)hostile->turns);
+    quorum_group_wire_send_join(&join, &hostile->self, 1, false, &update);
+    join.standing = GROUP_READY;
+    join.attempt = (struct group_attempt){.id = join.view, .base = hostile->turns, .minting = hostile->epoch};
+    join.is_orphan = true;
+    quorum_group_wire_send_join(&join, &hostile->self, 1, false, &update);
+    quorum_group_wire_send_news(&news, &hostile->self, &update);
+    for (size_t i = 0; i < update.sends_n; i++) {
+        struct replica_buffer payload;
+        replica_buffer_init(&payload);
+        replica_buffer_append(&payload, update.bytes.data + update.sends[i].offset, update.sends[i].size);
+        hostile_say_to_all(hostile, GOSSIP_MODULE_QUORUM, update.sends[i].type, &payload);
+    }
+    gossip_update_close(&update);
+}
+
 const struct attack ATTACKS[] = {
     {"forge", forge, 20, NULL, false},
     {"slander", slander, 100, NULL, false},
@@ -603,5 +628,6 @@ const struct attack ATTACKS[] = {
     {"bulk", pour_bulk, 5, NULL, false},
     {"image", claim_everything, 200, offer_image, false},
     {"forgotten", tell_forgotten, 200, answer_forgotten, false},
+    {"groups", invent_groups, 20, NULL, false},
     {NULL, NULL, 0, NULL, false},
 };

@@ -42,6 +42,7 @@ struct kept {
 struct release {
     struct replica_closure closure; /* walked again */
     struct replica_closure wanted;  /* of the prepare that went on: what of it is being fetched */
+    bool keeps_list; /* The commit's delta may be in the log, and needs the op list until it is truncated. */
     struct release *next;
 };
 
@@ -167,7 +168,7 @@ static int load_one(void *context, const uint8_t *record, size_t n)
         return REPLICA_E_CORRUPT;
     if (voting->kept_n >= PROPOSALS_MAX || find_kept(voting, &delta.commit) != NULL ||
         (replica_volume_find(attached->volume, NULL, &delta.commit, &state->stored, &dot) == 0 &&
-         !replica_vector_covers_dot(&state->base, &dot)))
+         !replica_vector_covers_dot(&state->applied, &dot)))
         return 0;
     return add_kept(voting, &delta, bytes_of(&delta, n));
 }
@@ -190,7 +191,8 @@ void quorum_proposals_close(struct attached_voting *voting)
 /* Giving up */
 
 /* Begins to take a proposal out of the log, with the records of what it needs. */
-static int start_release(struct attached_volume *attached, struct kept *kept, struct gossip_update *update)
+static int start_release(struct attached_volume *attached, struct kept *kept, bool keeps_list,
+                         struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
     struct release *release = calloc(1, sizeof *release);
@@ -213,6 +215,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, st
     if (rv != 0)
         return rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
     kept->releasing = true;
+    release->keeps_list = keeps_list;
     quorum_prepare_take(voting, &kept->commit, &release->wanted);
     release->next = voting->releases;
     voting->releases = release;
@@ -230,12 +233,14 @@ int quorum_proposals_release(struct attached_volume *attached, const struct repl
     if (kept == NULL || kept->releasing)
         return 0;
     rv = replica_volume_find(attached->volume, &update->log, commit, &state->stored, &dot);
-    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
-        return rv;
-    /* Applying a delta removes its proposal, but a commit that arrived in an image is never applied here. */
-    if (rv == REPLICA_E_NOTFOUND || (replica_vector_covers_dot(&state->base, &dot) &&
-                                     replica_vector_covers(&state->applied, &state->stored)))
-        return start_release(attached, kept, update);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? start_release(attached, kept, false, update) : rv;
+    /* Applying a delta removes its proposal, unless the commit arrived in an image or the proposal arrived later. */
+    if (replica_vector_covers_dot(&state->applied, &dot))
+        return start_release(attached, kept,
+                             !replica_vector_covers_dot(&state->base, &dot) ||
+                                 !replica_vector_covers(&state->applied, &state->stored),
+                             update);
     drop_kept(attached->voting, commit);
     return 0;
 }
@@ -268,8 +273,9 @@ static void forget_need(void *context, const struct replica_content_id *content,
 {
     struct forget_context *c = context;
     (void)missing;
-    replica_volume_need_remove(c->attached->volume, &c->release->closure.delta.commit, content,
-                               &c->update->log);
+    if (!c->release->keeps_list || !replica_content_id_equal(content, &c->release->closure.delta.ops_content))
+        replica_volume_need_remove(c->attached->volume, &c->release->closure.delta.commit, content,
+                                   &c->update->log);
     if (replica_closure_arrived(&c->release->wanted, content))
         gossip_update_note(c->update, GOSSIP_NOTE_UNWANT, &c->attached->id, NULL, content);
 }
@@ -308,7 +314,7 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
     int rv = 0;
     for (size_t i = voting->kept_n; i > 0 && rv == 0 && update->reads < GOSSIP_STEP_READS_MAX; i--)
         if (i <= voting->kept_n && !voting->kept[i - 1].releasing) {
-            rv = start_release(attached, &voting->kept[i - 1], update);
+            rv = start_release(attached, &voting->kept[i - 1], false, update);
             update->reads++;
         }
     if (rv == 0)
@@ -340,7 +346,7 @@ static int ask_one(struct gossip_quorum *quorum, struct attached_volume *attache
         return rv == 0 ? quorum_proposals_release(attached, &commit, update) : rv;
     if (kept->is_part && !gossip_member_is_alive(quorum->member, &kept->writer) &&
         !REPLICA_MUTANT(GROUP_KEEP_PARTS))
-        return start_release(attached, kept, update);
+        return start_release(attached, kept, false, update);
     if (!quorum_group_attempt_adopt(quorum, attached, &kept->commit, update))
         quorum_prepare_tell_writer(attached, volume, &kept->commit, &kept->writer, time, update);
     return 0;

@@ -18,10 +18,10 @@ CALLS = {
     "mv": ("v m{n} n{n}", "mkdir v m{n}"), "rm": ("v f{n}", "cp v tree/f f{n}"), "cp": ("v tree/f c{n}",), "checkout": ("v {at}/out{n}",), "warm": ("v",),
     "pin": ("v",), "unpin": ("v", "pin v"), "evict": ("v",), "run": ("-v v:{at}/place -- true",), "mount": ("w {at}/mounted{n}",),
     "umount": ("{at}/mounted{n}", "mount w {at}/mounted{n}"), "commit": ("v",), "reload": ("v",), "hold": ("v",), "discard": ("",), "log": ("v",),
-    "show": ("v {commit}",),
+    "show": ("v {commit}",), "mounts": ("",),
     "restore": ("v tree/gone{n}", "cp v tree/f tree/gone{n}", "rm v tree/gone{n}"), "version": ("",), "help": ("",),
 }
-ELSEWHERE = ("node", "cluster init", "cluster leave", "bucket check")  # the settings of a node; what begins or ends its cluster; what needs a server
+ELSEWHERE = ("node", "watch", "cluster init", "cluster leave", "bucket check")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server
 # Values of options, with others that they need.
 VALUES = {
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",

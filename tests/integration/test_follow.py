@@ -1,16 +1,21 @@
 """Mounts that follow a volume or a tag, the open files that grow in them, and `remora mounts`."""
 import contextlib
+import itertools
 import json
 import mmap
 import os
 import random
+import shutil
+import signal
 import subprocess
 import unittest
 
 import metrics
-from remora import REMORA, ApiError, Cluster, Threads, free_ports, scale, wait_for
-from test_mount import FUSE, mounted
+from remora import REMORA, ApiError, Cluster, Node, Threads, free_ports, run, scale, scratch, wait_for
+from test_mount import FUSE, KERNEL, mounted
 from test_mount_waits import MIB, paused, read
+
+NUMBERS = itertools.count()
 
 
 def read_or_none(path):
@@ -22,23 +27,31 @@ def read_or_none(path):
 class Following(unittest.TestCase):
     """A voter that commits, and a cache that follows."""
 
-    def begin(self, *cache_options):
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.cluster = self.stack.enter_context(Cluster(1))
-        self.voter, self.port = self.cluster[1], free_ports(1)[0]
-        self.cache = self.cluster.add("cache", "--metrics", f"127.0.0.1:{self.port}", *cache_options)
-        self.cache.start().wait_cluster()
-        self.voter.cli("volume", "create", "v")
-        self.api = self.stack.enter_context(self.voter.api())
-        self.view = self.api.view("v")
+    shared = None
 
-    def mount(self, *options, volume="v", name="mnt"):
-        return self.stack.enter_context(mounted(self.cache, volume, *options, name=name))
+    @staticmethod
+    def start(stack, *cache_options):
+        cluster, port = stack.enter_context(Cluster(1)), free_ports(1)[0]
+        cluster.add("cache", "--metrics", f"127.0.0.1:{port}", *cache_options).start().wait_cluster()
+        return cluster, port
+
+    def begin(self, *cache_options, alone=False):
+        """Tests share a cluster, unless they have options or stop a node. Each has a volume of its own."""
+        self.stack = self.enterContext(contextlib.ExitStack())
+        if not (alone or cache_options or Following.shared):
+            Following.shared = self.start(unittest.enterModuleContext(contextlib.ExitStack()))
+        self.cluster, self.port = self.start(self.stack, *cache_options) if alone or cache_options else Following.shared
+        self.voter, self.cache, self.v = self.cluster[1], self.cluster[2], f"v{next(NUMBERS)}"
+        self.voter.cli("volume", "create", self.v)
+        self.api = self.stack.enter_context(self.voter.api())
+        self.view = self.api.view(self.v)
+
+    def mount(self, *options, volume=None, name="mnt"):
+        return self.stack.enter_context(mounted(self.cache, volume or self.v, *options, name=f"{name}-{self.v}"))
 
     def publish(self, path, data):
         if len(data) > MIB:
-            self.voter.cli("put", "v", "-", f"/{path}", "--force", input=data)
+            self.voter.cli("put", self.v, "-", f"/{path}", "--force", input=data)
             self.api.reload(self.view)
         else:
             self.api.write(self.view, path, data, overwrite=True)
@@ -71,8 +84,8 @@ class Mounts(Following):
         self.await_state(top, "current")
         lines = [line.split() for line in self.cache.cli("mounts").stdout.decode().splitlines()]
         self.assertEqual(lines[0], ["DIRECTORY", "VOLUME", "VERSION", "MODE", "FOLLOW", "UNCOMMITTED"])
-        self.assertCountEqual(lines[1:], [[top, "v", "latest", "rw,", "manual", "on,", "current", str(self.listed(top)["dirty"])],
-                                          [plain, "v", "100", "behind", "ro", "off", "0"]])
+        self.assertCountEqual([line for line in lines if self.v in line], [[top, self.v, "latest", "rw,", "manual", "on,", "current", str(self.listed(top)["dirty"])],
+                                          [plain, self.v, "100", "behind", "ro", "off", "0"]])
         self.cache.cli("hold", top)
         self.publish("step", b"held")
         wait_for("the cache has the commit", lambda: self.listed(top)["behind"] == 1)
@@ -80,18 +93,18 @@ class Mounts(Following):
         self.cache.cli("hold", top, "--release")
         self.expect(top, "step", b"held")
         self.cache.cli("commit", top)
-        self.assertEqual(self.voter.cli("cat", "v", "/own").stdout, b"own")
+        self.assertEqual(self.voter.cli("cat", self.v, "/own").stdout, b"own")
 
     def test_following_survives_restarts(self):
         """The second mount takes over the changes of one that did not follow."""
-        self.begin()
+        self.begin(alone=True)
         top = self.mount("--commit", "manual")
         with open(f"{top}/own", "wb") as file:
             file.write(b"own")
         self.cache.cli("umount", top)
         self.mount("--commit", "manual", "--follow=warm")
         configured = os.path.join(self.cache.directory, "configured")
-        self.cache.arguments += ["--mount", f"v:{configured}:ro:follow"]
+        self.cache.arguments += ["--mount", f"{self.v}:{configured}:ro:follow"]
         self.stack.callback(subprocess.run, ["umount", "-l", configured], capture_output=True)
         for i, end in enumerate((self.cache.stop, self.cache.kill)):
             end()
@@ -106,50 +119,51 @@ class Mounts(Following):
 
     def test_run_follows(self):
         self.begin()
-        place = os.path.join(self.cache.directory, "place")
-        script = f"echo new | {REMORA} put --socket {self.voter.socket} v - /f && until [ -e {place}/f ]; do sleep 0.01; done && cat {place}/f"
-        self.assertEqual(self.cache.cli("run", "-v", f"v:{place}:ro:follow", "--", "sh", "-c", script, timeout=60).stdout, b"new\n")
+        place = os.path.join(self.cache.directory, f"place-{self.v}")
+        script = f"echo new | {REMORA} put --socket {self.voter.socket} {self.v} - /f && until [ -e {place}/f ]; do sleep 0.01; done && cat {place}/f"
+        self.assertEqual(self.cache.cli("run", "-v", f"{self.v}:{place}:ro:follow", "--", "sh", "-c", script, timeout=60).stdout, b"new\n")
 
     def test_a_mount_follows_its_tag(self):
         self.begin()
         self.publish("same", random.randbytes(100000))
         self.publish("model", b"one")
-        self.voter.cli("tag", "v", "production")
-        top = self.mount("--follow", volume="v@production")
+        self.voter.cli("tag", self.v, "production")
+        top = self.mount("--follow", volume=f"{self.v}@production")
         same, inode = read(f"{top}/same"), os.stat(f"{top}/same").st_ino
         with open(f"{top}/model", "rb") as old:
             self.publish("model", b"second")
-            self.voter.cli("tag", "v", "production", "--force")
+            self.voter.cli("tag", self.v, "production", "--force")
             self.expect(top, "model", b"second")
             self.assertEqual(old.read(), b"one")
         hits = metrics.parse(metrics.get(self.port)[1])["remora_cache_hits_total"]
         self.assertEqual((os.stat(f"{top}/same").st_ino, read(f"{top}/same")), (inode, same))
         self.assertEqual(metrics.parse(metrics.get(self.port)[1])["remora_cache_hits_total"], hits)  # The page cache served it.
         self.publish("model", b"third")
-        self.voter.cli("tag", "v", "production", "--delete")
+        self.voter.cli("tag", self.v, "production", "--delete")
         self.await_state(top, "stalled")
         self.assertIn(b"the tag production was deleted", self.cache.cli("mounts").stdout)
         self.assertEqual(read(f"{top}/model"), b"second")
-        self.voter.cli("tag", "v", "production")
+        self.voter.cli("tag", self.v, "production")
         self.expect(top, "model", b"third")
         self.await_state(top, "current")
 
     def test_bad_input_mounts_nothing(self):
         self.begin()
         self.publish("f", b"f")
-        commit = json.loads(self.voter.cli("log", "v", "--json").stdout)["commits"][0]["commit"]
-        place = os.path.join(self.cache.directory, "place")
+        commit = json.loads(self.voter.cli("log", self.v, "--json").stdout)["commits"][0]["commit"]
+        place = os.path.join(self.cache.directory, f"place-{self.v}")
         for words, said in (
-            (["mount", f"v@{commit}", place, "--follow"], b"fixed version"),
-            (["mount", "v@20270131T120000Z", place, "--follow=warm"], b"fixed version"),
-            (["mount", "v", place, "--follow=hot"], b"--follow takes"),
-            (["run", "-v", f"v@{commit}:{place}:follow", "true"], b"fixed version"),
-            (["run", "-v", f"v:{place}:follow=hot", "true"], b"expected follow or follow=warm"),
+            (["mount", f"{self.v}@{commit}", place, "--follow"], b"fixed version"),
+            (["mount", f"{self.v}@20270131T120000Z", place, "--follow=warm"], b"fixed version"),
+            (["mount", self.v, place, "--follow=hot"], b"--follow takes"),
+            (["run", "-v", f"{self.v}@{commit}:{place}:follow", "true"], b"fixed version"),
+            (["run", "-v", f"{self.v}:{place}:follow=hot", "true"], b"expected follow or follow=warm"),
         ):
             self.assertIn(said, self.cache.cli(*words, check=2).stderr)
         with self.cache.api() as api, self.assertRaisesRegex(ApiError, "`follow` must be"):
-            api.call("mount.create", volume="v", path=place, follow="yes")
-        self.assertEqual((json.loads(self.cache.cli("mounts", "--json").stdout), os.path.exists(place)), ({"mounts": []}, False))
+            api.call("mount.create", volume=self.v, path=place, follow="yes")
+        self.assertNotIn(place.encode(), self.cache.cli("mounts").stdout)
+        self.assertFalse(os.path.exists(place))
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")
@@ -158,7 +172,7 @@ class Warming(Following):
         """Files that are too large stall it, until a later commit replaces them."""
         self.begin("--cache-size", "16M")
         self.publish("outside", random.randbytes(8 * MIB))
-        top = self.mount("--follow=warm", "--ro", volume="v:models")
+        top = self.mount("--follow=warm", "--ro", volume=f"{self.v}:models")
         self.publish("outside", random.randbytes(8 * MIB))
         self.publish("models/weights", bytes([1]) * 24 * MIB)
         self.await_state(top, "stalled")
@@ -174,7 +188,7 @@ class Warming(Following):
         self.assertEqual(self.listed(top)["follow_problem"], "")
 
     def test_files_that_cannot_be_fetched_stall_it(self):
-        self.begin()
+        self.begin(alone=True)
         top = self.mount("--follow=warm", "--ro")
         self.cache.cli("hold", top)
         self.publish("weights", random.randbytes(2 * MIB))
@@ -214,7 +228,7 @@ class Growing(Following):
         top = self.mount("--follow", "--ro")
         for name, sizes in (("tiny", (0, 1, 256, 257, 4096, 5000, 70000, MIB, MIB + 1)), ("large", (2 * MIB - 7, 2 * MIB, len(data)))):
             self.publish(name, data[:sizes[0]])
-            self.cache.cli("warm", "v", f"/{name}", "--wait")
+            self.cache.cli("warm", self.v, f"/{name}", "--wait")
             self.expect(top, name, data[:sizes[0]])
             with open(f"{top}/{name}", "rb", buffering=0) as file:
                 got, inode = file.read(), os.fstat(file.fileno()).st_ino
@@ -230,7 +244,7 @@ class Growing(Following):
 
     def test_a_file_grows_beyond_a_page_of_chunk_ids(self):
         self.begin()
-        source = self.stack.enter_context(mounted(self.voter, "v", "--commit", "manual", name="source"))
+        source = self.stack.enter_context(mounted(self.voter, self.v, "--commit", "manual", name="source"))
         top, end = self.mount("--follow", "--ro"), (1 << 30) + MIB + 10
 
         def write(offset, data):
@@ -299,6 +313,31 @@ class Growing(Following):
         wait_for("the pollers have all lines", poll)
         for output in outputs:
             wait_for(f"{output} has all lines", lambda: read(output) == data)
+
+    @unittest.skipIf(KERNEL < (6, 9), "needs Linux 6.9")
+    def test_a_file_grows_after_the_node_has_reopened_its_store(self):
+        """A key that takes away its vote, or gives it back, makes a node hand its mounts to a successor in the same process."""
+        directory = self.enterContext(scratch())
+        key, voter_key, cache_key = (os.path.join(directory, name) for name in ("key", "voter", "cache"))
+        run("keygen", voter_key, check=True)
+        run("keygen", cache_key, "--from", voter_key, "--role", "cache", check=True)
+        shutil.copy(voter_key, key)
+        node = Node(directory, "n", free_ports(1)[0], ["--key", key]).start()
+        node.cli("cluster", "init")
+        node.wait_cluster()
+        node.cli("volume", "create", "v")
+        node.cli("put", "v", "-", "/log", input=b"0")
+        with mounted(node, "v", "--follow", "--ro") as top, open(f"{top}/log", "rb", buffering=0) as file:
+            node.cli("put", "v", "-", "/log", "--force", input=b"01")
+            self.await_size(file, 2)
+            for turn, source in enumerate((cache_key, voter_key), 1):
+                os.replace(shutil.copy(source, f"{key}.new"), key)
+                node.process.send_signal(signal.SIGHUP)
+                wait_for("the node reopens its store", lambda: node.tail(1 << 20).count("begins anew") == turn)
+                self.assertEqual(os.pread(file.fileno(), 9, 0), b"01")
+            wait_for("the node commits again", lambda: node.cli("put", "v", "-", "/log", "--force", input=b"012"))
+            self.await_size(file, 3)
+            self.assertEqual(file.read(), b"012")
 
     def test_a_file_that_missed_a_reload_grows_later(self):
         """The proof needs a chunk that only the stopped voter has."""

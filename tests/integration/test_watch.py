@@ -11,12 +11,12 @@ from test_mount_waits import read
 
 
 class Watching(Following):
-    def begin(self, *cache_options):
-        super().begin(*cache_options)
+    def begin(self, *cache_options, alone=False):
+        super().begin(*cache_options, alone=alone)
         self.watcher = self.stack.enter_context(self.cache.api())
 
     def watch(self, **params):
-        self.params = {"name": "v", **params}
+        self.params = {"name": self.v, **params}
         self.cursor = self.watcher.call("volume.watch", **self.params)["cursor"]
 
     def take(self, n):
@@ -45,7 +45,7 @@ class Watching(Following):
         waiting = self.watcher.send("volume.watch", cursor=self.cursor, **self.params)
         self.publish("dx", b"outside")
         self.publish("d/f", b"one")
-        commit = json.loads(self.voter.cli("log", "v", "--json").stdout)["commits"][0]["commit"]
+        commit = json.loads(self.voter.cli("log", self.v, "--json").stdout)["commits"][0]["commit"]
         self.assertEqual(self.watcher.wait(waiting)["changes"], [{"path": "d/f", "change": "added", "kind": "file", "size": 3, "commit": commit}])
         for i in range(120):
             self.publish("d/f", b"%d" % i)
@@ -58,10 +58,10 @@ class Watching(Following):
     def test_a_large_commit_and_a_moved_tag_come_in_pages(self):
         self.begin()
         self.publish("old", b"old")
-        self.voter.cli("tag", "v", "production")
+        self.voter.cli("tag", self.v, "production")
         with self.cache.api() as api:
-            view = api.view("v@production")
-            self.watch(name="v@production")
+            view = api.view(f"{self.v}@production")
+            self.watch(name=f"{self.v}@production")
             of_tag = self.cursor
             self.watch()
             names = [f"{i:05}" for i in range(scale(10500, 50000))]
@@ -70,12 +70,12 @@ class Watching(Following):
             self.remove("old")
             expected = [("added", name) for name in names] + [("deleted", "old")]
             self.assertEqual(self.take(len(expected)), expected)
-            self.assertEqual(self.watcher.call("volume.watch", name="v@production", cursor=of_tag, wait_ms=0)["changes"], [])
-            self.voter.cli("tag", "v", "production", "--force")
+            self.assertEqual(self.watcher.call("volume.watch", name=f"{self.v}@production", cursor=of_tag, wait_ms=0)["changes"], [])
+            self.voter.cli("tag", self.v, "production", "--force")
             reloaded = api.reload(view)
             self.assertEqual((reloaded["changed"], reloaded["more"]), (names[:1000], True))
         self.expect_nothing()  # The commit of a tag changes no path.
-        self.params, self.cursor = {"name": "v@production"}, of_tag
+        self.params, self.cursor = {"name": f"{self.v}@production"}, of_tag
         self.assertEqual(self.take(len(expected)), expected)
         self.expect_nothing()
 
@@ -90,7 +90,7 @@ class Watching(Following):
         self.assertEqual(self.take(2), [("modified", "a"), ("modified", "b")])
 
     def test_after_an_image_the_net_changes_come(self):
-        self.begin()
+        self.begin(alone=True)
         self.publish("gone", b"")
         self.publish("same", b"")
         self.watch()
@@ -108,10 +108,10 @@ class Watching(Following):
     def test_a_tag_that_moved_before_the_history_is_a_gap(self):
         self.begin("--history", "0")
         self.publish("f", b"one")
-        self.voter.cli("tag", "v", "production")
-        self.watch(name="v@production")
+        self.voter.cli("tag", self.v, "production")
+        self.watch(name=f"{self.v}@production")
         self.publish("f", b"two")
-        self.voter.cli("tag", "v", "production", "--force")
+        self.voter.cli("tag", self.v, "production", "--force")
 
         def poll():
             return self.watcher.call("volume.watch", cursor=self.cursor, **self.params)
@@ -133,25 +133,25 @@ class Watching(Following):
         for params, said in (
             ({"cursor": "nonsense"}, "`cursor` must be"),
             ({"cursor": self.cursor[:-3]}, "`cursor` must be"),
-            ({"name": "v@nothing"}, "no tag"),
-            ({"name": "v@abcdef12"}, "fixed version"),
+            ({"name": f"{self.v}@nothing"}, "no tag"),
+            ({"name": f"{self.v}@abcdef12"}, "fixed version"),
             ({"name": "w"}, "NOTFOUND"),
             ({"path": "../x"}, "INVALID"),
         ):
             with self.assertRaisesRegex(ApiError, said):
-                self.watcher.call("volume.watch", **{"name": "v", **params})
-        waiting = self.watcher.send("volume.watch", name="v", cursor=self.cursor)
-        self.voter.cli("volume", "delete", "v", "-y")
+                self.watcher.call("volume.watch", **{"name": self.v, **params})
+        waiting = self.watcher.send("volume.watch", name=self.v, cursor=self.cursor)
+        self.voter.cli("volume", "delete", self.v, "-y")
         with self.assertRaisesRegex(ApiError, "DELETED|NOTFOUND"):
             self.watcher.wait(waiting)
 
     def test_the_command_prints_changes_across_a_restart(self):
-        self.begin()
+        self.begin(alone=True)
         outputs = [os.path.join(self.cache.directory, name) for name in ("text", "json")]
         watches = []
         for output, options in zip(outputs, ([], ["--json"])):
             with open(output, "wb") as file:
-                watches.append(subprocess.Popen([REMORA, "watch", "v", "--socket", self.cache.socket, *options], stdout=file, stderr=file if not options else subprocess.DEVNULL))
+                watches.append(subprocess.Popen([REMORA, "watch", self.v, "--socket", self.cache.socket, *options], stdout=file, stderr=file if not options else subprocess.DEVNULL))
             self.stack.callback(watches[-1].wait)
             self.stack.callback(watches[-1].kill)
             wait_for("the watch has begun", lambda: read(output))

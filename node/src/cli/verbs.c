@@ -448,8 +448,8 @@ const struct cli_verb CLI_VERBS[] = {
      "For VOL@TAG it prints the differences whenever the tag moves. A line with ! means that changes at or\n"
      "below its path can no longer be listed. The command continues after a restart of the node.",
      WATCH, 1, 2, cli_verb_watch},
-    {"hold", "VOL|DIR", "pause a view's background commits while you prepare a set of files", NULL, HOLD, 1,
-     1, cli_views_hold},
+    {"hold", "VOL|DIR", "pause a view's background commits while you prepare a set of files",
+     "A mount with --follow does not reload while it is held.", HOLD, 1, 1, cli_views_hold},
     {"log", "VOL [PATH]", "list the commits, or the versions of a file, newest first",
      "Fails without a quorum, because newer commits might be missing. --local lists the commits that this\n"
      "node knows, including pending ones. To read a version, pass `--at COMMIT` to `cat`, `get` or `stat`.\n"

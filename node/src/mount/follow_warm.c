@@ -13,7 +13,7 @@
 
 #define FILES_MAX      (1u << 20) /* new files of one round, as for `remora warm` */
 #define NAMES_PER_STEP 1000       /* between checks whether the round has ended */
-#define FETCH_MS       10000      /* without progress */
+#define FETCH_MS       1000       /* for unreachable peers; the round is repeated anyway */
 
 struct new_file {
     struct replica_content_id content;

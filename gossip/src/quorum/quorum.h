@@ -79,9 +79,9 @@ enum commit_role {
     COMMIT_MERGED, /* The changes of all members, at a voter. It has no view. */
 };
 
-struct commit;       /* quorum_writer.h */
-struct group;        /* quorum_group.h */
-struct group_member; /* quorum_group.h */
+struct commit;     /* quorum_writer.h */
+struct group;      /* quorum_group.h */
+struct group_view; /* quorum_group.h */
 
 struct cut_job; /* quorum_cut.h */
 
@@ -158,7 +158,7 @@ struct gossip_quorum {
     struct gossip_random random;
     struct commit **commits;
     size_t commits_n, commits_capacity;
-    struct group_member **group_members;
+    struct group_view **group_members;
     size_t group_members_n, group_members_capacity;
     uint32_t group_rounds;
     struct group **groups;

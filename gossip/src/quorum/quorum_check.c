@@ -25,7 +25,7 @@ static void check_commit(const struct gossip_quorum *quorum, const struct commit
     assert(commit->lacking_n <= QUORUM_LACKING_MAX);
 }
 
-static void check_group_member(const struct gossip_quorum *quorum, const struct group_member *member)
+static void check_group_member(const struct gossip_quorum *quorum, const struct group_view *member)
 {
     const struct replica_view *view = replica_view_find(quorum->views, &member->view);
     assert(member->counted <= member->callers_n);

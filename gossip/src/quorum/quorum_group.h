@@ -98,7 +98,8 @@ struct group_caller {
     uint32_t restarts; /* Attempts that ended with AGAIN while it waited. */
 };
 
-struct group_member {
+/* A member: a view on which ranks wait. */
+struct group_view {
     struct replica_id view, volume;
     /* The first `counted` callers belong to this round. The others came during its attempt, and wait for the next. */
     struct group_caller *callers;
@@ -204,23 +205,23 @@ int quorum_group_wire_read_news(struct replica_pack_reader *reader, struct group
 
 /* quorum_group_callers.c */
 /* Adds a rank. False: it was refused and answered. */
-bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_member *member,
+bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_view *member,
                               const struct gossip_quorum_event *event, struct gossip_update *update);
 /* Whether the caller was one of this member's. */
-bool quorum_group_callers_cancel(struct group_member *member, uint64_t token);
+bool quorum_group_callers_cancel(struct group_view *member, uint64_t token);
 /* Answers the callers of this round with an error, and removes them. */
-void quorum_group_callers_fail(struct group_member *member, int code, const char *reason,
+void quorum_group_callers_fail(struct group_view *member, int code, const char *reason,
                                struct gossip_update *update);
 /* Hands the callers of this round over to a commit, which answers them. */
-void quorum_group_callers_hand_over(struct group_member *member, struct commit *commit);
+void quorum_group_callers_hand_over(struct group_view *member, struct commit *commit);
 /* The attempt was aborted. Its callers wait for the next one, unless too many were aborted. */
-void quorum_group_callers_restart(const struct gossip_quorum *quorum, struct group_member *member,
+void quorum_group_callers_restart(const struct gossip_quorum *quorum, struct group_view *member,
                                   const char *reason, struct gossip_update *update);
 /* Fails the callers that have waited for the next round beyond their timeout. Returns the earliest deadline that
  * matters now, or UINT64_MAX. */
-uint64_t quorum_group_callers_expire(struct group_member *member, struct gossip_time time,
+uint64_t quorum_group_callers_expire(struct group_view *member, struct gossip_time time,
                                      struct gossip_update *update);
-void quorum_group_callers_report(const struct gossip_quorum *quorum, const struct group_member *member,
+void quorum_group_callers_report(const struct gossip_quorum *quorum, const struct group_view *member,
                                  struct gossip_update *update);
 
 /* quorum_group_member.c */

@@ -10,7 +10,7 @@
 /* A fault that aborts every attempt must end in an error, although all ranks keep arriving. */
 #define RESTARTS_MAX 8
 
-static void remove_callers(struct group_member *member, size_t first, size_t n)
+static void remove_callers(struct group_view *member, size_t first, size_t n)
 {
     assert(first + n <= member->callers_n);
     if (n == 0)
@@ -23,7 +23,7 @@ static void remove_callers(struct group_member *member, size_t first, size_t n)
 }
 
 /* Why the rank cannot wait beside those that do: a code and its reason, or 0. */
-static int find_conflict(const struct group_member *member, const struct gossip_group_call *call,
+static int find_conflict(const struct group_view *member, const struct gossip_group_call *call,
                          char ret_reason[GROUP_REASON_MAX])
 {
     if (member->callers_n == 0)
@@ -51,7 +51,7 @@ static int find_conflict(const struct group_member *member, const struct gossip_
     return member->callers_n == CALLERS_MAX ? REPLICA_E_BUSY : 0;
 }
 
-bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_member *member,
+bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_view *member,
                               const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_group_call *call = event->group;
@@ -80,7 +80,7 @@ bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_m
     return true;
 }
 
-bool quorum_group_callers_cancel(struct group_member *member, uint64_t token)
+bool quorum_group_callers_cancel(struct group_view *member, uint64_t token)
 {
     for (size_t i = 0; i < member->callers_n; i++)
         if (member->callers[i].token == token) {
@@ -90,7 +90,7 @@ bool quorum_group_callers_cancel(struct group_member *member, uint64_t token)
     return false;
 }
 
-void quorum_group_callers_fail(struct group_member *member, int code, const char *reason,
+void quorum_group_callers_fail(struct group_view *member, int code, const char *reason,
                                struct gossip_update *update)
 {
     for (size_t i = 0; i < member->counted; i++)
@@ -98,7 +98,7 @@ void quorum_group_callers_fail(struct group_member *member, int code, const char
     remove_callers(member, 0, member->counted);
 }
 
-void quorum_group_callers_hand_over(struct group_member *member, struct commit *commit)
+void quorum_group_callers_hand_over(struct group_view *member, struct commit *commit)
 {
     assert(member->counted <= CALLERS_MAX);
     for (size_t i = 0; i < member->counted; i++)
@@ -107,7 +107,7 @@ void quorum_group_callers_hand_over(struct group_member *member, struct commit *
     remove_callers(member, 0, member->counted);
 }
 
-void quorum_group_callers_restart(const struct gossip_quorum *quorum, struct group_member *member,
+void quorum_group_callers_restart(const struct gossip_quorum *quorum, struct group_view *member,
                                   const char *reason, struct gossip_update *update)
 {
     /* The timeout may have passed while data was sent, so the ranks get time to meet again. */
@@ -130,7 +130,7 @@ void quorum_group_callers_restart(const struct gossip_quorum *quorum, struct gro
     quorum_group_callers_fail(member, REPLICA_E_UNAVAILABLE, text, update);
 }
 
-uint64_t quorum_group_callers_expire(struct group_member *member, struct gossip_time time,
+uint64_t quorum_group_callers_expire(struct group_view *member, struct gossip_time time,
                                      struct gossip_update *update)
 {
     const size_t first = member->standing == GROUP_WAITING ? 0 : member->counted;
@@ -149,7 +149,7 @@ uint64_t quorum_group_callers_expire(struct group_member *member, struct gossip_
     return earliest_ms;
 }
 
-void quorum_group_callers_report(const struct gossip_quorum *quorum, const struct group_member *member,
+void quorum_group_callers_report(const struct gossip_quorum *quorum, const struct group_view *member,
                                  struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);

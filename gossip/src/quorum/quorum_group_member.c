@@ -20,7 +20,7 @@
 
 #define KEPT "nothing was committed, and the changes are kept"
 
-static struct group_member *find_member(const struct gossip_quorum *quorum, const struct replica_id *view)
+static struct group_view *find_member(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
     for (size_t i = 0; i < quorum->group_members_n; i++)
         if (replica_id_equal(&quorum->group_members[i]->view, view))
@@ -29,11 +29,11 @@ static struct group_member *find_member(const struct gossip_quorum *quorum, cons
 }
 
 /* There is at most one for each view, which bounds the table. */
-static struct group_member *add_member(struct gossip_quorum *quorum, const struct replica_view_info *info)
+static struct group_view *add_member(struct gossip_quorum *quorum, const struct replica_view_info *info)
 {
-    struct group_member *member;
+    struct group_view *member;
     if (replica_grow(&quorum->group_members, quorum->group_members_n, &quorum->group_members_capacity,
-                     sizeof(struct group_member *)) != 0)
+                     sizeof(struct group_view *)) != 0)
         return NULL;
     member = calloc(1, sizeof *member);
     if (member == NULL)
@@ -46,19 +46,19 @@ static struct group_member *add_member(struct gossip_quorum *quorum, const struc
 
 bool quorum_group_member_is_waiting(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
-    const struct group_member *member = find_member(quorum, view);
+    const struct group_view *member = find_member(quorum, view);
     return member != NULL && (member->callers_n > 0 || member->standing == GROUP_WORKING);
 }
 
 /* Of a member that is READY. */
-static bool has_changes(const struct gossip_quorum *quorum, const struct group_member *member)
+static bool has_changes(const struct gossip_quorum *quorum, const struct group_view *member)
 {
     const struct replica_view *view = replica_view_find(quorum->views, &member->view);
     return view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_JOINED;
 }
 
 /* Whether the member no longer counts on its gatherer. */
-static bool is_orphan(const struct gossip_quorum *quorum, const struct group_member *member)
+static bool is_orphan(const struct gossip_quorum *quorum, const struct group_view *member)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);
     return (volume != NULL && volume->configuration.minting > member->attempt.minting) ||
@@ -86,7 +86,7 @@ static void send_to_seats(const struct gossip_quorum *quorum, const struct group
                                 update);
 }
 
-static void describe(const struct gossip_quorum *quorum, const struct group_member *member,
+static void describe(const struct gossip_quorum *quorum, const struct group_view *member,
                      struct group_join *ret_join)
 {
     *ret_join = (struct group_join){.volume = member->volume,
@@ -106,7 +106,7 @@ static void describe(const struct gossip_quorum *quorum, const struct group_memb
     ret_join->is_orphan = is_orphan(quorum, member);
 }
 
-static void send_join(const struct gossip_quorum *quorum, struct group_member *member,
+static void send_join(const struct gossip_quorum *quorum, struct group_view *member,
                       struct gossip_update *update)
 {
     struct group_join join;
@@ -117,7 +117,7 @@ static void send_join(const struct gossip_quorum *quorum, struct group_member *m
 }
 
 /* code and reason: why the member's own part failed; 0 if it leaves for another reason. */
-static void send_left(const struct gossip_quorum *quorum, const struct group_member *member, int code,
+static void send_left(const struct gossip_quorum *quorum, const struct group_view *member, int code,
                       const char *reason, struct gossip_update *update)
 {
     struct group_join join = {.volume = member->volume,
@@ -133,7 +133,7 @@ static void send_left(const struct gossip_quorum *quorum, const struct group_mem
 
 /* Rounds */
 
-static void take_standing(const struct gossip_quorum *quorum, struct group_member *member,
+static void take_standing(const struct gossip_quorum *quorum, struct group_view *member,
                           enum group_standing standing)
 {
     member->standing = standing;
@@ -148,8 +148,7 @@ static uint64_t next_round(struct gossip_quorum *quorum)
 }
 
 /* All callers wait from now on. Without any, the next tick removes the member. */
-static void begin_round(struct gossip_quorum *quorum, struct group_member *member,
-                        struct gossip_update *update)
+static void begin_round(struct gossip_quorum *quorum, struct group_view *member, struct gossip_update *update)
 {
     assert(member->part == NULL);
     member->round = next_round(quorum);
@@ -165,7 +164,7 @@ static void begin_round(struct gossip_quorum *quorum, struct group_member *membe
 }
 
 /* Nothing of the view is frozen any more. */
-static void end_round(struct gossip_quorum *quorum, struct group_member *member, int code, const char *reason,
+static void end_round(struct gossip_quorum *quorum, struct group_view *member, int code, const char *reason,
                       struct gossip_update *update)
 {
     if (code == REPLICA_E_AGAIN)
@@ -176,7 +175,7 @@ static void end_round(struct gossip_quorum *quorum, struct group_member *member,
 }
 
 /* Ends the round without a commit. A part is thawed first, which may have to wait for the shell. */
-static int give_up(struct gossip_quorum *quorum, struct group_member *member, int code, const char *reason,
+static int give_up(struct gossip_quorum *quorum, struct group_view *member, int code, const char *reason,
                    struct gossip_update *update)
 {
     assert(code != 0);
@@ -195,7 +194,7 @@ static int give_up(struct gossip_quorum *quorum, struct group_member *member, in
 void quorum_group_member_failed(struct gossip_quorum *quorum, const struct commit *part, int code,
                                 const char *reason, struct gossip_update *update)
 {
-    struct group_member *member = find_member(quorum, &part->view);
+    struct group_view *member = find_member(quorum, &part->view);
     assert(member != NULL);
     assert(member->part == part);
     member->part = NULL;
@@ -213,7 +212,7 @@ void quorum_group_member_failed(struct gossip_quorum *quorum, const struct commi
 int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *part,
                                  struct gossip_update *update)
 {
-    struct group_member *member = find_member(quorum, &part->view);
+    struct group_view *member = find_member(quorum, &part->view);
     struct replica_view *view = replica_view_find(quorum->views, &part->view);
     struct replica_buffer journal;
     int rv = 0;
@@ -238,7 +237,7 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
 }
 
 /* Freezes the view, unless another commit of it is still in flight. */
-static int begin_part(struct gossip_quorum *quorum, struct group_member *member, struct gossip_update *update)
+static int begin_part(struct gossip_quorum *quorum, struct group_view *member, struct gossip_update *update)
 {
     struct replica_view *view = replica_view_find(quorum->views, &member->view);
     struct commit *part;
@@ -260,7 +259,7 @@ static int begin_part(struct gossip_quorum *quorum, struct group_member *member,
 }
 
 /* The part becomes the view's own commit, under the id of the attempt, and answers the ranks. */
-static int succeed(struct gossip_quorum *quorum, struct group_member *member,
+static int succeed(struct gossip_quorum *quorum, struct group_view *member,
                    const struct group_outcome *outcome, struct gossip_update *update)
 {
     static const struct replica_vector unknown;
@@ -289,7 +288,7 @@ int quorum_group_member_resume(struct gossip_quorum *quorum, struct replica_view
                                struct gossip_update *update)
 {
     const struct replica_view_info *info = replica_view_info(view);
-    struct group_member *member = add_member(quorum, info);
+    struct group_view *member = add_member(quorum, info);
     struct replica_pack_reader reader;
     struct replica_buffer journal;
     size_t items;
@@ -322,7 +321,7 @@ int quorum_group_member_resume(struct gossip_quorum *quorum, struct replica_view
 
 /* News */
 
-static int hear_while_waiting(struct gossip_quorum *quorum, struct group_member *member,
+static int hear_while_waiting(struct gossip_quorum *quorum, struct group_view *member,
                               const struct replica_id *from, const struct group_news *news,
                               struct gossip_update *update)
 {
@@ -340,7 +339,7 @@ static int hear_while_waiting(struct gossip_quorum *quorum, struct group_member 
     return begin_part(quorum, member, update);
 }
 
-static int hear_in_attempt(struct gossip_quorum *quorum, struct group_member *member,
+static int hear_in_attempt(struct gossip_quorum *quorum, struct group_view *member,
                            const struct replica_id *from, const struct group_news *news,
                            struct gossip_update *update)
 {
@@ -365,7 +364,7 @@ int quorum_group_member_receive(struct gossip_quorum *quorum, const struct gossi
     const struct replica_id *from = &event->message.from->store;
     const struct gossip_volume *volume;
     struct replica_pack_reader reader;
-    struct group_member *member;
+    struct group_view *member;
     struct group_news news;
     size_t items;
     replica_pack_reader_init(&reader, event->message.payload, event->message.size);
@@ -393,7 +392,7 @@ int quorum_group_member_receive(struct gossip_quorum *quorum, const struct gossi
 
 /* Time */
 
-static int check_waiting(struct gossip_quorum *quorum, struct group_member *member, uint64_t deadline_ms,
+static int check_waiting(struct gossip_quorum *quorum, struct group_view *member, uint64_t deadline_ms,
                          struct gossip_update *update)
 {
     char reason[GROUP_REASON_MAX];
@@ -411,7 +410,7 @@ static int check_waiting(struct gossip_quorum *quorum, struct group_member *memb
     return give_up(quorum, member, REPLICA_E_UNAVAILABLE, reason, update);
 }
 
-static int check_working(struct gossip_quorum *quorum, struct group_member *member,
+static int check_working(struct gossip_quorum *quorum, struct group_view *member,
                          struct gossip_update *update)
 {
     if (is_orphan(quorum, member))
@@ -424,8 +423,7 @@ static int check_working(struct gossip_quorum *quorum, struct group_member *memb
     return begin_part(quorum, member, update);
 }
 
-static int check_member(struct gossip_quorum *quorum, struct group_member *member,
-                        struct gossip_update *update)
+static int check_member(struct gossip_quorum *quorum, struct group_view *member, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);
     const uint64_t deadline_ms = quorum_group_callers_expire(member, quorum->time, update);
@@ -449,7 +447,7 @@ static int check_member(struct gossip_quorum *quorum, struct group_member *membe
     return 0;
 }
 
-static bool is_idle(const struct group_member *member)
+static bool is_idle(const struct group_view *member)
 {
     return member->standing == GROUP_WAITING && member->callers_n == 0;
 }
@@ -457,7 +455,7 @@ static bool is_idle(const struct group_member *member)
 int quorum_group_member_tick(struct gossip_quorum *quorum, struct gossip_update *update)
 {
     for (size_t i = quorum->group_members_n; i > 0; i--) {
-        struct group_member *member = quorum->group_members[i - 1];
+        struct group_view *member = quorum->group_members[i - 1];
         const int rv = is_idle(member) ? 0 : check_member(quorum, member, update);
         if (rv != 0)
             return rv;
@@ -504,7 +502,7 @@ int quorum_group_member_request(struct gossip_quorum *quorum, const struct gossi
                                 struct gossip_update *update)
 {
     const struct replica_view_info *info = replica_view_info(replica_view_find(quorum->views, &event->view));
-    struct group_member *member = find_member(quorum, &event->view);
+    struct group_view *member = find_member(quorum, &event->view);
     const char *reason;
     const int code = find_refusal(quorum, &info->options, event->group, &reason);
     if (code != 0) {
@@ -525,7 +523,7 @@ int quorum_group_member_request(struct gossip_quorum *quorum, const struct gossi
 void quorum_group_member_cancel(struct gossip_quorum *quorum, uint64_t token, struct gossip_update *update)
 {
     for (size_t i = 0; i < quorum->group_members_n; i++) {
-        struct group_member *member = quorum->group_members[i];
+        struct group_view *member = quorum->group_members[i];
         if (!quorum_group_callers_cancel(member, token) || member->standing > GROUP_OVERDUE)
             continue;
         if (member->callers_n == 0)
@@ -537,7 +535,7 @@ void quorum_group_member_cancel(struct gossip_quorum *quorum, uint64_t token, st
 int quorum_group_member_withdraw(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                  struct gossip_update *update)
 {
-    struct group_member *member = find_member(quorum, &event->view);
+    struct group_view *member = find_member(quorum, &event->view);
     assert(member != NULL);
     if (member->standing == GROUP_READY) {
         quorum_answer_code(update, event->token, REPLICA_E_BUSY, "the commit is being decided", false);

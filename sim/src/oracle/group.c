@@ -207,7 +207,7 @@ static void find_causes(const struct replica_view *view, struct replica_vector *
     (void)replica_vector_join(ret_causes, &replica_view_info(view)->own);
 }
 
-static struct member_seen *note_start(struct world *world, size_t node, const struct group_member *member)
+static struct member_seen *note_start(struct world *world, size_t node, const struct group_view *member)
 {
     struct attempt_seen *attempt = open_attempt(world->oracle, &member->attempt.id, member->size);
     struct member_seen *seen = add_member(world, node, &member->view, &member->attempt.id);
@@ -282,7 +282,7 @@ static bool is_in_attempt(const struct gossip_quorum *quorum, const struct membe
     return false;
 }
 
-static void look_at_member(struct world *world, size_t node, const struct group_member *member)
+static void look_at_member(struct world *world, size_t node, const struct group_view *member)
 {
     struct member_seen *seen = world->oracle->groups->members[node];
     while (seen != NULL && !replica_id_equal(&seen->view, &member->view))

@@ -90,20 +90,34 @@ static struct span read_span(struct replica_pack_reader *reader)
     return span;
 }
 
+static bool is_same_directory(const struct span *a, const struct span *b)
+{
+    struct replica_pack_reader reader;
+    struct replica_op op;
+    replica_pack_reader_init(&reader, a->data, a->size);
+    return replica_bytes_compare(a->data, a->size, b->data, b->size) == 0 &&
+           replica_op_read(&reader, &op) == 0 && op.entry.kind == REPLICA_KIND_DIRECTORY;
+}
+
 static int sort_spans(struct replica_op_list *list, struct span *spans)
 {
     struct replica_buffer sorted;
+    size_t n = 1;
     qsort(spans, list->op_count, sizeof *spans, compare_spans);
-    for (size_t i = 1; i < list->op_count; i++)
-        if (compare_spans(&spans[i - 1], &spans[i]) == 0)
+    for (size_t i = 1; i < list->op_count; i++) {
+        if (compare_spans(&spans[n - 1], &spans[i]) != 0)
+            spans[n++] = spans[i];
+        else if (!is_same_directory(&spans[n - 1], &spans[i]))
             return REPLICA_E_EXISTS;
+    }
     replica_buffer_init(&sorted);
     if (replica_buffer_reserve(&sorted, list->bytes.size) == NULL)
         return REPLICA_E_NOMEM;
-    for (size_t i = 0; i < list->op_count; i++)
+    for (size_t i = 0; i < n; i++)
         replica_buffer_append(&sorted, spans[i].data, spans[i].size);
     replica_buffer_close(&list->bytes);
     list->bytes = sorted;
+    list->op_count = n;
     return 0;
 }
 

@@ -140,6 +140,9 @@ class OneNode(unittest.TestCase):
         node.cli("tag", "to", "t")
         node.cli("cp", "-r", "to@t:/", "to:backup")
         self.assertEqual(node.cli("cat", "to", "d/a", "d/kept", "d/e/b", "f", "renamed", "backup/d/a").stdout, b"newkept" + SMALL + b"ffnew")
+        with node.api() as api:  # The missing parents have a common ancestor.
+            api.call("view.copy", view=api.view("to"), source=api.view("from"), paths=[["f", "new/a/x"], ["f", "new/b/y"]])
+        self.assertEqual(node.cli("cat", "to", "new/a/x", "new/b/y").stdout, b"ff")
 
     def test_bad_input_changes_nothing(self):
         node = self.node

@@ -239,22 +239,24 @@ static int put_large_entry(void *context, struct replica_view *view, struct repl
     return rv == 0 && *left > 0 ? REPLICA_E_AGAIN : rv;
 }
 
-static void an_atomic_commit_is_refused_instead_of_split(void **state)
+static void a_group_commit_is_refused_instead_of_split(void **state)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .is_atomic = true};
+    const struct gossip_group_call group = {.name = "group", .size = 1};
     const size_t n = REPLICA_OPS_SIZE_MAX / REPLICA_XATTR_VALUE_MAX;
     struct copying copying;
+    const struct replica_id *view = &copying.target_view;
+    struct world *world;
     size_t left = n;
     (void)state;
     begin(&copying, 6);
-    request.view = copying.target_view;
-    assert_int_equal(world_edit(copying.world, WRITER, &request.view, put_large_entry, &left), 0);
-    assert_int_equal(world_call_wait(copying.world, world_call_request(copying.world, WRITER, &request)),
+    world = copying.world;
+    assert_int_equal(world_cluster_enable_features(world, WRITER, "target"), 0);
+    assert_int_equal(world_edit(world, WRITER, view, put_large_entry, &left), 0);
+    assert_int_equal(world_call_wait(world, world_view_group_commit_start(world, WRITER, view, &group, 0)),
                      REPLICA_E_TOOBIG);
-    assert_int_equal(replica_view_info(world_view_find(copying.world, WRITER, &request.view))->dirty, n);
+    assert_int_equal(replica_view_info(world_view_find(world, WRITER, view))->dirty, n);
     assert_int_equal(
-        replica_volume_state(world_volume(copying.world, copying.target_voter, &copying.target))->ordered_seq,
-        0);
+        replica_volume_state(world_volume(world, copying.target_voter, &copying.target))->ordered_seq, 0);
     end(&copying);
 }
 
@@ -266,7 +268,7 @@ int main(void)
         cmocka_unit_test(a_writer_that_may_not_read_the_origin_gets_nothing_copied),
         cmocka_unit_test(a_stamped_commit_survives_a_crash_of_its_writer),
         cmocka_unit_test(a_list_needs_an_idle_view_and_must_fit),
-        cmocka_unit_test(an_atomic_commit_is_refused_instead_of_split),
+        cmocka_unit_test(a_group_commit_is_refused_instead_of_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -269,6 +269,12 @@ static void an_op_list_has_each_target_once_and_a_limit(void **state)
     assert_int_equal(replica_op_list_add(&ops, &op), 0);
     assert_int_equal(replica_op_list_add(&ops, &op), 0);
     assert_int_equal(replica_op_list_finish(&ops), REPLICA_E_EXISTS);
+    replica_op_list_close(&ops);
+    op.entry = support_directory(0755);
+    assert_int_equal(replica_op_list_add(&ops, &op), 0);
+    assert_int_equal(replica_op_list_add(&ops, &op), 0);
+    assert_int_equal(replica_op_list_finish(&ops), 0);
+    assert_int_equal(ops.op_count, 1);
     while ((rv = replica_op_list_add(&ops, &op)) == 0)
         assert_true(ops.bytes.size <= REPLICA_OPS_SIZE_MAX);
     assert_int_equal(rv, REPLICA_E_TOOBIG);

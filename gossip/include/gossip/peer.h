@@ -107,7 +107,6 @@ struct gossip_peer_request {
      * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
      * being deleted, for example with an open view that shows it */
     const struct replica_op_list *ops;
-    bool is_atomic; /* COMMIT: changes that exceed one commit are refused (TOOBIG) instead of being split */
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
     /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies

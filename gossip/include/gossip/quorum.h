@@ -63,7 +63,7 @@ struct gossip_quorum_options {
 };
 void gossip_quorum_options_default(struct gossip_quorum_options *options);
 
-/* The reason with which an atomic commit is refused (TOOBIG). */
+/* The reason for TOOBIG, if a given op list or the part of a group member would have to be split. */
 #define GOSSIP_COMMIT_TOO_LARGE                                                                              \
     "the changes exceed the limit of one commit (64 MiB of metadata, about 300,000 files), so nothing was "  \
     "committed; work on one directory at a time"

@@ -186,7 +186,6 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .group = request->group.name != NULL ? &request->group : NULL,
                                     .commit_message = &request->message,
                                     .ops = request->ops,
-                                    .is_atomic = request->is_atomic,
                                     .at_least = &request->at_least};
     return gossip_quorum_step(&peer->quorum, &e, update);
 }

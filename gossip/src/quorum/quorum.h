@@ -240,7 +240,6 @@ struct gossip_quorum_event {
     const struct replica_message *commit_message; /* COMMIT; may be NULL */
     const struct replica_op_list *ops;            /* COMMIT; may be NULL */
     const struct gossip_group_call *group;        /* COMMIT; NULL unless it is a group commit */
-    bool is_atomic;                               /* COMMIT */
 };
 int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update);

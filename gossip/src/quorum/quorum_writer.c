@@ -97,7 +97,7 @@ struct commit *quorum_writer_add(struct gossip_quorum *quorum, const struct repl
     commit->progress_at_ms = quorum->time.now_ms;
     if (role != COMMIT_PLAIN)
         commit->callers[commit->callers_n++] =
-            (struct commit_caller){.timeout_ms = quorum->options.deadline_ms, .is_atomic = true};
+            (struct commit_caller){.timeout_ms = quorum->options.deadline_ms};
     quorum->commits[quorum->commits_n++] = commit;
     return commit;
 }
@@ -431,7 +431,6 @@ static struct commit_caller caller_of(const struct gossip_quorum *quorum,
 {
     return (struct commit_caller){.token = event->token,
                                   .came_ms = event->time.now_ms,
-                                  .is_atomic = event->is_atomic,
                                   .timeout_ms = event->timeout_ms > 0 ? event->timeout_ms
                                                                       : quorum->options.deadline_ms};
 }

@@ -1,7 +1,7 @@
 /* A commit as its writer drives it, and what the writer's parts share. quorum_writer.c draws the phases, and
  * routes to:
  *   quorum_writer_build.c     drafts become contents, the overlay an op list, both a proposal
- *   quorum_writer_given.c     op lists that the caller supplies, and atomic commits
+ *   quorum_writer_given.c     op lists that the caller supplies
  *   quorum_writer_store.c     a long op list becomes a content
  *   quorum_writer_prepare.c   voters are asked to hold the closure
  *   quorum_writer_gone.c      files whose bytes nobody has any more
@@ -44,7 +44,6 @@ struct commit_caller {
     uint64_t token; /* 0: it has gone */
     uint64_t came_ms;
     uint32_t timeout_ms; /* without progress */
-    bool is_atomic;
 };
 
 /* What earlier commits have published of changes that were too many for one: the answer adds it all up. */
@@ -147,7 +146,6 @@ void quorum_writer_given_end(struct commit *commit, struct gossip_update *update
 /* The data that the ops reference exists on no node that can be reached. */
 int quorum_writer_given_fail_gone(struct gossip_quorum *quorum, struct commit *commit,
                                   struct gossip_update *update);
-bool quorum_writer_given_is_atomic(const struct commit *commit);
 
 /* quorum_writer_store.c: makes the list a content, ops_content; AGAIN until 0. Errors: as of
  * replica_contents_ingest. */

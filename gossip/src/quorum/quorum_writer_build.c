@@ -251,7 +251,7 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
                                          &commit->op_count);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
-    if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) && quorum_writer_given_is_atomic(commit))
+    if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) && commit->role != COMMIT_PLAIN)
         rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, update);
     else if (commit->ops.size > REPLICA_OPS_SIZE_MAX)
         rv = begin_parts(quorum, commit, view, update);

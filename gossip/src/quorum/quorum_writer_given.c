@@ -1,4 +1,4 @@
-/* Commits of an op list that the caller supplies (gossip_peer_request.ops), and atomic commits.
+/* Commits of an op list that the caller supplies (gossip_peer_request.ops).
  *
  * The view freezes an empty generation, so that the commit is journalled and resumed after a restart like any other.
  * The list itself is never stored in the view: if the commit is thawed, nothing of it remains.
@@ -84,12 +84,4 @@ const struct replica_id *quorum_writer_given_origin(const struct gossip_quorum *
             return &commit->origin;
     }
     return NULL;
-}
-
-bool quorum_writer_given_is_atomic(const struct commit *commit)
-{
-    for (size_t i = 0; i < commit->callers_n; i++)
-        if (commit->callers[i].is_atomic)
-            return true;
-    return false;
 }

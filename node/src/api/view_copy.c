@@ -2,7 +2,6 @@
 #include "api/fs.h"
 #include "api/message.h"
 #include "api/tree.h"
-#include "replica/tag.h"
 
 #include <stdlib.h>
 
@@ -10,76 +9,45 @@
 
 struct copying {
     struct api_tree tree;
-    struct replica_id volume;         /* of the target */
-    struct replica_pack_reader paths; /* at the first pair */
-    size_t paths_n;
+    struct replica_id volume;    /* of the target */
+    struct replica_buffer paths; /* canonical, packed: from, to, from, to … */
     bool merges;
     struct replica_entry parent;
-    struct api_path from, to;  /* the pair in progress */
-    struct api_path directory; /* the last one whose missing entries were added to the ops */
+    struct replica_path from, to; /* the pair in progress; they point into paths */
 };
 
 static void free_copying(void *state)
 {
-    api_tree_close(state);
-    free(state);
-}
-
-static int read_path(struct replica_pack_reader *reader, struct api_path *ret_path)
-{
-    const char *text;
-    size_t n;
-    if (replica_pack_read_str(reader, SIZE_MAX, &text, &n) != 0 ||
-        replica_path_canonicalize(text, n, ret_path->text, &ret_path->path.size) != 0)
-        return REPLICA_E_INVALID;
-    ret_path->path.text = ret_path->text;
-    return replica_tag_has_reserved_name(ret_path->path) ? REPLICA_E_INVALID : 0;
-}
-
-/* Any thread. */
-static int read_pair(struct replica_pack_reader *reader, struct copying *copying)
-{
-    size_t n;
-    replica_pack_read_array(reader, 2, &n);
-    return n == 2 && read_path(reader, &copying->from) == 0 ? read_path(reader, &copying->to)
-                                                            : REPLICA_E_INVALID;
-}
-
-/* Several sources usually go into one directory, which must get only one op. */
-static const struct replica_entry *take_parent(struct copying *copying)
-{
-    struct replica_path directory, name;
-    replica_path_split(copying->to.path, &directory, &name);
-    if (replica_bytes_compare(directory.text, directory.size, copying->directory.text,
-                              copying->directory.path.size) == 0)
-        return NULL;
-    api_fs_path_set(&copying->directory, directory.text, directory.size);
-    return &copying->parent;
+    struct copying *copying = state;
+    api_tree_close(&copying->tree);
+    replica_buffer_close(&copying->paths);
+    free(copying);
 }
 
 static int copy_pair(struct api_call *call, struct replica_view *source, struct replica_view *target)
 {
-    struct copying *copying = call->state;
-    struct replica_tree_copy_options options = {.source = {.view = source, .path = copying->from.path},
-                                                .target = {.view = target, .path = copying->to.path},
+    const struct copying *copying = call->state;
+    struct replica_tree_copy_options options = {.source = {.view = source, .path = copying->from},
+                                                .target = {.view = target, .path = copying->to},
                                                 .merges = copying->merges};
-    int rv = api_tree_find(source, copying->from.path);
+    int rv = api_tree_find(source, copying->from);
     if (rv == 0)
-        options.parent = take_parent(copying);
+        options.parent = &copying->parent;
     else if (rv == REPLICA_E_NOTFOUND && !copying->merges) /* The target is removed. */
-        rv = api_tree_find(target, copying->to.path);
+        rv = api_tree_find(target, copying->to);
     return rv != 0 ? rv : api_tree_add_copy(call, options);
 }
 
 static int read_copies(struct api_call *call, struct replica_view *source, struct replica_view *target)
 {
     struct copying *copying = call->state;
-    struct replica_pack_reader reader = copying->paths;
+    struct replica_pack_reader reader;
     int rv = 0;
-    for (size_t i = 0; i < copying->paths_n && rv == 0; i++) {
-        rv = read_pair(&reader, copying);
-        if (rv == 0)
-            rv = copy_pair(call, source, target);
+    replica_pack_reader_init(&reader, copying->paths.data, copying->paths.size);
+    while (rv == 0 && reader.offset < reader.size) {
+        replica_pack_read_str(&reader, REPLICA_PATH_MAX, &copying->from.text, &copying->from.size);
+        replica_pack_read_str(&reader, REPLICA_PATH_MAX, &copying->to.text, &copying->to.size);
+        rv = copy_pair(call, source, target);
     }
     return rv;
 }
@@ -95,31 +63,53 @@ static void on_read(struct api_call *call, int code)
     if (code == 0)
         api_message_require(call, &copying->volume, &copying->tree.message, commit);
     else if (code == REPLICA_E_NOTFOUND)
-        api_fs_fail_path(call, copying->from.path, code, NULL, 0);
+        api_fs_fail_path(call, copying->from, code, NULL, 0);
     else if (code == REPLICA_E_EXISTS)
         api_call_fail(
             call, REPLICA_E_INVALID,
             "two sources would be copied to the same path, so nothing was committed; copy them separately");
     else
-        api_tree_fail(call, copying->to.path, code);
+        api_tree_fail(call, copying->to, code);
+}
+
+static int refuse_paths(struct api_call *call)
+{
+    api_call_fail(call, REPLICA_E_INVALID,
+                  "view.copy: `paths` must be an array of at most %d pairs [from, to]", API_ENTRIES_MAX);
+    return REPLICA_E_INVALID;
 }
 
 /* Returns 0, or answers the call. */
+static int get_pair(struct api_call *call, struct replica_pack_reader *reader, struct replica_buffer *paths)
+{
+    size_t n;
+    if (replica_pack_read_array(reader, 2, &n) != 0 || n != 2)
+        return refuse_paths(call);
+    for (size_t i = 0; i < 2; i++) {
+        struct api_path path;
+        const char *text;
+        const int rv = replica_pack_read_str(reader, SIZE_MAX, &text, &n) != 0
+                           ? refuse_paths(call)
+                           : api_params_parse_path(call, text, n, &path);
+        if (rv != 0)
+            return rv;
+        replica_pack_str(paths, path.text, path.path.size);
+    }
+    if (paths->failed)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    return paths->failed ? REPLICA_E_NOMEM : 0;
+}
+
 static int get_paths(struct api_call *call, struct copying *copying)
 {
     struct replica_pack_reader reader;
-    int rv = api_params_find(call, "paths", &reader)
-                 ? replica_pack_read_array(&reader, API_ENTRIES_MAX, &copying->paths_n)
-                 : REPLICA_E_INVALID;
-    copying->paths = reader;
-    for (size_t i = 0; i < copying->paths_n && rv == 0; i++)
-        rv = read_pair(&reader, copying);
-    if (rv != 0)
-        api_call_fail(
-            call, REPLICA_E_INVALID,
-            "view.copy: `paths` must be an array of at most %d pairs [from, to] of valid paths, without "
-            "\"..\" and reserved names",
-            API_ENTRIES_MAX);
+    size_t n;
+    int rv = 0;
+    if (!api_params_find(call, "paths", &reader) ||
+        replica_pack_read_array(&reader, API_ENTRIES_MAX, &n) != 0)
+        return refuse_paths(call);
+    for (size_t i = 0; i < n && rv == 0; i++)
+        rv = get_pair(call, &reader, &copying->paths);
     return rv;
 }
 

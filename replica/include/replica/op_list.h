@@ -29,7 +29,8 @@ bool replica_op_list_references(const struct replica_buffer *contents,
                                 const struct replica_content_id *content);
 
 /* Sorts the list. This takes tens of milliseconds for 100,000 ops, so a node calls it on a worker.
- * Errors: EXISTS (two ops have the same target), NOMEM. */
+ * Identical ops for a directory count once, as when several copies add their common parent.
+ * Errors: EXISTS (other ops have the same target), NOMEM. */
 int replica_op_list_finish(struct replica_op_list *list);
 
 #endif

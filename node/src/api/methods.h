@@ -152,7 +152,7 @@ void api_fs_put(struct api_call *call);
 void api_volume_free_history(struct api_call *call);
 
 /* volume_refresh.c */
-/* Brings this node's copy of a volume up to what a majority holds (QUORUM; LOCAL: leaves it), and its horizon, then calls
+/* Brings this node's copy of a volume up to what a majority holds (QUORUM; LOCAL: leaves it), then calls
  * done; code tells whether that worked. The call's state is taken by this: the functions below need it until
  * done has put its own in the place. */
 void api_volume_refresh(struct api_call *call, const struct gossip_volume *volume,
@@ -164,6 +164,10 @@ void api_volume_refresh_newest(struct api_call *call, void (*done)(struct api_ca
  * replica/pin_path.h. */
 void api_volume_refresh_version(struct api_call *call, void (*done)(struct api_call *call, int code));
 const struct replica_view_version *api_volume_refresh_version_of(const struct api_call *call);
+/* The second step of a refresh that has ended with `code`, which is passed on to done: asks the voters how far back they have the history (replica/horizon.h).
+ * If none answers within half a second, this node's last knowledge stays. */
+void api_volume_refresh_then_horizon(struct api_call *call, int code,
+                                     void (*done)(struct api_call *call, int code));
 void api_volume_refresh_fail(struct api_call *call, int code); /* answers with why it did not work */
 const struct replica_id *api_volume_refresh_of(const struct api_call *call); /* which volume */
 

@@ -308,9 +308,14 @@ static void reply_info(struct api_call *call, int code)
     api_call_reply(call, &reply);
 }
 
+static void ask_horizon_for_info(struct api_call *call, int code)
+{
+    api_volume_refresh_then_horizon(call, code, reply_info);
+}
+
 void api_volume_info(struct api_call *call)
 {
     const struct gossip_volume *volume;
     if (api_params_get_volume(call, "name", &volume) == 0)
-        api_volume_refresh(call, volume, GOSSIP_RELOAD_QUORUM, reply_info);
+        api_volume_refresh(call, volume, GOSSIP_RELOAD_QUORUM, ask_horizon_for_info);
 }

@@ -97,9 +97,14 @@ static void reply_log(struct api_call *call, int code)
     api_call_reply(call, &reply);
 }
 
+static void ask_horizon_for_log(struct api_call *call, int code)
+{
+    api_volume_refresh_then_horizon(call, code, reply_log);
+}
+
 void api_volume_history_log(struct api_call *call)
 {
-    api_volume_refresh_newest(call, reply_log);
+    api_volume_refresh_newest(call, ask_horizon_for_log);
 }
 
 /* volume.history */
@@ -230,7 +235,12 @@ static void reply_history(struct api_call *call, int code)
     api_call_reply(call, &reply);
 }
 
+static void ask_horizon_for_history(struct api_call *call, int code)
+{
+    api_volume_refresh_then_horizon(call, code, reply_history);
+}
+
 void api_volume_history(struct api_call *call)
 {
-    api_volume_refresh_newest(call, reply_history);
+    api_volume_refresh_newest(call, ask_horizon_for_history);
 }

@@ -14,7 +14,8 @@ struct refresh {
     struct replica_view_version version;
 };
 
-static void on_horizon(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+/* Neither a failure to close the view nor a missing horizon fails the call. */
+static void go_on(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     const struct refresh *refresh = call->state;
     (void)context;
@@ -24,16 +25,16 @@ static void on_horizon(struct api_call *call, void *context, int code, const uin
     refresh->done(call, 0);
 }
 
-/* If no voter answers within half a second, this node's last knowledge of the horizon stays. */
-static void on_closed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_volume_refresh_then_horizon(struct api_call *call, int code,
+                                     void (*done)(struct api_call *call, int code))
 {
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON,
-                                                .volume = *api_volume_refresh_of(call)};
-    (void)context;
-    (void)code;
-    (void)result;
-    (void)n;
-    api_request(call, &request, on_horizon, NULL);
+    struct refresh *refresh = call->state;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON, .volume = refresh->volume};
+    refresh->done = done;
+    if (code != 0)
+        done(call, code);
+    else
+        api_request(call, &request, go_on, NULL);
 }
 
 /* A view of the latest state is closed at once, because voters keep the history that it shows. */
@@ -57,7 +58,7 @@ static void on_refreshed(struct api_call *call, void *context, int code, const u
     replica_pack_reader_init(&reader, result, n);
     replica_pack_read_array(&reader, SIZE_MAX, &items);
     replica_pack_read_id(&reader, &request.view);
-    api_request(call, &request, on_closed, NULL);
+    api_request(call, &request, go_on, NULL);
 }
 
 static void label_cut(struct replica_view_options *options)

@@ -45,8 +45,23 @@ static bool covers(const struct replica_vector *vector, const struct volume_know
 struct lifetime {
     struct volume_known written, replaced;
     const struct replica_stamp *written_stamp, *replaced_stamp;
-    const struct replica_id *writer; /* NULL: the same node wrote and replaced it */
+    const struct replica_id *writer;
 };
+
+static bool is_own(const struct replica_shown *shown, const struct replica_stamp *stamp)
+{
+    for (size_t i = 0; i < shown->own_n; i++)
+        if (memcmp(shown->own + i * REPLICA_ID_SIZE, stamp->commit.bytes, REPLICA_ID_SIZE) == 0)
+            return true;
+    return false;
+}
+
+static bool shows_as_own(const struct replica_shown *shown, const struct lifetime *lifetime)
+{
+    return shown->kind == REPLICA_SHOWN_WITH_OWN && replica_id_equal(lifetime->writer, &shown->node) &&
+           (!shown->is_own_complete || is_own(shown, lifetime->written_stamp)) &&
+           !is_own(shown, lifetime->replaced_stamp);
+}
 
 static enum protection protection_by(const struct replica_shown *shown, const struct lifetime *lifetime)
 {
@@ -64,10 +79,7 @@ static enum protection protection_by(const struct replica_shown *shown, const st
         return lifetime->replaced.n > 0 ? LATER : UNPROTECTED;
     if (has_version || shown->kind == REPLICA_SHOWN_SINCE)
         return SHOWN;
-    return shown->kind == REPLICA_SHOWN_WITH_OWN && lifetime->writer != NULL &&
-                   replica_id_equal(lifetime->writer, &shown->node)
-               ? LAST_RESORT
-               : UNPROTECTED;
+    return shows_as_own(shown, lifetime) ? LAST_RESORT : UNPROTECTED;
 }
 
 struct verdict {
@@ -83,11 +95,11 @@ static const struct replica_stamp *written_stamp(const struct replica_version *v
 
 static int find_protection(const struct replica_volume *volume, const struct replica_reclaim_scope *scope,
                            const struct replica_reclaim_candidate *candidate,
-                           const struct replica_version *version, const struct replica_id *writer,
-                           size_t *reads, struct verdict *ret_verdict)
+                           const struct replica_version *version, size_t *reads, struct verdict *ret_verdict)
 {
-    struct lifetime lifetime = {
-        .written_stamp = written_stamp(version), .replaced_stamp = &candidate->successor, .writer = writer};
+    struct lifetime lifetime = {.written_stamp = written_stamp(version),
+                                .replaced_stamp = &candidate->successor,
+                                .writer = &version->node};
     struct verdict verdict = {.protection = candidate->replaced_seq > scope->seq ? LATER : UNPROTECTED};
     int rv = read_dots(volume, &lifetime.written_stamp->commit, &lifetime.written);
     if (rv == 0)
@@ -252,7 +264,7 @@ static int classify(struct scan *scan)
         return rv;
     }
     rv = find_protection(scan->volume, scan->scope, &candidate, version,
-                         replica_id_equal(&version->node, &successor->node) ? NULL : &version->node,
+
                          &scan->reads, &verdict);
     if (rv != 0)
         return rv;
@@ -262,11 +274,11 @@ static int classify(struct scan *scan)
     } else if (verdict.protection == LATER) {
         reclaim->later_bytes += bytes;
     } else {
-        const bool is_own = !replica_id_is_zero(&verdict.viewer);
-        if (is_own && reclaim->shown_bytes == 0)
+        const bool is_viewed = !replica_id_is_zero(&verdict.viewer);
+        if (is_viewed && reclaim->shown_bytes == 0)
             reclaim->viewer = verdict.viewer;
         reclaim->free_bytes += bytes;
-        reclaim->own_bytes += is_own ? bytes : 0;
+        reclaim->own_bytes += is_viewed ? bytes : 0;
         candidate.is_last_resort = verdict.protection == LAST_RESORT;
         rv = add_candidate(reclaim, candidate, scan->key, scan->key_size);
     }
@@ -405,8 +417,8 @@ int replica_reclaim_release(struct replica_volume *volume, const struct replica_
     *reads += 2;
     rv = read_candidate(volume, candidate, &version);
     if (rv == 0)
-        rv = find_protection(volume, scope, candidate, &version, NULL, reads, &verdict);
-    if (rv == 0 && verdict.protection > LAST_RESORT)
+        rv = find_protection(volume, scope, candidate, &version, reads, &verdict);
+    if (rv == 0 && verdict.protection > (candidate->is_last_resort ? LAST_RESORT : UNPROTECTED))
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0) {
         map_reference_forget(&volume->map, candidate->key, candidate->key_size, &version, map);

@@ -264,6 +264,100 @@ static void what_a_view_has_committed_itself_goes_last(void **state)
     end(&three);
 }
 
+/* The server renames a file that it has never read, and reloads after the writer has deleted that file. */
+static void an_uncommitted_rename_keeps_its_data_across_reloads(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, 12, NODES, VOTERS);
+    rotate(&three, 0, 1);
+    reload(&three, SERVER);
+    assert_int_equal(
+        world_call_wait(three.world, world_edit_rename_start(three.world, SERVER, &three.views[SERVER],
+                                                             "step0", "renamed")),
+        0);
+    for (unsigned step = 1; step < 20; step++) {
+        rotate(&three, step, step + 1);
+        reload(&three, SERVER);
+    }
+    assert_int_equal(copies(&three, 0), VOTERS);
+    assert_int_equal(copies(&three, 1), 0);
+
+    world_run_for(three.world, 1000);
+    world_node_crash(three.world, SERVER, true);
+    world_node_boot(three.world, SERVER);
+    request(&three, WRITER, GOSSIP_PEER_FREE_HISTORY);
+    assert_int_equal(copies(&three, 0), VOTERS);
+
+    assert_int_equal(world_view_commit(three.world, SERVER, &three.views[SERVER]), 0);
+    assert_int_equal(world_edit_remove(three.world, SERVER, &three.views[SERVER], "renamed"), 0);
+    assert_int_equal(world_view_commit(three.world, SERVER, &three.views[SERVER]), 0);
+    reload(&three, SERVER);
+    request(&three, SERVER, GOSSIP_PEER_FREE_HISTORY);
+    assert_int_equal(copies(&three, 0), 0);
+    end(&three);
+}
+
+/* The server renames each file, and reloads, without ever committing. */
+static void a_view_with_many_bases_keeps_them_all(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 15, NODES);
+    for (unsigned step = 0; step < 16; step++) {
+        char name[32];
+        rotate(&three, step, step + 1);
+        reload(&three, SERVER);
+        snprintf(name, sizeof name, "renamed%u", step);
+        if (step >= KEEP)
+            assert_int_equal(world_call_wait(three.world, world_edit_rename_start(three.world, SERVER,
+                                                                                  &three.views[SERVER],
+                                                                                  path_of(step - 2), name)),
+                             0);
+    }
+    request(&three, SERVER, GOSSIP_PEER_FREE_HISTORY);
+    for (unsigned step = 0; step < 16; step++)
+        assert_int_equal(copies(&three, step), step == 0 ? 0 : VOTERS);
+    end(&three);
+}
+
+/* The writer has an uncommitted change at every reload, but never the same one. */
+static void a_view_that_always_has_changes_does_not_stop_rotation(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, 13, NODES, VOTERS);
+    for (unsigned step = 0; step < 30; step++) {
+        rotate(&three, step, step + 1);
+        test_put_text(three.world, WRITER, &three.views[WRITER], "log", path_of(step));
+        reload(&three, WRITER);
+    }
+    end(&three);
+}
+
+/* The first view shows the file that it has committed, although a second view on its node has deleted it. */
+static void own_commits_are_those_of_a_view_and_not_of_its_node(void **state)
+{
+    struct test_three three;
+    struct replica_id second;
+    (void)state;
+    begin(&three, 14, NODES, VOTERS);
+    put(&three, WRITER, "own", 100);
+    assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
+    assert_int_equal(world_view_open(three.world, WRITER, &three.volume, &second), 0);
+    assert_int_equal(world_edit_remove(three.world, WRITER, &second, "own"), 0);
+    assert_int_equal(world_view_commit(three.world, WRITER, &second), 0);
+    assert_int_equal(world_view_reload(three.world, WRITER, &second), 0);
+    rotate(&three, 0, 15);
+    request(&three, WRITER, GOSSIP_PEER_FREE_HISTORY);
+    assert_int_equal(copies(&three, 100), VOTERS);
+    assert_int_equal(copies(&three, 11), 0); /* The first view has deleted this one itself. */
+    reload(&three, WRITER);
+    request(&three, WRITER, GOSSIP_PEER_FREE_HISTORY);
+    assert_int_equal(copies(&three, 100), 0);
+    end(&three);
+}
+
 /* After the restart, the only voter hears of the writer before it hears of the server. */
 static void a_restarted_voter_waits_until_it_knows_the_live_nodes(void **state)
 {
@@ -503,6 +597,10 @@ int main(void)
         cmocka_unit_test(a_volume_without_the_setting_keeps_its_history),
         cmocka_unit_test(a_lost_version_stays),
         cmocka_unit_test(what_a_view_has_committed_itself_goes_last),
+        cmocka_unit_test(an_uncommitted_rename_keeps_its_data_across_reloads),
+        cmocka_unit_test(a_view_with_many_bases_keeps_them_all),
+        cmocka_unit_test(a_view_that_always_has_changes_does_not_stop_rotation),
+        cmocka_unit_test(own_commits_are_those_of_a_view_and_not_of_its_node),
         cmocka_unit_test(a_restarted_voter_waits_until_it_knows_the_live_nodes),
         cmocka_unit_test(a_silent_node_counts_with_its_last_answer_until_it_is_dead),
         cmocka_unit_test(nodes_that_were_away_catch_up),

@@ -31,12 +31,13 @@ struct shown_report {
 struct peer_shown {
     struct shown_report *reports; /* sorted by store */
     size_t reports_n;
+    struct shown_report own;
     size_t awaited_n; /* reports that are neither fresh nor silent */
     uint64_t round, began_ms, check_ms;
     bool hurries;
     struct replica_id older;  /* a live node that cannot report; zero: none */
     struct replica_id silent; /* a live node that has not answered; zero: none */
-    /* The snapshots of one volume: first those of other nodes, then this node's own. */
+    /* The snapshots of one volume: first those of other nodes, then this node's own. They borrow from the reports. */
     struct replica_id volume;
     struct replica_shown *shown;
     size_t remote_n, shown_n, shown_capacity;

@@ -1,7 +1,7 @@
 /* Before a voter frees history, it asks every live node what its open views show. Nothing is sent while voters have space,
  * and a restart loses nothing that the next poll would not bring again.
  *
- * A view that is opened or reloaded after the answer shows at least what the voter had applied when it asked, so the voter
+ * A view of the latest state that is opened or reloaded after the answer shows at least what the voter had applied when it asked, so the voter
  * frees only versions that had been replaced by then. A node with views or with a reload under way may still move to any
  * state from the one that it has applied, and reports that state too.
  *
@@ -11,6 +11,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_shown.h"
 
 #include <stdlib.h>
 
@@ -23,6 +24,8 @@
 #define VOLUME_SNAPSHOTS_MAX 128          /* in one answer; the last one stands for all later states */
 #define ENTRIES_SIZE_MAX     (128 * 1024) /* A longer answer is replaced by one that protects everything. */
 #define SHOWN_MAX            4096 /* different snapshots of one volume; the last one protects everything */
+
+#define OWN_FIELDS 3
 
 static const struct replica_id ALL_VOLUMES;
 static const struct replica_vector BEGINNING;
@@ -51,33 +54,54 @@ static void add_cut(struct entries *entries, const struct replica_view_options *
     entries->n++;
 }
 
+/* Once the answer is long, the ids are left out. The voter then takes any commit of this node for the view's own. */
+static void add_own(struct entries *entries, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    struct replica_id commits[REPLICA_VIEW_OWN_MAX];
+    const size_t n = replica_view_shown_own(view, commits);
+    const bool fits = entries->bytes.size < ENTRIES_SIZE_MAX / 2;
+    replica_pack_id(&entries->bytes, &options->volume);
+    replica_pack_uint(&entries->bytes, REPLICA_SHOWN_WITH_OWN);
+    replica_pack_array(&entries->bytes, OWN_FIELDS);
+    replica_vector_pack(&entries->bytes, &options->vector);
+    replica_pack_bin(&entries->bytes, commits, fits ? n * REPLICA_ID_SIZE : 0);
+    replica_pack_bool(&entries->bytes, fits && n < REPLICA_VIEW_OWN_MAX);
+    entries->n++;
+}
+
+/* The states before its snapshot that a view references. */
+static void add_bases(struct entries *entries, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_view_basis *bases[REPLICA_VIEW_BASES_MAX];
+    const size_t n = replica_view_shown_bases(view, bases);
+    if (replica_view_shown_has_unknown_basis(view) || options->flags & REPLICA_VIEW_RESCUE) {
+        add_entry(entries, &options->volume, REPLICA_SHOWN_UP_TO, &options->vector);
+        return;
+    }
+    for (size_t i = 0; i < n && !REPLICA_MUTANT(FREE_WHAT_CHANGES_NEED); i++)
+        add_entry(entries, &options->volume,
+                  bases[i]->includes_later ? REPLICA_SHOWN_SINCE : REPLICA_SHOWN_EXACT, &bases[i]->vector);
+}
+
 struct snapshot {
+    const struct replica_view *view;
     const struct replica_view_options *options;
-    enum replica_shown_kind kind;
 };
 
 static int compare_snapshots(const void *a, const void *b)
 {
-    const struct snapshot *one = a, *two = b;
-    const int order = replica_id_compare(&one->options->volume, &two->options->volume);
-    if (order != 0)
-        return order;
-    if (one->options->snapshot != two->options->snapshot)
-        return one->options->snapshot < two->options->snapshot ? -1 : 1;
-    return (int)two->kind - (int)one->kind;
+    const struct replica_view_options *one = ((const struct snapshot *)a)->options,
+                                      *two = ((const struct snapshot *)b)->options;
+    const int order = replica_id_compare(&one->volume, &two->volume);
+    return order != 0 ? order : (one->snapshot > two->snapshot) - (one->snapshot < two->snapshot);
 }
 
-static struct snapshot snapshot_of(const struct replica_view *view)
+static bool shows_the_same(const struct replica_view_options *one, const struct replica_view_options *two)
 {
-    const struct replica_view_info *info = replica_view_info(view);
-    struct snapshot snapshot = {&info->options,
-                                info->own.n > 0 ? REPLICA_SHOWN_WITH_OWN : REPLICA_SHOWN_EXACT};
-    if (replica_view_is_cut(&info->options))
-        snapshot.kind = REPLICA_SHOWN_CUT;
-    else if (replica_view_oldest_seq(view) < info->options.snapshot ||
-             info->options.flags & REPLICA_VIEW_RESCUE)
-        snapshot.kind = REPLICA_SHOWN_UP_TO;
-    return snapshot;
+    return replica_vector_equal(&one->vector, &two->vector) &&
+           replica_stamp_compare(&one->version.stamp, &two->version.stamp) == 0;
 }
 
 /* The snapshots of one volume, the oldest first. */
@@ -86,18 +110,18 @@ static void add_snapshots(struct entries *entries, const struct snapshot *snapsh
     size_t added = 0;
     for (size_t i = 0; i < n; i++) {
         const struct replica_view_options *options = snapshots[i].options;
-        if (i > 0 && snapshots[i].kind == snapshots[i - 1].kind &&
-            replica_vector_equal(&options->vector, &snapshots[i - 1].options->vector) &&
-            replica_stamp_compare(&options->version.stamp, &snapshots[i - 1].options->version.stamp) == 0)
+        const bool has_own = replica_view_info(snapshots[i].view)->own.n > 0;
+        add_bases(entries, snapshots[i].view);
+        if (i > 0 && !has_own && shows_the_same(options, snapshots[i - 1].options))
             continue;
-        if (snapshots[i].kind == REPLICA_SHOWN_CUT) {
+        if (replica_view_is_cut(options))
             add_cut(entries, options);
-            continue;
-        }
-        if (++added < VOLUME_SNAPSHOTS_MAX || snapshots[i].kind == REPLICA_SHOWN_UP_TO)
-            add_entry(entries, &options->volume, snapshots[i].kind, &options->vector);
-        if (added == VOLUME_SNAPSHOTS_MAX)
+        else if (++added == VOLUME_SNAPSHOTS_MAX)
             add_entry(entries, &options->volume, REPLICA_SHOWN_SINCE, &options->vector);
+        else if (added < VOLUME_SNAPSHOTS_MAX && has_own)
+            add_own(entries, snapshots[i].view);
+        else if (added < VOLUME_SNAPSHOTS_MAX)
+            add_entry(entries, &options->volume, REPLICA_SHOWN_EXACT, &options->vector);
     }
 }
 
@@ -119,7 +143,8 @@ static int add_views(const struct gossip_peer *peer, const struct replica_id *vo
     if (snapshots == NULL)
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < count; i++) {
-        snapshots[n] = snapshot_of(replica_view_table_at(peer->views, i));
+        const struct replica_view *view = replica_view_table_at(peer->views, i);
+        snapshots[n] = (struct snapshot){view, &replica_view_info(view)->options};
         n += gossip_control_has_seat(peer->control, &snapshots[n].options->volume, voter) &&
              (is_self || (snapshots[n].options->flags & REPLICA_VIEW_RESCUE) == 0);
     }
@@ -288,6 +313,18 @@ int peer_shown_poll(struct gossip_peer *peer, bool hurries, uint64_t now_ms, str
     return 0;
 }
 
+static void read_own(struct replica_pack_reader *reader, struct replica_shown *shown)
+{
+    size_t n, size;
+    replica_pack_read_array(reader, OWN_FIELDS, &n);
+    replica_vector_read(reader, &shown->vector);
+    replica_pack_read_bin(reader, (size_t)REPLICA_VIEW_OWN_MAX * REPLICA_ID_SIZE, &shown->own, &size);
+    replica_pack_read_bool(reader, &shown->is_own_complete);
+    shown->own_n = size / REPLICA_ID_SIZE;
+    reader->failed = reader->failed || n != OWN_FIELDS || size % REPLICA_ID_SIZE != 0;
+}
+
+/* The entry borrows from the reader's bytes. */
 static int read_entry(struct replica_pack_reader *reader, struct replica_id *ret_volume,
                       struct replica_shown *ret_shown)
 {
@@ -296,8 +333,11 @@ static int read_entry(struct replica_pack_reader *reader, struct replica_id *ret
     replica_pack_read_uint(reader, REPLICA_SHOWN_KINDS - 1, &kind);
     replica_vector_clear(&ret_shown->vector);
     ret_shown->stamp = (struct replica_stamp){0};
+    ret_shown->own_n = 0;
     if (kind == REPLICA_SHOWN_CUT)
         replica_pack_read_stamp(reader, &ret_shown->stamp);
+    else if (kind == REPLICA_SHOWN_WITH_OWN)
+        read_own(reader, ret_shown);
     else
         replica_vector_read(reader, &ret_shown->vector);
     ret_shown->kind = (enum replica_shown_kind)kind;
@@ -484,14 +524,16 @@ static int add_remote(struct gossip_peer *peer, const struct attached_volume *at
 
 static int add_local(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms)
 {
-    struct shown_report own = {.store = peer->self};
+    struct shown_report *own = &peer->shown.own;
     struct replica_pack_reader reader;
     size_t n;
-    int rv = pack_entries(peer, &peer->self, &own.entries);
-    replica_pack_reader_init(&reader, own.entries.data, own.entries.size);
+    int rv;
+    own->store = peer->self;
+    replica_buffer_clear(&own->entries);
+    rv = pack_entries(peer, &peer->self, &own->entries);
+    replica_pack_reader_init(&reader, own->entries.data, own->entries.size);
     if (rv == 0 && replica_pack_read_array(&reader, SIZE_MAX, &n) == 0)
-        rv = add_report(peer, attached, &own, &reader, now_ms);
-    replica_buffer_close(&own.entries);
+        rv = add_report(peer, attached, own, &reader, now_ms);
     return rv;
 }
 
@@ -520,5 +562,6 @@ int peer_shown_scope(struct gossip_peer *peer, const struct attached_volume *att
 void peer_shown_close(struct peer_shown *shown)
 {
     free_reports(shown);
+    replica_buffer_close(&shown->own.entries);
     free(shown->shown);
 }

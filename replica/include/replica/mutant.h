@@ -139,6 +139,7 @@
     X(EVICT_HELD_CHUNKS, "a chunk that a reader holds is not evicted")                                       \
     X(EVICT_WHAT_A_STEP_NEEDS, "a content that the running step has referenced is not evicted")              \
     X(FREE_WHAT_OTHERS_SHOW, "a full voter keeps the history that views on other nodes show")                \
+    X(FREE_WHAT_CHANGES_NEED, "a full voter keeps the history that uncommitted changes reference")           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \

@@ -17,8 +17,7 @@
 /* The values are those of the protocol. */
 enum replica_shown_kind {
     REPLICA_SHOWN_EXACT, /* the state that the vector stands for */
-    /* The same, for a view that has committed since. Its node's later versions that other nodes have replaced are
-     * released last. */
+    /* The same, for a view that has committed since. What it has committed and not replaced itself is released last. */
     REPLICA_SHOWN_WITH_OWN,
     REPLICA_SHOWN_UP_TO, /* that state and all earlier ones */
     REPLICA_SHOWN_SINCE, /* that state and all later ones */
@@ -33,6 +32,10 @@ struct replica_shown {
     struct replica_id node;
     struct replica_vector vector; /* empty for a CUT */
     struct replica_stamp stamp;   /* zero for all others */
+    /* WITH_OWN: the ids of the view's own commits, borrowed. If they are not complete, any commit of its node may be one. */
+    const uint8_t *own;
+    size_t own_n;
+    bool is_own_complete;
 };
 
 /* What must stay of one volume. The pointers are borrowed for the call. */

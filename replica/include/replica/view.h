@@ -324,7 +324,7 @@ int replica_view_table_refers(struct replica_views *views, const struct replica_
 
 /* Whether a view names content in what it has not committed yet, so that this store may have the only copy.
  * What it has committed is the voters' to keep, though the view shows it until it is reloaded, and is fetched
- * again when it is read. */
+ * again when it is read. Full voters free it last (replica/view_shown.h). */
 int replica_view_table_needs(struct replica_views *views, const struct replica_content_id *content,
                              bool *ret_needs);
 

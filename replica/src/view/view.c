@@ -239,6 +239,8 @@ static int load(struct replica_views *views)
         view_refresh_own(views->items[i]);
         if (rv == 0)
             rv = count_dirty(views->items[i]);
+        if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
+            views->items[i]->bases.unknown_generation = views->items[i]->generation;
         if (views->items[i]->parts_low == PARTS_UNKNOWN) /* what is dirty may build on any own commit */
             views->items[i]->parts_low = views->items[i]->own_n > 0 && views->items[i]->info.dirty > 0
                                              ? views->items[i]->own[0].low
@@ -253,6 +255,7 @@ static void free_view(struct replica_view *view)
     view_ops_free(view);
     replica_path_set_close(&view->removed);
     replica_path_set_close(&view->unseen);
+    free(view->bases.items);
     free(view->move);
     free(view->scan);
     free(view);
@@ -397,6 +400,8 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
         view->sweeping = true;
     if (view->move != NULL && view->info.options.snapshot != snapshot)
         view->move->stale = true; /* what came into directories that were passed already moves, too */
+    if (view->info.options.snapshot != snapshot)
+        view_shown_leave_snapshot(view);
     view->info.options.snapshot = snapshot;
     view->info.options.vector = *vector;
     view_lookup_forget_all(view);

@@ -19,6 +19,7 @@
 #include "replica/layer.h"
 #include "replica/path_set.h"
 #include "replica/view.h"
+#include "replica/view_shown.h"
 
 struct view_commit {
     uint64_t low, high; /* generations */
@@ -60,6 +61,16 @@ struct view_graft {
 /* Generations that each takes up, so that it can be parted if it is more than a commit can hold. */
 #define VIEW_GRAFT_PARTS 1024
 
+/* replica/view_shown.h. Generations start at 1, so 0 stands for none. */
+struct view_bases {
+    struct replica_view_basis *items; /* REPLICA_VIEW_BASES_MAX; NULL until the first one */
+    size_t n;
+    uint64_t edited_generation;  /* the newest one that was written at the current snapshot */
+    uint64_t unknown_generation; /* the newest one whose basis is not among the items */
+};
+/* To be called before the snapshot changes. */
+void view_shown_leave_snapshot(struct replica_view *view);
+
 struct replica_view {
     struct replica_views *views;
     struct replica_view_info info;
@@ -96,6 +107,7 @@ struct replica_view {
     uint64_t undone; /* replica_view_reader_undone */
     /* replica/view_unseen.h: the directories that the last commit removes, and those that are to be reported */
     struct replica_path_set removed, unseen;
+    struct view_bases bases;
     bool closing;
     struct replica_layer layer; /* Zero without REPLICA_VIEW_LAYERED. */
 };

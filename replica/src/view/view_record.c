@@ -378,6 +378,7 @@ int view_record_move(struct replica_view *view, const struct replica_target_name
     if (rv == 0 && added)
         view->info.dirty++;
     view->written += size;
+    view->bases.edited_generation = view->generation;
     if (view->move != NULL)
         view->move->stale = true;
     free(view->scan);

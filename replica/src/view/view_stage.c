@@ -99,6 +99,7 @@ static int show_stage(struct replica_view *view, struct replica_kv_batch *log)
         view->info.generation = view->generation = view->stage;
     view->stage = 0;
     view->info.dirty += move->records;
+    view->bases.edited_generation = view->generation;
     view_lookup_forget_all(view);
     free(view->scan);
     view->scan = NULL;

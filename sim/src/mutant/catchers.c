@@ -101,6 +101,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_store/a_voter_keeps_cached_data_that_a_commit_references",
     [REPLICA_MUTANT_FREE_WHAT_OTHERS_SHOW] =
         "test_world_reclaim/an_old_view_keeps_what_it_shows_and_nothing_else",
+    [REPLICA_MUTANT_FREE_WHAT_CHANGES_NEED] =
+        "test_world_reclaim/an_uncommitted_rename_keeps_its_data_across_reloads",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

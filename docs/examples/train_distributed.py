@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import argparse
+import secrets
 import shutil
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
@@ -28,6 +29,9 @@ class Checkpoints:
         self.ranks = dist.new_group(backend="gloo")  # async_save must not interleave its collectives with those of training.
         self.publisher = ThreadPoolExecutor(max_workers=1)
         self.pending: Future[None] | None = None
+        launch = [secrets.token_hex(8)]  # It keeps surviving ranks of an earlier launch out of this job's groups.
+        dist.broadcast_object_list(launch, src=0)
+        self.launch = launch[0]
 
     def path(self, step: int) -> Path:
         return self.directory / f"step-{step:08}"
@@ -47,7 +51,7 @@ class Checkpoints:
         if dist.get_rank() == 0:  # The old checkpoints disappear in the commit in which the new one appears.
             for old in sorted(self.directory.glob("step-*"))[: -self.keep]:
                 shutil.rmtree(old)
-        self.volume.commit(group=f"step-{step}")  # WORLD_SIZE and RANK give the size and the rank.
+        self.volume.commit(group=f"{self.launch}-{step}")  # WORLD_SIZE and RANK give the size and the rank.
         print(f"published step {step}", flush=True)
 
     def save(self, state: dict[str, Any], step: int) -> None:

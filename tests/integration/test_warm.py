@@ -265,7 +265,7 @@ class Warm(unittest.TestCase):
         self.crowd()
         self.assertTrue(self.here("/keep/a") and self.here("/keep/b"))
         self.assertEqual(self.json("pin"),
-                         {"pins": [{"volume": "v", "path": "keep", "files": 2, "bytes": 10 * MIB, "present": 10 * MIB}]})
+                         {"pins": [{"volume": "v", "at": "", "path": "keep", "files": 2, "bytes": 10 * MIB, "present": 10 * MIB}]})
         self.assertIn("v:/keep", self.cache.cli("pin").stdout.decode())
         self.assertEqual(self.json("unpin", "v"), {"count": 1})
         self.assertEqual(self.json("pin"), {"pins": []})

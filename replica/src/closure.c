@@ -3,7 +3,11 @@
  * the beginning.
  *
  * What is missing is a hash set with open addressing: a large commit names hundreds of thousands of contents,
- * and each one that arrives is looked up. */
+ * and each one that arrives is looked up.
+ *
+ * A long list is scanned in windows. The contents of a window are looked up in the order of their ids, which is the order
+ * of their records: each block of the database is then read once, and not once per content. Those that are missing are
+ * visited afterwards in the order of the list, so that neighbouring files are fetched and stored together. */
 #include "replica/closure.h"
 
 #include "replica/error.h"
@@ -13,6 +17,17 @@
 #include <string.h>
 
 #define SLOT_FREE UINT64_MAX
+#define WINDOW_OPS_MIN 4096  /* A shorter list has few contents in each block. */
+#define WINDOW_MAX     32768 /* contents; sorting them takes about 5 ms */
+#define WINDOW_SPEEDUP 4     /* how many more ops a step reads into a window than it would look up */
+#define STATES_MAX 512 /* contents that are looked up at once */
+
+struct replica_closure_window {
+    enum { WINDOW_FILLING, WINDOW_SORTED, WINDOW_IN_ORDER } phase;
+    size_t n, at;
+    struct replica_content_id contents[WINDOW_MAX]; /* in the order of the list; length SLOT_FREE: visited */
+    struct replica_content_id *sorted[WINDOW_MAX];
+};
 
 int replica_closure_init(struct replica_closure *closure, const uint8_t *record, size_t n)
 {
@@ -32,6 +47,7 @@ void replica_closure_close(struct replica_closure *closure)
 {
     replica_buffer_close(&closure->record);
     replica_buffer_close(&closure->ops);
+    free(closure->window);
     free(closure->missing);
     memset(closure, 0, sizeof *closure);
 }
@@ -152,10 +168,118 @@ void replica_closure_let_go(struct replica_closure *closure)
     closure->list = NULL;
 }
 
+/* Windows */
+
+static void close_window(struct replica_closure *closure)
+{
+    free(closure->window);
+    closure->window = NULL;
+}
+
+static int compare_pointed(const void *a, const void *b)
+{
+    return replica_content_id_compare(*(struct replica_content_id *const *)a, *(struct replica_content_id *const *)b);
+}
+
+static void sort_window(struct replica_closure_window *window)
+{
+    for (size_t i = 0; i < window->n; i++)
+        window->sorted[i] = &window->contents[i];
+    qsort(window->sorted, window->n, sizeof window->sorted[0], compare_pointed);
+    window->phase = WINDOW_SORTED;
+}
+
+static void visit_present(struct replica_closure *closure, struct replica_contents *contents, size_t max,
+                          replica_closure_visit_fn visit, void *context)
+{
+    struct replica_closure_window *window = closure->window;
+    const size_t left = window->n - window->at, wanted = max < left ? max : left, n = wanted < STATES_MAX ? wanted : STATES_MAX;
+    enum replica_contents_state states[STATES_MAX];
+    replica_contents_states(contents, (const struct replica_content_id *const *)window->sorted + window->at, n, states);
+    for (size_t i = 0; i < n; i++) {
+        struct replica_content_id *content = window->sorted[window->at++];
+        if (states[i] < REPLICA_CONTENTS_FILLED)
+            continue;
+        closure->outside = closure->outside || !is_carried(&closure->delta, content);
+        visit(context, content, false);
+        content->length = SLOT_FREE;
+    }
+    if (window->at == window->n) {
+        window->phase = WINDOW_IN_ORDER;
+        window->at = 0;
+    }
+}
+
+/* They are looked up again, because they may have arrived since. */
+static int visit_others(struct replica_closure *closure, struct replica_contents *contents, size_t max,
+                        replica_closure_visit_fn visit, void *context)
+{
+    struct replica_closure_window *window = closure->window;
+    for (; max > 0 && window->at < window->n; window->at++) {
+        const struct replica_content_id *content = &window->contents[window->at];
+        const int rv = content->length == SLOT_FREE ? 0 : check_content(closure, contents, content, visit, context);
+        if (rv != 0)
+            return rv;
+        max -= content->length != SLOT_FREE;
+    }
+    if (window->at == window->n) {
+        window->phase = WINDOW_FILLING;
+        window->n = window->at = 0;
+    }
+    return 0;
+}
+
+/* Scanning */
+
+/* Reads up to max ops. Their contents go into the window if there is one, and are checked at once otherwise. */
+static int read_ops(struct replica_closure *closure, struct replica_contents *contents, size_t max,
+                    replica_closure_visit_fn visit, void *context)
+{
+    struct replica_closure_window *window = closure->window;
+    struct replica_pack_reader reader;
+    replica_pack_reader_init(&reader, closure->list, closure->list_size);
+    reader.offset = closure->offset;
+    for (; max > 0 && reader.offset < reader.size && (window == NULL || window->n < WINDOW_MAX); max--) {
+        struct replica_op op;
+        int rv = replica_op_read(&reader, &op);
+        const bool has_content =
+            rv == 0 && !op.tombstone && op.entry.kind == REPLICA_KIND_FILE && op.entry.blob.kind == REPLICA_BLOB_CONTENT;
+        if (rv == 0 && closure->ops_n > 0 && replica_op_compare(&closure->last, &op) >= 0)
+            /* Targets must rise: then none comes twice, which applying relies on. */
+            rv = REPLICA_E_MALFORMED;
+        if (rv == 0 && has_content && window != NULL)
+            window->contents[window->n++] = op.entry.blob.content;
+        else if (rv == 0 && has_content)
+            rv = check_content(closure, contents, &op.entry.blob.content, visit, context);
+        if (rv != 0)
+            return rv;
+        closure->last = op;
+        closure->ops_n++;
+        closure->offset = reader.offset;
+    }
+    return 0;
+}
+
+static int scan_window(struct replica_closure *closure, struct replica_contents *contents, size_t max,
+                       replica_closure_visit_fn visit, void *context)
+{
+    struct replica_closure_window *window = closure->window;
+    int rv = 0;
+    if (window->phase == WINDOW_SORTED) {
+        visit_present(closure, contents, max, visit, context);
+    } else if (window->phase == WINDOW_IN_ORDER) {
+        rv = visit_others(closure, contents, max, visit, context);
+    } else {
+        rv = read_ops(closure, contents, max > SIZE_MAX / WINDOW_SPEEDUP ? max : max * WINDOW_SPEEDUP, visit, context);
+        if (rv == 0 && (window->n == WINDOW_MAX || closure->offset == closure->list_size))
+            sort_window(window);
+    }
+    return rv;
+}
+
 int replica_closure_scan(struct replica_closure *closure, struct replica_contents *contents, size_t max,
                          replica_closure_visit_fn visit, void *context)
 {
-    struct replica_pack_reader reader;
     const uint8_t *list;
     size_t n;
     int rv;
@@ -171,29 +295,21 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
     if (rv != 0)
         return rv;
     assert(closure->offset <= n);
-    replica_pack_reader_init(&reader, list, n);
-    reader.offset = closure->offset;
-    for (size_t i = 0; i < max && reader.offset < reader.size; i++) {
-        struct replica_op op;
-        rv = replica_op_read(&reader, &op);
-        if (rv == 0 && closure->ops_n > 0 && replica_op_compare(&closure->last, &op) >= 0)
-            /* Targets must rise: then none comes twice, which applying relies on. */
-            rv = REPLICA_E_MALFORMED;
-        if (rv == 0 && !op.tombstone && op.entry.kind == REPLICA_KIND_FILE &&
-            op.entry.blob.kind == REPLICA_BLOB_CONTENT)
-            rv = check_content(closure, contents, &op.entry.blob.content, visit, context);
-        if (rv != 0)
-            return rv;
-        closure->last = op;
-        closure->ops_n++;
-        closure->offset = reader.offset;
-    }
-    if (reader.offset == reader.size && closure->ops_n != closure->delta.op_count)
+    if (closure->window == NULL && closure->offset == 0 && closure->delta.op_count >= WINDOW_OPS_MIN &&
+        (closure->window = calloc(1, sizeof *closure->window)) == NULL)
+        return REPLICA_E_NOMEM;
+    rv = closure->window != NULL ? scan_window(closure, contents, max, visit, context)
+                                 : read_ops(closure, contents, max, visit, context);
+    if (rv != 0)
+        return rv;
+    if (closure->offset < n || (closure->window != NULL && closure->window->n > 0))
+        return REPLICA_E_AGAIN;
+    if (closure->ops_n != closure->delta.op_count)
         return REPLICA_E_MALFORMED;
-    closure->scanned = reader.offset == reader.size;
-    if (closure->scanned)
-        replica_closure_let_go(closure);
-    return closure->scanned ? 0 : REPLICA_E_AGAIN;
+    closure->scanned = true;
+    replica_closure_let_go(closure);
+    close_window(closure);
+    return 0;
 }
 
 /* Removes it from the hash table. Those behind it move up, so that searches that passed over it still find
@@ -222,6 +338,7 @@ void replica_closure_went(struct replica_closure *closure, const struct replica_
     if (replica_closure_lacks(closure, content))
         return;
     replica_closure_let_go(closure);
+    close_window(closure);
     closure->offset = 0;
     closure->ops_n = 0;
     closure->scanned = false;
@@ -235,6 +352,11 @@ bool replica_closure_is_waiting(const struct replica_closure *closure)
     /* The list of ops is looked at first: before that nothing else is known to be missing. */
     bool before = closure->delta.ops == NULL && closure->offset == 0;
     return closure->missing_n > 0 && (closure->scanned || before);
+}
+
+bool replica_closure_is_scanning(const struct replica_closure *closure)
+{
+    return !closure->scanned && closure->list != NULL;
 }
 
 bool replica_closure_is_filled(const struct replica_closure *closure)

@@ -185,12 +185,66 @@ static void nothing_to_do_needs_nothing(void **state)
     replica_closure_close(&closure);
 }
 
+struct order {
+    struct fixture *fixture;
+    struct replica_contents *elsewhere;
+    unsigned next_missing;
+};
+
+#define MISSING_EVERY 7
+
+static void visit_in_order(void *context, const struct replica_content_id *content, bool missing)
+{
+    struct order *order = context;
+    visit(order->fixture, content, missing);
+    if (missing) {
+        const struct replica_content_id expected = content_of(order->elsewhere, order->next_missing);
+        assert_true(replica_content_id_equal(content, &expected));
+        order->next_missing += MISSING_EVERY;
+    }
+}
+
+/* The list is longer than a window, and its scan starts again in the middle of one. */
+static void a_long_list_visits_everything_once_and_the_missing_in_order(void **state)
+{
+    const unsigned n = 35000;
+    struct fixture *fixture = *state;
+    struct order order = {.fixture = fixture};
+    struct replica_closure closure;
+    struct replica_content_id gone;
+    int rv;
+    assert_int_equal(memory_contents_new(&order.elsewhere), 0);
+    for (unsigned i = 0; i < n; i++)
+        add_file(fixture, i, i % MISSING_EVERY == 0 ? order.elsewhere : fixture->contents, i % MISSING_EVERY == 0 ? i : 1 + i % 6);
+    assert_int_equal(replica_contents_ingest(fixture->contents, fixture->ops.data, fixture->ops.size, &fixture->delta.ops_content), 0);
+    replica_delta_pack(&fixture->record, &fixture->delta);
+    assert_int_equal(replica_closure_init(&closure, fixture->record.data, fixture->record.size), 0);
+    while (fixture->visited < 1000)
+        assert_int_equal(replica_closure_scan(&closure, fixture->contents, 500, visit, fixture), REPLICA_E_AGAIN);
+    assert_true(replica_closure_is_scanning(&closure));
+    gone = content_of(fixture->contents, 1);
+    replica_closure_went(&closure, &gone);
+    fixture->visited = 0;
+    do {
+        const size_t before = fixture->visited;
+        rv = replica_closure_scan(&closure, fixture->contents, 500, visit_in_order, &order);
+        assert_true(fixture->visited - before <= 500 + 1 /* the list */);
+    } while (rv == REPLICA_E_AGAIN);
+    assert_int_equal(rv, 0);
+    assert_false(replica_closure_is_scanning(&closure));
+    assert_int_equal(fixture->visited, n + 1);
+    assert_int_equal(closure.missing_n, n / MISSING_EVERY);
+    replica_closure_close(&closure);
+    replica_contents_destroy(&order.elsewhere);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(everything_missing_is_found_and_crossed_off, setup, teardown),
         cmocka_unit_test_setup_teardown(an_op_list_that_is_a_content_comes_first, setup, teardown),
         cmocka_unit_test_setup_teardown(lists_out_of_order_or_count_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_long_list_visits_everything_once_and_the_missing_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(nothing_to_do_needs_nothing, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

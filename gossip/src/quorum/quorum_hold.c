@@ -172,6 +172,10 @@ static int advance_ahead(struct gossip_quorum *quorum, struct attached_volume *a
     filled = (ahead->proposed || REPLICA_MUTANT(ACK_BY_ID_ALONE)) &&
              quorum_prepare_is_done(voting, configuration->epoch, &ahead->commit);
     *ret_held = false;
+    if (!filled && ahead->proposed && quorum_prepare_is_scanning(voting, &ahead->commit)) {
+        voting->busy = true; /* The result of that scan counts here too, so the list is not scanned twice. */
+        return 0;
+    }
     if (!filled) {
         rv = quorum_prepare_scan(quorum, attached, &ahead->closure, &ahead->dot.actor.store, &attached->id,
                                  update);

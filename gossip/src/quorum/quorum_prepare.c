@@ -154,6 +154,13 @@ static struct prepare *find_prepare(struct attached_voting *voting, const struct
     return NULL;
 }
 
+bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit)
+{
+    const struct prepare *prepare = find_prepare(voting, commit);
+    return prepare != NULL && !prepare->done && !voting->is_checking &&
+           (replica_closure_is_scanning(&prepare->closure) || (prepare->limit != NULL && replica_closure_is_filled(&prepare->closure) && prepare->closure.list != NULL));
+}
+
 static void forget_prepared(struct attached_voting *voting, const struct replica_id *commit)
 {
     for (size_t i = 0; i < voting->prepared_n; i++)

@@ -196,6 +196,8 @@ int quorum_prepare_lose(struct attached_volume *attached, const struct replica_c
 void quorum_prepare_tell_writer(struct attached_volume *attached, const struct gossip_volume *volume,
                                 const struct replica_id *commit, const struct replica_id *writer,
                                 struct gossip_time time, struct gossip_update *update);
+/* Whether a prepare of that commit is in the middle of its op list, and goes on in the next step. */
+bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether the closure of that commit was complete here in that epoch. */
 bool quorum_prepare_is_done(const struct attached_voting *voting, uint64_t epoch,
                             const struct replica_id *commit);

@@ -16,6 +16,7 @@ struct replica_closure {
     size_t list_size, offset;
     struct replica_op last; /* the op before offset; points into the list */
     uint64_t ops_n;         /* ops before offset */
+    struct replica_closure_window *window; /* of a long list: contents that were read and are not checked yet */
     bool scanned;
     bool outside;                       /* something that it names does not travel in the record */
     struct replica_content_id *missing; /* hash set, open addressing; length UINT64_MAX: free */
@@ -27,12 +28,14 @@ int replica_closure_init(struct replica_closure *closure, const uint8_t *record,
 void replica_closure_close(struct replica_closure *closure);
 
 /* Scans at most max ops; visit is called for every content named (the op list too), with whether it is
- * missing here and was not found missing before. Returns AGAIN if there is more to scan at once, else 0.
+ * missing here and was not found missing before. Missing contents come in the order of the list. Returns AGAIN if there is more to scan at once, else 0.
  * Errors: MALFORMED (the op list: an op, the order, the count), IO, NOMEM. */
 typedef void (*replica_closure_visit_fn)(void *context, const struct replica_content_id *content,
                                          bool missing);
 int replica_closure_scan(struct replica_closure *closure, struct replica_contents *contents, size_t max,
                          replica_closure_visit_fn visit, void *context);
+/* Whether a scan has begun with the op list, and only needs further calls to end. */
+bool replica_closure_is_scanning(const struct replica_closure *closure);
 /* Whether content is known to be missing. */
 bool replica_closure_lacks(const struct replica_closure *closure, const struct replica_content_id *content);
 /* The lowest of those that are known to be missing, in order; at most max. Returns how many. */

@@ -100,6 +100,8 @@ struct replica_contents_ops {
     void (*totals)(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
     bool (*is_derived)(struct replica_contents *contents,
                        const struct replica_content_id *id); /* may be NULL */
+    void (*states)(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
+                   enum replica_contents_state *ret_states); /* may be NULL */
     void (*destroy)(struct replica_contents *contents);
 };
 
@@ -109,6 +111,10 @@ struct replica_contents {
 
 enum replica_contents_state replica_contents_state(struct replica_contents *contents,
                                                    const struct replica_content_id *id);
+/* The same for n contents in ascending order, which is several times faster. ABSENT may be out of date by the time of the
+ * return, and also stands for an error. */
+void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
+                             enum replica_contents_state *ret_states);
 
 /* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);

@@ -92,6 +92,8 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
                       const struct replica_op *op, struct replica_kv_batch *pending,
                       struct replica_totals *totals, struct replica_map_run *run, size_t *reads);
 
+#define REPLICA_MAP_GAP_MAX 256 /* bytes of a key; with longer ones, each op is looked up */
+
 /* How many live children a directory has is kept beside its versions. Ops come sorted by parent, so one
  * delta's ops of one directory are a run: it is counted while they are applied, and written once. Zero it at
  * first; end it after the last op. */
@@ -100,6 +102,10 @@ struct replica_map_run {
     char parent[REPLICA_PATH_MAX + 1];
     size_t parent_size;
     int64_t change;
+    /* Before this apply_seq, the map has no version with a key in between these two; 0: no such range is known. */
+    uint64_t gap_seq;
+    uint8_t gap_low[REPLICA_MAP_GAP_MAX], gap_high[REPLICA_MAP_GAP_MAX];
+    size_t gap_low_size, gap_high_size;
 };
 int replica_map_apply_end(const struct replica_map *map, const struct replica_apply *apply,
                           struct replica_map_run *run, struct replica_kv_batch *pending, size_t *reads);

@@ -12,6 +12,16 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
     return id->length == 0 ? REPLICA_CONTENTS_COMPLETE : contents->ops->state(contents, id);
 }
 
+void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
+                             enum replica_contents_state *ret_states)
+{
+    if (contents->ops->states != NULL)
+        contents->ops->states(contents, ids, n, ret_states);
+    for (size_t i = 0; i < n; i++)
+        if (contents->ops->states == NULL || ids[i]->length == 0)
+            ret_states[i] = replica_contents_state(contents, ids[i]);
+}
+
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id)
 {
     return contents->ops->is_derived != NULL && contents->ops->is_derived(contents, id);

@@ -91,6 +91,25 @@ static bool has(struct replica_contents *contents, const struct replica_content_
     return found;
 }
 
+static void get_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
+                       enum replica_contents_state *ret_states)
+{
+    struct store *store = store_of(contents);
+    struct replica_kv_cursor *cursor = NULL;
+    int rv = replica_kv_cursor_open(store->options.log, &cursor);
+    for (size_t i = 0; rv == 0 && i < n; i++)
+        ret_states[i] = store_record_seek_state(cursor, i == 0, ids[i]);
+    if (rv == 0)
+        rv = replica_kv_cursor_close(&cursor);
+    pthread_mutex_lock(&store->lock);
+    for (size_t i = 0; i < n; i++) {
+        const struct store_item *item = store_item_find(store, ids[i]);
+        if (item != NULL || rv != 0)
+            ret_states[i] = item != NULL ? item->head.state : REPLICA_CONTENTS_ABSENT;
+    }
+    pthread_mutex_unlock(&store->lock);
+}
+
 static int get_next(struct replica_contents *contents, const struct replica_content_id *after,
                     struct replica_content_id *ret_id, enum replica_contents_state *ret_state)
 {
@@ -218,6 +237,7 @@ static void destroy(struct replica_contents *contents)
 
 const struct replica_contents_ops store_ops = {
     .state = get_state,
+    .states = get_states,
     .part = get_part,
     .stored = get_stored,
     .begin = begin,

@@ -291,6 +291,9 @@ int store_record_next(struct store *store, enum store_tag tag, const struct repl
 /* The head is zero for an ABSENT content. It uses `value`, and no lock if that is not the store's. */
 int store_record_read_head(struct store *store, const struct replica_content_id *id,
                            struct replica_buffer *value, struct store_head *ret_head);
+/* The state in a content's record, through a cursor of the log that is used for ascending ids. */
+enum replica_contents_state store_record_seek_state(struct replica_kv_cursor *cursor, bool is_first,
+                                                    const struct replica_content_id *id);
 /* Errors of both: ABSENT, CORRUPT, IO, NOMEM. The ids are left in store->value. */
 int store_record_read_places(struct store *store, const struct replica_content_id *id, uint32_t page,
                              struct store_place *ret_places);

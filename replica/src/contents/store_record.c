@@ -262,6 +262,38 @@ static int unpack_runs(struct replica_pack_reader *reader, uint64_t length, uint
     return replica_pack_reader_finish(reader) == 0 ? 0 : REPLICA_E_CORRUPT;
 }
 
+/* A step costs a tenth of a seek, and a seek much less than a get, which verifies a whole block each time. */
+#define HEAD_STEPS_MAX 12
+
+static int compare_at(struct replica_kv_cursor *cursor, const struct store_key *key)
+{
+    const uint8_t *at;
+    size_t n;
+    if (!replica_kv_cursor_valid(cursor))
+        return 1;
+    replica_kv_cursor_key(cursor, &at, &n);
+    return replica_bytes_compare(at, n, key->bytes, key->n);
+}
+
+enum replica_contents_state store_record_seek_state(struct replica_kv_cursor *cursor, bool is_first,
+                                                    const struct replica_content_id *id)
+{
+    const struct store_key key = map_key(id, 0);
+    struct store_head head = {.state = REPLICA_CONTENTS_ABSENT};
+    struct replica_pack_reader reader;
+    const uint8_t *value;
+    size_t n;
+    for (size_t steps = 0; !is_first && steps < HEAD_STEPS_MAX && compare_at(cursor, &key) < 0; steps++)
+        replica_kv_cursor_next(cursor);
+    if (is_first || compare_at(cursor, &key) < 0)
+        replica_kv_cursor_seek(cursor, key.bytes, key.n);
+    if (compare_at(cursor, &key) != 0)
+        return REPLICA_CONTENTS_ABSENT;
+    replica_kv_cursor_value(cursor, &value, &n);
+    replica_pack_reader_init(&reader, value, n);
+    return unpack_head(&reader, id->length, &head) == 0 ? head.state : REPLICA_CONTENTS_ABSENT;
+}
+
 int store_record_read_head(struct store *store, const struct replica_content_id *id,
                            struct replica_buffer *value, struct store_head *ret_head)
 {

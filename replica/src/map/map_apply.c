@@ -364,6 +364,41 @@ static void keep_newest(const struct replica_map *map, const struct replica_appl
     }
 }
 
+/* The version that an op replaces. The ops for a new tree all lie in one gap between the map's keys, so only the first of
+ * them needs a seek. Errors: NOTFOUND. */
+static int get_before(const struct replica_map *map, uint64_t apply_seq, const struct replica_target_name *name,
+                      struct replica_map_run *run, struct replica_version *ret_version)
+{
+    struct replica_kv_cursor *cursor;
+    struct map_key key;
+    const uint8_t *next = (const uint8_t *)"f"; /* after all versions that won */
+    size_t next_n = 1;
+    int rv;
+    map_key_start(&key, 'e', &map->volume);
+    map_key_append_target(&key, name);
+    map_key_append(&key, "\x01", 1); /* after all versions of this target */
+    if (run->gap_seq == apply_seq && replica_bytes_compare(key.bytes, key.size, run->gap_low, run->gap_low_size) > 0 &&
+        replica_bytes_compare(key.bytes, key.size, run->gap_high, run->gap_high_size) <= 0)
+        return REPLICA_E_NOTFOUND;
+    rv = replica_kv_cursor_open(map->kv, &cursor);
+    if (rv != 0)
+        return rv;
+    rv = map_get_at(map, cursor, name, apply_seq - 1, ret_version);
+    if (rv == REPLICA_E_NOTFOUND && key.size <= REPLICA_MAP_GAP_MAX) {
+        if (replica_kv_cursor_valid(cursor))
+            replica_kv_cursor_key(cursor, &next, &next_n);
+        run->gap_seq = apply_seq;
+        run->gap_low_size = key.size;
+        run->gap_high_size = next_n < REPLICA_MAP_GAP_MAX ? next_n : REPLICA_MAP_GAP_MAX;
+        memcpy(run->gap_low, key.bytes, key.size);
+        memcpy(run->gap_high, next, run->gap_high_size);
+    }
+    rv = replica_kv_cursor_end(&cursor, rv);
+    if (rv != REPLICA_E_NOTFOUND)
+        run->gap_seq = 0; /* A cursor that has failed looks like one at the end. */
+    return rv;
+}
+
 int replica_map_apply(const struct replica_map *map, const struct replica_apply *apply,
                       const struct replica_op *op, struct replica_kv_batch *pending,
                       struct replica_totals *totals, struct replica_map_run *run, size_t *reads)
@@ -376,7 +411,7 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
     int rv, order;
     assert(apply->apply_seq > 0);
     replica_version_init(&before);
-    rv = replica_map_get(map, &name, apply->apply_seq - 1, &before);
+    rv = get_before(map, apply->apply_seq, &name, run, &before);
     *reads += 2;
     existed = rv == 0;
     order = existed ? compare_versions(apply, op, &before) : 1;

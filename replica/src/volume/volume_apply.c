@@ -45,6 +45,7 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     job->offset = 0;
     job->totals = volume->state.totals;
     job->run.any = false;
+    job->run.gap_seq = 0;
     job->active = true;
     return 0;
 }

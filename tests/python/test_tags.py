@@ -1,0 +1,65 @@
+"""Tags and versions from Python."""
+import asyncio
+import errno
+import pickle
+
+import fsspec
+import pytest
+
+import remora
+from remora.fsspec import RemoraFileSystem
+
+
+def publish(volume, text):
+    with volume.open("config", "w") as file:
+        file.write(text)
+    return volume.commit()
+
+
+def read(volume):
+    return b"".join(volume.read_file("config")).decode()
+
+
+def test_a_handle_follows_its_tag_except_while_it_is_held(volume):
+    first = publish(volume, "first")
+    volume.tag("production")
+    publish(volume, "second")
+    server = pickle.loads(pickle.dumps(remora.Volume.from_name(f"{volume.name}@production")))
+    with pytest.raises(FileExistsError, match="already exists"):
+        volume.tag("production")
+    with server.hold():
+        volume.tag("production", force=True)
+        assert read(server) == "first"
+    assert read(server) == "second"
+    asyncio.run(volume.at(first.id[:8]).tag.aio("production", force=True))
+    server.reload()
+    assert read(server) == "first"
+    assert [(tag.name, tag.files, tag.size) for tag in server.tags()] == [("production", 1, len("first"))]
+    server.pin(wait=True)
+    assert (len(server.pins()), volume.pins()) == (1, [])
+    server.unpin()
+    volume.delete_tag("production")
+    for missing in (lambda: read(server), lambda: volume.at("production"), lambda: volume.delete_tag("production")):
+        with pytest.raises(FileNotFoundError, match="production"):
+            missing()
+    with pytest.raises(remora.Invalid, match="commit id"):
+        volume.tag("1000")
+
+
+def test_a_version_is_read_through_urls_and_never_written(volume):
+    publish(volume, "first")
+    volume.tag("v1")
+    publish(volume, "second")
+    fsspec.register_implementation("remora", RemoraFileSystem, clobber=True)
+    version, name = volume.at("v1"), f"{volume.name}@v1"
+    with fsspec.open(f"remora://{name}/config") as file:
+        assert file.read() == b"first"
+    fs = RemoraFileSystem(skip_instance_cache=True)
+    assert fs.glob(f"remora://{name}/*") == [f"{name}/config"]
+    for write in (lambda: version.open("new", "w"), lambda: version.remove_file("config"), lambda: fs.pipe(f"{name}/new", b"x"),
+                  lambda: fs.rm(f"{name}/config"), lambda: fs.mkdir(f"{name}/d")):
+        with pytest.raises(OSError, match="versions are read-only") as caught:
+            write()
+        assert caught.value.errno == errno.EROFS
+    fs.copy(f"{name}/config", f"{volume.name}/config")
+    assert read(volume) == "first"

@@ -57,6 +57,23 @@ class Page(unittest.TestCase):
         for path in ["model", "latest/aa"]:
             self.assertEqual(visitor.ask(f"/file?volume=linked&path={path}").body, b"the weights")
 
+    def test_a_tag_is_listed_browsed_and_downloaded(self):
+        self.node.cli("volume", "create", "tagged")
+        self.addCleanup(self.node.cli, "volume", "delete", "-y", "tagged")
+        self.put("model/config", b"as tagged", "tagged")
+        self.node.cli("tag", "tagged", "v1.0+a")
+        self.put("model/config", b"later", "tagged")
+        page = self.page
+        page.open(link(self.node, "tagged")[0])
+        for name in ["Tags", "v1.0+a", "model", "config"]:
+            page.click(name)
+        page.see("as tagged", "pre")
+        page.click("Commits")
+        page.see("created tag v1.0+a", ".commits")
+        visitor = Visitor(self.node)
+        visitor.enter(link(self.node)[1])
+        self.assertEqual(visitor.ask("/file?volume=tagged%40v1.0%2Ba&path=model/config").body, b"as tagged")
+
     def test_it_follows_what_happens(self):
         self.node.cli("volume", "create", "live")
         self.page.open(link(self.node)[0])

@@ -10,6 +10,8 @@ import unittest
 import remora
 
 RESERVED = ".remora~5f0c9ae1b7d3"
+OLDER = os.environ.get("REMORA_OLDER")
+IMAGE_DELTAS = 200  # A new cache that lacks this many commits gets an image.
 LARGE = 200_000  # bytes: more than a commit's record carries
 needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
 
@@ -265,6 +267,113 @@ class ManyNodes(unittest.TestCase):
             for name in tags(cluster[1]):
                 cluster[1].cli("tag", "v", "--delete", name)
             self.assertEqual(answer(cluster[1], "volume", "info", "v")["inodes"], 3, "the trees of losers were left behind")
+
+    def test_pins_keep_the_data_of_their_versions_on_a_cache(self):
+        cluster = remora.Cluster(1)
+        voter, cache = cluster[1], cluster.add("cache")
+
+        def local(version):
+            return answer(cache, "stat", version, "/model/weights")["complete"]
+
+        with cluster:
+            fill(voter)
+            first = "v@" + answer(voter, "log", "v")["commits"][0]["commit"][:8]
+            voter.cli("tag", "v", "stable")
+            change(voter)
+            self.assertEqual(answer(cache, "warm", "v", "--wait")["fetched"], 2 * LARGE)
+            self.assertFalse(local("v@stable"))
+            cache.cli("pin", "v@stable", "/latest", "--wait")
+            cache.cli("evict", "v")
+            self.assertEqual((local("v@stable"), local("v")), (True, False))
+            voter.cli("tag", "v", "stable", "--force")
+            remora.wait_for("the pin has followed the tag", lambda: local("v"))
+            remora.wait_for("the old data is evictable", lambda: cache.cli("evict", "v") and not local(first))
+            cache.cli("pin", first, "/model", "--wait")
+            cache.stop()
+            cache.start().wait_cluster()
+            self.assertEqual([(pin["at"], pin["path"], pin["present"]) for pin in answer(cache, "pin")["pins"]],
+                             [(first[2:], "model", 2 * LARGE), ("stable", "latest", 2 * LARGE)])
+            self.assertIn(b"v@stable:/latest", cache.cli("pin").stdout)
+            cache.cli("evict", "v")
+            self.assertTrue(local(first))
+            cache.cli("unpin", first)
+            cache.cli("evict", "v")
+            self.assertEqual((local(first), local("v@stable")), (False, True))
+            self.assertEqual(answer(cache, "warm", first, "--wait")["fetched"], LARGE)
+
+    def test_a_tag_outlives_the_history_the_log_and_all_voters(self):
+        cluster = remora.Cluster(3, arguments=["--history", "0"])
+        old = cluster.nodes[:]
+        new, cache = cluster.add("new", "--vote", "--history", "0"), cluster.add("cache")
+        with cluster:
+            fill(old[0])
+            old[0].cli("volume", "voters", "v", "--set", "n1,n2,n3")
+            put(old[0], "/untagged", data_of("untagged"))
+            old[0].cli("rm", "v", "/untagged")
+            with remora.Threads(*[remora.Writer(node) for node in old]):
+                remora.wait_for("the writers have begun", lambda: len(tree(old[0], "v")) > 10)
+                old[1].cli("tag", "v", "stable")
+            tagged = tree(old[1], "v@stable")
+            change(old[2])
+            if remora.LONG:  # Versions expire a minute after they were replaced, even with --history 0.
+                remora.wait_for("the history has expired", lambda: all(
+                    answer(node, "volume", "info", "v")["history_size"] == 0 and answer(node, "log", "v")["cut"] for node in old), 600)
+            old[0].cli("volume", "gc", "--history", "v")
+            for node in old:
+                self.assertEqual(tree(node, "v@stable"), tagged)
+            old[0].cli("volume", "voters", "v", "--set", "new")
+            for node in old:
+                node.cli("volume", "gc")
+                node.kill()
+            for node in (new, cache):
+                self.assertEqual(tree(node, "v@stable"), tagged)
+
+    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without tags")
+    def test_an_older_cache_reads_a_volume_with_tags_from_the_log_and_from_an_image(self):
+        cluster = remora.Cluster(1)
+        voter, early = cluster[1], cluster.add("early")
+        early.program = OLDER
+        with cluster:
+            fill(voter)
+            self.assertEqual(tree(early, "v"), tree(voter, "v"))
+            voter.cli("tag", "v", "stable")
+            voter.cli("tag", "v", "moved")
+            change(voter)
+            voter.cli("tag", "v", "moved", "--force")
+            self.assertEqual(tree(early, "v"), tree(voter, "v"))
+            with early.api() as api:
+                view = api.view("v")
+                for i in range(IMAGE_DELTAS):
+                    api.write(view, "counter", b"%d" % i)
+                    api.commit(view)
+            late = cluster.add("late")
+            late.program = OLDER
+            late.start().wait_cluster()
+            for node in (early, late):
+                self.assertEqual(tree(node, "v"), tree(voter, "v"))
+                self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
+                node.cli("ls", "v@stable", check=1)
+            self.assertEqual([answer(node, "log", "v")["cut"] for node in (early, late)], [False, True])
+            late.stop()
+            late.program = remora.REMORA
+            self.assertEqual(tree(late.start(), "v@stable"), tree(voter, "v@stable"))
+
+    @remora.full("a million files")
+    def test_a_tree_larger_than_one_commit_is_tagged_and_deleted(self):
+        n = 1_000_000
+        with remora.Alone() as node, node.api() as api:
+            node.cli("volume", "create", "v")
+            view = api.view("v")
+            for first in range(0, n, 1000):
+                entries = [{"path": f"d{first}/file{i}", "kind": "file", "data": b"%d" % i} for i in range(first, first + 1000)]
+                api.call("fs.put", view=view, parents=True, entries=entries)
+            api.commit(view)
+            inodes = answer(node, "volume", "info", "v")["inodes"]
+            self.assertEqual(answer(node, "tag", "v", "all")["files"], n)
+            self.assertEqual([commit["tag_action"] for commit in answer(node, "log", "v")["commits"][:2]], ["create", "part"])
+            self.assertEqual(answer(node, "du", "-s", "v@all"), answer(node, "du", "-s", "v"))
+            node.cli("tag", "v", "--delete", "all")
+            self.assertEqual(answer(node, "volume", "info", "v")["inodes"], inodes)
 
 
 if __name__ == "__main__":

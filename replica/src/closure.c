@@ -11,16 +11,17 @@
 #include "replica/closure.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOT_FREE UINT64_MAX
+#define SLOT_FREE      UINT64_MAX
 #define WINDOW_OPS_MIN 4096  /* A shorter list has few contents in each block. */
 #define WINDOW_MAX     32768 /* contents; sorting them takes about 5 ms */
 #define WINDOW_SPEEDUP 4     /* how many more ops a step reads into a window than it would look up */
-#define STATES_MAX 512 /* contents that are looked up at once */
+#define STATES_MAX     512   /* contents that are looked up at once */
 
 struct replica_closure_window {
     enum { WINDOW_FILLING, WINDOW_SORTED, WINDOW_IN_ORDER } phase;
@@ -178,7 +179,8 @@ static void close_window(struct replica_closure *closure)
 
 static int compare_pointed(const void *a, const void *b)
 {
-    return replica_content_id_compare(*(struct replica_content_id *const *)a, *(struct replica_content_id *const *)b);
+    return replica_content_id_compare(*(struct replica_content_id *const *)a,
+                                      *(struct replica_content_id *const *)b);
 }
 
 static void sort_window(struct replica_closure_window *window)
@@ -193,9 +195,11 @@ static void visit_present(struct replica_closure *closure, struct replica_conten
                           replica_closure_visit_fn visit, void *context)
 {
     struct replica_closure_window *window = closure->window;
-    const size_t left = window->n - window->at, wanted = max < left ? max : left, n = wanted < STATES_MAX ? wanted : STATES_MAX;
+    const size_t left = window->n - window->at, wanted = max < left ? max : left,
+                 n = wanted < STATES_MAX ? wanted : STATES_MAX;
     enum replica_contents_state states[STATES_MAX];
-    replica_contents_states(contents, (const struct replica_content_id *const *)window->sorted + window->at, n, states);
+    replica_contents_states(contents, (const struct replica_content_id *const *)window->sorted + window->at,
+                            n, states);
     for (size_t i = 0; i < n; i++) {
         struct replica_content_id *content = window->sorted[window->at++];
         if (states[i] < REPLICA_CONTENTS_FILLED)
@@ -217,7 +221,8 @@ static int visit_others(struct replica_closure *closure, struct replica_contents
     struct replica_closure_window *window = closure->window;
     for (; max > 0 && window->at < window->n; window->at++) {
         const struct replica_content_id *content = &window->contents[window->at];
-        const int rv = content->length == SLOT_FREE ? 0 : check_content(closure, contents, content, visit, context);
+        const int rv =
+            content->length == SLOT_FREE ? 0 : check_content(closure, contents, content, visit, context);
         if (rv != 0)
             return rv;
         max -= content->length != SLOT_FREE;
@@ -242,8 +247,8 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
     for (; max > 0 && reader.offset < reader.size && (window == NULL || window->n < WINDOW_MAX); max--) {
         struct replica_op op;
         int rv = replica_op_read(&reader, &op);
-        const bool has_content =
-            rv == 0 && !op.tombstone && op.entry.kind == REPLICA_KIND_FILE && op.entry.blob.kind == REPLICA_BLOB_CONTENT;
+        const bool has_content = rv == 0 && !op.tombstone && op.entry.kind == REPLICA_KIND_FILE &&
+                                 op.entry.blob.kind == REPLICA_BLOB_CONTENT;
         if (rv == 0 && closure->ops_n > 0 && replica_op_compare(&closure->last, &op) >= 0)
             /* Targets must rise: then none comes twice, which applying relies on. */
             rv = REPLICA_E_MALFORMED;
@@ -253,6 +258,9 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
             rv = check_content(closure, contents, &op.entry.blob.content, visit, context);
         if (rv != 0)
             return rv;
+        closure->touches_tags =
+            closure->touches_tags ||
+            replica_tag_is_target(&(struct replica_target_name){op.target, op.path, op.object});
         closure->last = op;
         closure->ops_n++;
         closure->offset = reader.offset;
@@ -270,7 +278,8 @@ static int scan_window(struct replica_closure *closure, struct replica_contents 
     } else if (window->phase == WINDOW_IN_ORDER) {
         rv = visit_others(closure, contents, max, visit, context);
     } else {
-        rv = read_ops(closure, contents, max > SIZE_MAX / WINDOW_SPEEDUP ? max : max * WINDOW_SPEEDUP, visit, context);
+        rv = read_ops(closure, contents, max > SIZE_MAX / WINDOW_SPEEDUP ? max : max * WINDOW_SPEEDUP, visit,
+                      context);
         if (rv == 0 && (window->n == WINDOW_MAX || closure->offset == closure->list_size))
             sort_window(window);
     }

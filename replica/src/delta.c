@@ -116,7 +116,8 @@ static void read_tag_change(struct replica_pack_reader *reader, struct replica_t
     replica_pack_read_uint(&item, REPLICA_TAG_PART, &action);
     replica_pack_read_str(&item, REPLICA_TAG_NAME_MAX, &name.text, &name.size);
     replica_pack_read_stamp(&item, &base);
-    if (item.failed || n < TAG_ITEMS || action == REPLICA_TAG_NONE || !replica_tag_name_is_valid(name))
+    if (item.failed || n < TAG_ITEMS || action == REPLICA_TAG_NONE ||
+        (!replica_tag_name_is_valid(name) && (action != REPLICA_TAG_PART || name.size > 0)))
         return;
     *ret_tag = (struct replica_tag_change){.action = (enum replica_tag_action)action, .base = base};
     memcpy(ret_tag->name, name.text, name.size);

@@ -275,7 +275,8 @@ static int is_growing(const struct replica_tag_edit *edit, const struct replica_
     replica_version_init(&version);
     rv = get_live(edit, &name, &version);
     *ret_is =
-        rv == 0 && replica_hlc_to_ms(version.stamp.hlc) + REPLICA_TAG_ABANDONED_MS > edit->options.now_ms;
+        rv == 0 && replica_hlc_to_ms(version.stamp.hlc) + REPLICA_TAG_ABANDONED_MS > edit->options.now_ms &&
+        !(replica_id_equal(&version.node, &edit->options.idle) && version.time_ms < edit->options.idle_ms);
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -343,7 +344,12 @@ static int begin_edit(struct replica_tag_edit *edit)
     const struct replica_tree nothing = {.path = {"", 0}},
                               source = {.view = edit->options.source, .path = {"", 0}};
     bool exists;
-    int rv = read_pointer(edit, &exists);
+    int rv;
+    if (action == REPLICA_TAG_PART) {
+        edit->phase = EDIT_REMOVING;
+        return find_garbage(edit);
+    }
+    rv = read_pointer(edit, &exists);
     if (rv == 0 && action == REPLICA_TAG_CREATE && exists)
         return REPLICA_E_EXISTS;
     if (rv == 0 && action == REPLICA_TAG_DELETE && !exists)
@@ -362,8 +368,10 @@ int replica_tag_edit_new(const struct replica_tag_edit_options *options, struct 
 {
     struct replica_tag_edit *edit = calloc(1, sizeof *edit);
     int rv;
-    assert(replica_tag_name_is_valid((struct replica_path){options->name, strlen(options->name)}));
-    assert((options->source == NULL) == (options->action == REPLICA_TAG_DELETE));
+    assert(options->action == REPLICA_TAG_PART ||
+           replica_tag_name_is_valid((struct replica_path){options->name, strlen(options->name)}));
+    assert((options->source == NULL) ==
+           (options->action == REPLICA_TAG_DELETE || options->action == REPLICA_TAG_PART));
     assert(options->list_size <= REPLICA_TAG_LIST_SIZE);
     if (edit == NULL)
         return REPLICA_E_NOMEM;

@@ -89,6 +89,9 @@ class Json(unittest.TestCase):
         self.assertEqual([set(pin) for pin in self.expect(["pins"], "pin")["pins"]], [{"volume", "path", "files", "bytes", "present"}])
         self.expect(["contents", "bytes", "voted", "pinned", "used", "alone"], "evict", "v")
         self.assertEqual(self.expect(["count"], "unpin", "v")["count"], 1)
+        self.assertEqual(self.expect(["tag", "commit", "files", "size"], "tag", "v", "t")["tag"], "t")
+        self.assertEqual([tag["tag"] for tag in self.expect(["tags"], "tag", "v", "--list")["tags"]], ["t"])
+        self.expect(["tag", "commit", "files", "size"], "tag", "v", "--delete", "t")
         if os.path.exists("/dev/fuse") and os.geteuid() == 0:
             path = os.path.join(os.path.realpath(self.at), "mounted")
             self.assertEqual(self.expect(["volume", "sub", "path"], "mount", "v:d", path), {"volume": "v", "sub": "d", "path": path})

@@ -198,6 +198,26 @@ class OneNode(remora.AloneTest):
             listed = [one for one in api.call("view.list")["views"] if one["label"] == "server"]
             self.assertEqual([(one["at"], one["sub"]) for one in listed], [("stable", "model")])
 
+    def test_a_tag_that_fails_after_its_first_commit_leaves_nothing_behind(self):
+        """Large attributes make 3,000 files exceed one commit. The last path is too long for a tag."""
+        node, attributes = self.node, {"user.a": bytes(12_000), "user.b": bytes(12_000)}
+        too_long = "/".join(["z" * 202] * 20)
+        with node.api() as api:
+            view = api.view("v")
+            for first in range(0, 3000, 100):
+                entries = [{"path": f"f{i}", "kind": "file", "data": b"", "xattrs": attributes} for i in range(first, first + 100)]
+                api.call("fs.put", view=view, entries=entries)
+            api.write(view, too_long, b"x")
+            api.commit(view)
+        inodes = answer(node, "volume", "info", "v")["inodes"]
+        self.refused("shorten that path", "tag", "v", "large", code=5)
+        log = answer(node, "log", "v")["commits"]
+        self.assertEqual([(commit["tag_action"], commit["tag"]) for commit in log[:2]], [("part", ""), ("part", "large")])
+        self.assertEqual((tags(node), answer(node, "volume", "info", "v")["inodes"]), (["stable"], inodes))
+        node.cli("rm", "v", too_long)
+        node.cli("tag", "v", "large")
+        self.assertEqual(answer(node, "du", "-s", "v@large"), answer(node, "du", "-s", "v"))
+
     @needs_fuse
     def test_a_mount_follows_its_tag_and_survives_a_restart(self):
         node = self.node
@@ -341,6 +361,8 @@ class ManyNodes(unittest.TestCase):
             change(voter)
             voter.cli("tag", "v", "moved", "--force")
             self.assertEqual(tree(early, "v"), tree(voter, "v"))
+            refused = early.cli("put", "v", "-", f"/{RESERVED}/tags/forged", input=b"x", check=None)
+            self.assertIn(b"refuse it: read-only", refused.stderr)
             with early.api() as api:
                 view = api.view("v")
                 for i in range(IMAGE_DELTAS):

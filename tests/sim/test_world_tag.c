@@ -190,6 +190,19 @@ static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state
     test_three_end(&three);
 }
 
+/* This is what a node of an earlier release would send if its user wrote below the reserved name. */
+static void voters_refuse_an_ordinary_commit_of_reserved_paths(void **state)
+{
+    struct tagging disguised;
+    struct test_three three;
+    (void)state;
+    begin_cluster(&three, 1);
+    prepare_tag(&three, WRITER, REPLICA_TAG_MOVE, &disguised);
+    disguised.ops.tag.action = REPLICA_TAG_NONE;
+    assert_int_equal(commit_tag(&three, WRITER, &disguised), REPLICA_E_READONLY);
+    test_three_end(&three);
+}
+
 /* Views and pins */
 
 static int open_version(struct test_three *three, enum replica_view_version_kind kind, const char *text,
@@ -321,6 +334,7 @@ int main(void)
         cmocka_unit_test(a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit),
         cmocka_unit_test(a_stored_creation_blocks_another_before_and_after_it_is_applied),
         cmocka_unit_test(a_voter_that_missed_the_deletion_accepts_the_name_again),
+        cmocka_unit_test(voters_refuse_an_ordinary_commit_of_reserved_paths),
         cmocka_unit_test(a_reload_resolves_the_tag_again),
         cmocka_unit_test(a_pin_keeps_the_data_of_its_own_version_only),
     };

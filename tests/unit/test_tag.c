@@ -47,12 +47,13 @@ static struct replica_tag_edit_options plan(struct fixture *fixture, enum replic
                                             const char *name, size_t list_size)
 {
     struct replica_view *base = open_latest(fixture);
-    return (struct replica_tag_edit_options){.base = base,
-                                             .source = action == REPLICA_TAG_DELETE ? NULL : base,
-                                             .action = action,
-                                             .name = name,
-                                             .tree = support_id(8, ++fixture->objects),
-                                             .list_size = list_size};
+    return (struct replica_tag_edit_options){
+        .base = base,
+        .source = action == REPLICA_TAG_DELETE || action == REPLICA_TAG_PART ? NULL : base,
+        .action = action,
+        .name = name,
+        .tree = support_id(8, ++fixture->objects),
+        .list_size = list_size};
 }
 
 /* Commits up to max lists of an edit. Returns their number, or an error. */
@@ -208,6 +209,26 @@ static void later_edits_remove_the_trees_that_no_pointer_names(void **state)
     assert_int_equal(state_of(fixture)->totals.inodes, inodes);
 }
 
+static void a_collection_removes_an_incomplete_tree_once_its_writer_is_idle(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replica_id writers[] = {support_id(1, 2), support_id(1, 1), support_id(1, 1)};
+    uint64_t inodes;
+    fill(fixture);
+    assert_int_equal(tag(fixture, REPLICA_TAG_CREATE, "t"), 1);
+    inodes = state_of(fixture)->totals.inodes;
+    assert_int_equal(run_edit(fixture, plan(fixture, REPLICA_TAG_CREATE, "u", TINY_LISTS), 2), 2);
+    for (size_t i = 0; i < 3;
+         i++) { /* another store; its own, since the time of its last commit; and since after that */
+        struct replica_tag_edit_options options = plan(fixture, REPLICA_TAG_PART, "", ONE_LIST);
+        options.idle = writers[i];
+        options.idle_ms = i == 1 ? 0 : 1;
+        assert_int_equal(run_edit(fixture, options, ALL_LISTS), i == 2);
+    }
+    assert_int_equal(state_of(fixture)->totals.inodes, inodes);
+    expect_first_tree(open_tag(fixture, "t"));
+}
+
 static void a_view_follows_its_tag_durably_and_a_picture_can_look_ahead(void **state)
 {
     struct fixture *fixture = *state;
@@ -356,6 +377,7 @@ int main(void)
         TEST(a_tag_keeps_its_tree_and_counts_only_as_inodes),
         TEST(a_tag_in_several_commits_is_whole_after_each),
         TEST(later_edits_remove_the_trees_that_no_pointer_names),
+        TEST(a_collection_removes_an_incomplete_tree_once_its_writer_is_idle),
         TEST(a_view_follows_its_tag_durably_and_a_picture_can_look_ahead),
         TEST(users_cannot_reach_the_reserved_part),
         TEST(a_tree_leads_back_to_its_pointer),

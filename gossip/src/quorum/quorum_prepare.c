@@ -158,7 +158,9 @@ bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct rep
 {
     const struct prepare *prepare = find_prepare(voting, commit);
     return prepare != NULL && !prepare->done && !voting->is_checking &&
-           (replica_closure_is_scanning(&prepare->closure) || (prepare->limit != NULL && replica_closure_is_filled(&prepare->closure) && prepare->closure.list != NULL));
+           (replica_closure_is_scanning(&prepare->closure) ||
+            (prepare->limit != NULL && replica_closure_is_filled(&prepare->closure) &&
+             prepare->closure.list != NULL));
 }
 
 static void forget_prepared(struct attached_voting *voting, const struct replica_id *commit)
@@ -317,6 +319,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     int rv;
     assert(!prepare->done);
     rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
+    if (rv == 0 && prepare->closure.touches_tags && prepare->closure.delta.tag.action == REPLICA_TAG_NONE)
+        rv = REPLICA_E_READONLY; /* A node of an earlier release does not know that the name is reserved. */
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
     if (rv == REPLICA_E_AGAIN) {
@@ -326,7 +330,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     }
     if (rv == REPLICA_E_ABSENT) /* the op list was just found damaged: it is fetched again, then scanned */
         return 0;
-    if (rv == REPLICA_E_MALFORMED || rv == REPLICA_E_TOOBIG || rv == REPLICA_E_LIMIT) {
+    if (rv == REPLICA_E_MALFORMED || rv == REPLICA_E_TOOBIG || rv == REPLICA_E_LIMIT ||
+        rv == REPLICA_E_READONLY) {
         answer_prepare(attached, volume, prepare,
                        (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = rv}, time, update);
         prepare->done = true;
@@ -409,6 +414,12 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
             rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);
         if (rv == 0)
             rv = ingest_carried(quorum, delta, update);
+        if (rv == 0 && delta->ops == NULL &&
+            quorum_prepare_is_done(voting, volume->configuration.epoch, &delta->commit)) {
+            /* The writer repeated its request while a long list was being scanned. */
+            quorum_prepare_tell_writer(attached, volume, &delta->commit, &delta->node, time, update);
+            return 0;
+        }
         if (rv == 0)
             rv = add_prepare(voting, delta, record, n, &prepare);
         if (rv == 0)

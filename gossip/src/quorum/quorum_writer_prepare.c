@@ -166,7 +166,8 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
                  volume->name, outcome);
     else if (code == REPLICA_E_LIMIT && volume->version == 1)
         snprintf(ret_text, REASON_MAX,
-                 "\"%s\" would hold more than %d files and directories, the most for a volume of version 1; "
+                 "\"%s\" would hold more than %d files and directories, including those of its tags, the "
+                 "most for a volume of version 1; "
                  "remove some, or use a volume of version 2; %s",
                  volume->name, GOSSIP_VERSION1_INODES_MAX, outcome);
     else if (code == REPLICA_E_LIMIT)

@@ -39,6 +39,7 @@ static const struct api_method METHODS[] = {
     {"volume.evict", api_volume_evict, NODE_RIGHT_ALL, false, API_READS},
     {"tag.create", api_tag_edit_create, NODE_RIGHT_WRITE, false, API_GROWS},
     {"tag.delete", api_tag_edit_delete, NODE_RIGHT_WRITE, false, API_CHANGES},
+    {"tag.collect", api_tag_edit_collect, NODE_RIGHT_WRITE, false, API_CHANGES},
     {"tag.list", api_tag_list, NODE_RIGHT_READ, false, API_READS},
     {"view.open", api_view_open, NODE_RIGHT_READ, false, API_READS},
     {"view.close", api_view_close, NODE_RIGHT_READ, false, API_READS},

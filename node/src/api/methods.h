@@ -76,6 +76,7 @@ void api_volume_check(struct api_call *call);
 
 /* tag_edit.c */
 void api_tag_edit_create(struct api_call *call);
+void api_tag_edit_collect(struct api_call *call);
 void api_tag_edit_delete(struct api_call *call);
 
 /* tag_list.c */

@@ -1,10 +1,11 @@
-/* tag.create, tag.delete
+/* tag.create, tag.delete, tag.collect
  *
  *   open the views ──▶ a worker builds an op list ──▶ commit it ──▶ answer
  *                                 ▲──────until a list is empty──┘
  *
  * The call has succeeded once the list with the pointer is committed (replica/tag_edit.h). If a later list fails, the
- * next tag command removes what is left.
+ * next tag command removes what is left. A call that fails after it has committed a part of its tree runs again as a
+ * collection, and then reports its failure.
  *
  * Voters refuse a creation while another one of the same name is in progress (gossip/src/quorum/quorum_tag.c). All
  * rivals may be refused, so each tries again after a random delay unless the tag exists by then. */
@@ -17,12 +18,15 @@
 #include "replica/hlc.h"
 #include "replica/view_reader.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define NAMES_PER_STEP 4096 /* between checks whether the client has gone */
 #define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
 #define DELAY_MS       10   /* the longest first delay; it doubles with each attempt */
+#define FAILURE_MAX    1024
 
 struct tag_view {
     struct replica_id id; /* zero: it is not open */
@@ -44,6 +48,9 @@ struct tagging {
     uint64_t epoch;    /* of the voters, at the beginning */
     unsigned attempts;
     struct replica_id commit; /* that has written the pointer; zero: none has yet */
+    bool has_parts;           /* A commit has written a part of the new tree. */
+    int failure;              /* to report once these parts have been removed */
+    char failure_text[FAILURE_MAX];
 };
 
 static void close_view(struct api_call *call, struct tag_view *view)
@@ -53,17 +60,63 @@ static void close_view(struct api_call *call, struct tag_view *view)
     api_view_owner_drop(call, &view->id); /* The next sweep closes it. */
 }
 
+static void end_edit(struct tagging *tagging)
+{
+    replica_tag_edit_destroy(&tagging->edit);
+    close_view(tagging->call, &tagging->source);
+    close_view(tagging->call, &tagging->base);
+}
+
 static void free_tagging(void *state)
 {
     struct tagging *tagging = state;
-    replica_tag_edit_destroy(&tagging->edit);
+    end_edit(tagging);
     api_tree_close(&tagging->tree);
-    close_view(tagging->call, &tagging->source);
-    close_view(tagging->call, &tagging->base);
     free(tagging);
 }
 
+static void start_edit(struct api_call *call, enum replica_tag_action action);
+
 /* Answers */
+
+static void fail_tagging(struct api_call *call, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* After INDETERMINATE the pointer may still be committed, and without a majority no removal can be. */
+static void fail_tagging(struct api_call *call, int code, const char *format, ...)
+{
+    struct tagging *tagging = call->state;
+    va_list arguments;
+    if (tagging->failure == 0) {
+        tagging->failure = code;
+        va_start(arguments, format);
+        vsnprintf(tagging->failure_text, sizeof tagging->failure_text, format, arguments);
+        va_end(arguments);
+    }
+    if (!tagging->has_parts || code == REPLICA_E_INDETERMINATE || code == REPLICA_E_UNAVAILABLE ||
+        code == REPLICA_E_CANCELLED) {
+        api_call_fail(call, tagging->failure, "%s", tagging->failure_text);
+        return;
+    }
+    end_edit(tagging);
+    tagging->has_parts = false;
+    tagging->commit = (struct replica_id){{0}};
+    tagging->version = (struct replica_view_version){.kind = REPLICA_VIEW_LATEST};
+    start_edit(call, REPLICA_TAG_PART);
+}
+
+static void fail_with_answer(struct api_call *call, int code, const uint8_t *result, size_t n)
+{
+    struct replica_pack_reader reader;
+    struct replica_path reason;
+    size_t items;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 1, &items);
+    if (replica_pack_read_str(&reader, FAILURE_MAX, &reason.text, &reason.size) == 0 && reason.size > 0)
+        fail_tagging(call, code, "%.*s", (int)reason.size, reason.text);
+    else
+        fail_tagging(call, code, "%s", replica_error_text(code));
+}
 
 static void reply_tagged(struct api_call *call)
 {
@@ -94,20 +147,19 @@ static void fail_edit(struct api_call *call, int code)
     const struct tagging *tagging = call->state;
     const char *volume = tagging->volume_name, *name = tagging->name;
     if (code == REPLICA_E_EXISTS)
-        api_call_fail(call, code, "the tag %s@%s already exists; `force` (--force) moves it", volume, name);
+        fail_tagging(call, code, "the tag %s@%s already exists; `force` (--force) moves it", volume, name);
     else if (code == REPLICA_E_NOTFOUND)
-        api_call_fail(call, code, "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags",
-                      volume, name, volume);
+        fail_tagging(call, code, "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", volume,
+                     name, volume);
     else if (code == REPLICA_E_LIMIT)
-        api_call_fail(call, REPLICA_E_NOSPACE, "volume %s has %d tags, which is the limit; delete some first",
-                      volume, REPLICA_TAGS_MAX);
+        fail_tagging(call, REPLICA_E_NOSPACE, "volume %s has %d tags, which is the limit; delete some first",
+                     volume, REPLICA_TAGS_MAX);
     else if (code == REPLICA_E_TOOBIG)
-        api_call_fail(call, code,
-                      "volume %s cannot be tagged: it has a path longer than %zu bytes; shorten that path",
-                      volume, REPLICA_PATH_MAX - REPLICA_TAG_ROOT_SIZE - 1);
+        fail_tagging(call, code,
+                     "volume %s cannot be tagged: it has a path longer than %zu bytes; shorten that path",
+                     volume, REPLICA_PATH_MAX - REPLICA_TAG_ROOT_SIZE - 1);
     else
-        api_call_fail(call, code, "the tag %s@%s was not changed: %s", volume, name,
-                      replica_error_text(code));
+        fail_tagging(call, code, "the tag %s@%s was not changed: %s", volume, name, replica_error_text(code));
 }
 
 /* Committing */
@@ -143,14 +195,14 @@ static void on_refused(struct api_call *call, void *context, int code, const uin
     struct replica_id tree, random;
     (void)context;
     if (code != 0) {
-        api_call_fail_answer(call, NULL, code, result, n);
+        fail_with_answer(call, code, result, n);
         return;
     }
     code = find_current(call, &tree);
     if (code != REPLICA_E_NOTFOUND) {
         fail_edit(call, code == 0 ? REPLICA_E_EXISTS : code);
     } else if (tagging->attempts == ATTEMPTS_MAX) {
-        api_call_fail(
+        fail_tagging(
             call, REPLICA_E_BUSY,
             "another command is creating the tag %s@%s, or its node stopped while it did; try again, or "
             "override it with `force` (--force)",
@@ -197,9 +249,11 @@ static void on_pointer_committed(struct api_call *call, const uint8_t *result, s
 
 static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
-    const struct tagging *tagging = call->state;
+    struct tagging *tagging = call->state;
     const bool has_pointer = tagging->tree.ops.tag.action != REPLICA_TAG_PART;
     (void)context;
+    if (code == 0 && !has_pointer && tagging->options.action != REPLICA_TAG_PART)
+        tagging->has_parts = true;
     if (code == 0 && has_pointer)
         on_pointer_committed(call, result, n);
     else if (code == 0)
@@ -210,9 +264,9 @@ static void on_committed(struct api_call *call, void *context, int code, const u
         catch_up(call, on_refused);
     else if (code == REPLICA_E_INDETERMINATE &&
              !has_pointer) /* Without the pointer, the part has no effect. */
-        api_call_fail(call, REPLICA_E_UNAVAILABLE, NULL);
+        fail_with_answer(call, REPLICA_E_UNAVAILABLE, NULL, 0);
     else
-        api_call_fail_answer(call, NULL, code, result, n);
+        fail_with_answer(call, code, result, n);
 }
 
 static void commit_list(struct api_call *call)
@@ -235,7 +289,7 @@ static int begin_tagging(struct tagging *tagging)
     if (rv != 0)
         return rv;
     tagging->options.base = tagging->base.reader;
-    if (tagging->options.action != REPLICA_TAG_DELETE)
+    if (tagging->options.action == REPLICA_TAG_CREATE || tagging->options.action == REPLICA_TAG_MOVE)
         tagging->options.source =
             tagging->source.reader != NULL ? tagging->source.reader : tagging->base.reader;
     return replica_tag_edit_new(&tagging->options, &tagging->edit);
@@ -264,6 +318,8 @@ static void on_built(struct api_call *call)
         reply_without_cleanup(call, code);
     else if (code != 0)
         fail_edit(call, code);
+    else if (tagging->tree.ops.op_count == 0 && tagging->failure != 0)
+        fail_edit(call, tagging->failure);
     else if (tagging->tree.ops.op_count == 0)
         reply_tagged(call);
     else
@@ -295,7 +351,7 @@ static void on_view_opened(struct api_call *call, void *context, int code, const
     struct tag_view *view = context;
     const struct replica_view *opened = api_view(call, &view->id);
     if (code != 0) {
-        api_call_fail_answer(call, NULL, code, result, n);
+        fail_with_answer(call, code, result, n);
         return;
     }
     code = opened == NULL ? REPLICA_E_CANCELLED : replica_view_picture_new(opened, &view->picture);
@@ -329,16 +385,54 @@ static void open_view(struct api_call *call, struct tag_view *view)
     api_request(call, &request, on_view_opened, view);
 }
 
+/* Whether this node may still add to a tree: in another call, or by a commit whose caller has gone. */
+static bool is_tagging_elsewhere(const struct api_call *call, const struct replica_id *volume)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next)
+        if (other != call && other->free_state == free_tagging && !other->answered &&
+            replica_id_equal(&((const struct tagging *)other->state)->volume, volume))
+            return true;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        if (info->options.flags & REPLICA_VIEW_PRIVATE && info->commit != REPLICA_COMMIT_NONE &&
+            replica_id_equal(&info->options.volume, volume))
+            return true;
+    }
+    return false;
+}
+
+/* The node is checked before the quorum reload, so that the snapshot has every pointer that its earlier calls committed. */
+static void start_edit(struct api_call *call, enum replica_tag_action action)
+{
+    struct tagging *tagging = call->state;
+    struct gossip_member_record self;
+    tagging->began_ms = node_wall_ms();
+    tagging->options =
+        (struct replica_tag_edit_options){.action = action,
+                                          .name = action == REPLICA_TAG_PART ? "" : tagging->name,
+                                          .list_size = REPLICA_TAG_LIST_SIZE};
+    if (!is_tagging_elsewhere(call, &tagging->volume)) {
+        gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+        tagging->options.idle = self.store;
+        tagging->options.idle_ms = tagging->began_ms;
+    }
+    api_random_id(&tagging->options.tree);
+    open_view(call, tagging->version.kind != REPLICA_VIEW_LATEST ? &tagging->source : &tagging->base);
+}
+
 static void start_tagging(struct api_call *call, const struct gossip_volume *volume,
                           const struct replica_view_version *version, enum replica_tag_action action)
 {
+    const bool has_name = action != REPLICA_TAG_PART;
     char message[VERSION_WORD_MESSAGE_MAX];
     struct tagging *tagging;
     const char *name = "";
     size_t n = 0;
-    if (api_params_get_text(call, "tag", true, &name, &n) != 0 || api_need_map(call, &volume->id) != 0)
+    if ((has_name && api_params_get_text(call, "tag", true, &name, &n) != 0) ||
+        api_need_map(call, &volume->id) != 0)
         return;
-    if (version_word_check_tag(name, n, message) != 0) {
+    if (has_name && version_word_check_tag(name, n, message) != 0) {
         api_call_fail(call, REPLICA_E_INVALID, "%s", message);
         return;
     }
@@ -349,13 +443,9 @@ static void start_tagging(struct api_call *call, const struct gossip_volume *vol
     tagging->volume = volume->id;
     tagging->version = *version;
     tagging->epoch = volume->configuration.epoch;
-    tagging->began_ms = node_wall_ms();
     memcpy(tagging->volume_name, volume->name, sizeof tagging->volume_name);
     memcpy(tagging->name, name, n);
-    tagging->options = (struct replica_tag_edit_options){
-        .action = action, .name = tagging->name, .list_size = REPLICA_TAG_LIST_SIZE};
-    api_random_id(&tagging->options.tree);
-    open_view(call, version->kind != REPLICA_VIEW_LATEST ? &tagging->source : &tagging->base);
+    start_edit(call, action);
 }
 
 void api_tag_edit_create(struct api_call *call)
@@ -374,4 +464,12 @@ void api_tag_edit_delete(struct api_call *call)
     const struct gossip_volume *volume;
     if (api_params_get_volume(call, "name", &volume) == 0)
         start_tagging(call, volume, &latest, REPLICA_TAG_DELETE);
+}
+
+void api_tag_edit_collect(struct api_call *call)
+{
+    const struct replica_view_version latest = {.kind = REPLICA_VIEW_LATEST};
+    const struct gossip_volume *volume;
+    if (api_params_get_volume(call, "name", &volume) == 0)
+        start_tagging(call, volume, &latest, REPLICA_TAG_PART);
 }

@@ -13,10 +13,10 @@
 #include "api/pin_keeper.h"
 #include "api/selection.h"
 #include "files/fetch_queue.h"
+#include "files/file_name.h"
 #include "process/log.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
-#include "shell/node_names.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -111,9 +111,9 @@ static void succeed(struct warming *warming)
 static void find_name(const struct warming *warming, const struct replica_content_id *content,
                       struct api_path *ret_path)
 {
-    char name[NODE_NAMES_TEXT];
+    char name[NODE_FILE_NAME_TEXT];
     const char *shown;
-    node_names_of_content(api_peer(warming->call), &warming->selection.volume, content, name);
+    node_file_name_of_content(api_peer(warming->call), &warming->selection.volume, content, name);
     shown = name + (name[0] == '/');
     api_fs_path_set(ret_path, shown, strnlen(shown, REPLICA_PATH_MAX));
 }
@@ -134,12 +134,12 @@ static void fail_for(struct warming *warming, const struct replica_content_id *c
 static void on_complete(struct api_call *call, int code)
 {
     struct warming *warming = call->state;
-    char name[NODE_NAMES_TEXT];
+    char name[NODE_FILE_NAME_TEXT];
     if (code != 0 && code != REPLICA_E_ABSENT) {
         api_call_fail(call, code, "%s: what was fetched could not be synced: %s", warming->name,
                       replica_error_text(code));
     } else if (warming->absent > 1) {
-        node_names_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
+        node_file_name_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
         api_call_fail(
             call, REPLICA_E_ABSENT,
             "no node that could be reached has the bytes of %s, nor those of %llu other %s; all else "

@@ -14,12 +14,12 @@
  * have it as it is now: so it is sealed, and made whole. */
 #include "files/files_internal.h"
 
+#include "files/file_name.h"
 #include "process/log.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "shell/node.h"
-#include "shell/node_names.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -87,13 +87,13 @@ static void log_no_space(const struct node_file_fetch *fetch)
     const struct replica_id *id = &fetch->file->origin.volume;
     const struct gossip_peer *peer = node_get_peer(files->node);
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
-    char path[NODE_NAMES_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
+    char path[NODE_FILE_NAME_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
     uint64_t now_ms = node_now_ms();
     if (fetch->fetching->n == UINT64_MAX || fetch->fetching->ahead ||
         (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS))
         return;
     files->refused_ms = now_ms;
-    node_names_of_content(peer, id, &fetch->content, path);
+    node_file_name_of_content(peer, id, &fetch->content, path);
     node_space_explain(files->node, fetch->content.length, fetch->fetching->n >= fetch->content.length, text,
                        sizeof text);
     node_space_name_pins(files->node, pins, sizeof pins);

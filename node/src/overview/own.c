@@ -1,6 +1,6 @@
 /* This node's own sheet. */
+#include "files/file_name.h"
 #include "overview/inside.h"
-#include "shell/node_names.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -8,9 +8,9 @@
 /* A name for people. It lies in the map, or this node does not know it yet. */
 static void find_path(const struct gossip_peer *peer, struct node_sheet_transfer *transfer)
 {
-    char name[NODE_NAMES_TEXT];
+    char name[NODE_FILE_NAME_TEXT];
     const char *path;
-    node_names_of_content(peer, &transfer->swarm.volume, &transfer->swarm.content, name);
+    node_file_name_of_content(peer, &transfer->swarm.volume, &transfer->swarm.content, name);
     path = name + (name[0] == '/');
     transfer->path[0] = '\0';
     if (strlen(path) <= NODE_SHEET_PATH_MAX)

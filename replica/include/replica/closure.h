@@ -16,8 +16,10 @@ struct replica_closure {
     size_t list_size, offset;
     struct replica_op last; /* the op before offset; points into the list */
     uint64_t ops_n;         /* ops before offset */
-    struct replica_closure_window *window; /* of a long list: contents that were read and are not checked yet */
+    struct replica_closure_window
+        *window; /* of a long list: contents that were read and are not checked yet */
     bool scanned;
+    bool touches_tags;                  /* An op that was read has a reserved target (replica/tag.h). */
     bool outside;                       /* something that it names does not travel in the record */
     struct replica_content_id *missing; /* hash set, open addressing; length UINT64_MAX: free */
     size_t missing_n, missing_capacity;

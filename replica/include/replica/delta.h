@@ -32,7 +32,7 @@ enum replica_tag_action {
     REPLICA_TAG_CREATE, /* writes the pointer; voters refuse it if the name is taken */
     REPLICA_TAG_MOVE,   /* writes the pointer, whether the name is taken or not */
     REPLICA_TAG_DELETE,
-    REPLICA_TAG_PART, /* only writes or removes a part of a tree */
+    REPLICA_TAG_PART, /* only writes or removes a part of a tree; the name may be empty */
 };
 
 /* What a commit does to a tag (replica/tag.h). It is in the record, so that voters and the log need not read the ops. */

@@ -23,11 +23,14 @@
 struct replica_tag_edit_options {
     struct replica_view
         *base; /* a view of the whole volume, without an overlay; the ops build on its snapshot */
-    struct replica_view *source;    /* what the tag is to show; NULL for REPLICA_TAG_DELETE */
-    enum replica_tag_action action; /* CREATE, MOVE or DELETE */
-    const char *name;               /* valid; copied */
+    struct replica_view *source;    /* what the tag is to show; NULL for DELETE and PART */
+    enum replica_tag_action action; /* PART only removes the trees that no pointer names */
+    const char *name;               /* valid, or empty for PART; copied */
     struct replica_id tree;         /* random */
-    uint64_t now_ms;  /* for the age of incomplete trees; it must not be ahead of the voters' clocks */
+    uint64_t now_ms; /* for the age of incomplete trees; it must not be ahead of the voters' clocks */
+    /* A store that is known to have given up every tree that it wrote before idle_ms, by its own clock. Zero: none. */
+    struct replica_id idle;
+    uint64_t idle_ms;
     size_t list_size; /* at most REPLICA_TAG_LIST_SIZE */
 };
 

@@ -31,6 +31,8 @@ static void describe_commit(const struct replica_pack_reader *commit, char *ret_
     cli_format_size(cli_result_number(commit, "bytes"), bytes);
     if (tag[0] != '\0')
         snprintf(ret_text, size, "%s%s tag %s", action, strcmp(action, "part") == 0 ? " of" : "d", tag);
+    else if (action[0] != '\0')
+        snprintf(ret_text, size, "removed unused tag data");
     else
         snprintf(ret_text, size, "%8llu %-5s  %10s", (unsigned long long)paths,
                  replica_plural(paths, "path", "paths"), bytes);

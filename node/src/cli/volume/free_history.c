@@ -43,6 +43,17 @@ static void print_voters(const struct cli *cli, const struct replica_pack_reader
         cli_say(cli, "kept %s of lost versions until they expire; `remora log --lost` lists them", size);
 }
 
+/* An interrupted tag command leaves a tree that keeps its data. Any other error than these recurs in the next call. */
+static int collect_tags(struct cli *cli, const struct replica_buffer *params)
+{
+    struct cli_result result = {0};
+    const int error = remora_call(cli->remora, "tag.collect", params->data, params->size, NULL, 0,
+                                  &result.data, &result.size, NULL, NULL);
+    cli_result_close(&result);
+    return error == REPLICA_E_UNAVAILABLE || error == REPLICA_E_CANCELLED ? cli_call_fail(cli, error, NULL)
+                                                                          : 0;
+}
+
 int cli_free_history(struct cli *cli, const char *volume)
 {
     struct replica_pack_reader map;
@@ -59,6 +70,11 @@ int cli_free_history(struct cli *cli, const char *volume)
     replica_pack_map(&params, 1);
     replica_pack_cstr(&params, "name");
     replica_pack_cstr(&params, volume);
+    code = collect_tags(cli, &params);
+    if (code != 0) {
+        replica_buffer_close(&params);
+        return code;
+    }
     code = cli_call(cli, "volume.free_history", &params, NULL, &result);
     cli_result_reader(&result, &map);
     if (code == 0 && cli->json) {

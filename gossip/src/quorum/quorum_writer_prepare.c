@@ -11,6 +11,8 @@
 
 #define REASON_MAX     (512 + GOSSIP_SPACE_ADVICE_SIZE)
 #define PROGRESS_SHARE 2 /* how often the bytes of a commit may come to one voter and still be progress */
+/* The first retry of a copy between volumes. The voters of a clone ignore its PREPARE until they know the new volume. */
+#define NEW_VOLUME_RETRY_MS 20
 
 void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
                                 struct gossip_update *update)
@@ -95,6 +97,11 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     commit->lacking_n = 0;
     quorum_writer_prepare_send(commit, &volume->configuration, update);
     quorum_writer_set_retry(quorum, commit, event->time, update);
+    if (commit->is_given && !replica_id_is_zero(&commit->origin) && commit->retry_ms > NEW_VOLUME_RETRY_MS) {
+        commit->retry_ms = NEW_VOLUME_RETRY_MS;
+        commit->retry_at_ms = event->time.now_ms + commit->retry_ms;
+        gossip_update_wake(update, commit->retry_at_ms);
+    }
     return 0;
 }
 

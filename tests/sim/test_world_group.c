@@ -308,6 +308,37 @@ static void equal_changes_of_a_path_are_merged(void **state)
     test_job_end(&job);
 }
 
+static int put_directory(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    return replica_view_put(view, (struct replica_path){.text = "dir", .size = 3}, context, log);
+}
+
+/* Ranks 0 and 1 write the directory with these attributes, and all ranks must get the code. */
+static void commit_directory(struct test_job *job, uint32_t mode, uint32_t uid, int code)
+{
+    struct replica_entry entries[] = {
+        {.kind = REPLICA_KIND_DIRECTORY, .mode = 0755, .uid = 1, .mtime_ns = 1},
+        {.kind = REPLICA_KIND_DIRECTORY, .mode = mode, .uid = uid, .mtime_ns = 2}};
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(world_edit(job->world, A + i, &job->three.views[A + i], put_directory, &entries[i]),
+                         0);
+    join_all(job);
+    test_job_expect(job, code);
+}
+
+/* Only the owners of a new entry may differ, so a chmod or chown is never dropped silently. */
+static void attributes_of_a_directory_must_agree(void **state)
+{
+    struct test_job job;
+    (void)state;
+    test_job_begin(&job, 1);
+    commit_directory(&job, 0700, 1 /* uid */, REPLICA_E_EXISTS);
+    commit_directory(&job, 0755, 2 /* uid */, 0);
+    commit_directory(&job, 0755, 3 /* uid */, REPLICA_E_EXISTS);
+    commit_directory(&job, 0755, 1 /* uid */, 0);
+    test_job_end(&job);
+}
+
 /* Two parts are contents of their own and overlap, and their merge takes several steps. */
 static void long_op_lists_are_merged(void **state)
 {
@@ -577,6 +608,7 @@ int main(void)
         cmocka_unit_test(a_member_that_has_left_unheard_is_replaced),
         cmocka_unit_test(different_changes_of_a_path_fail_the_group),
         cmocka_unit_test(equal_changes_of_a_path_are_merged),
+        cmocka_unit_test(attributes_of_a_directory_must_agree),
         cmocka_unit_test(long_op_lists_are_merged),
         cmocka_unit_test(a_waiting_view_neither_commits_nor_closes),
         cmocka_unit_test(a_part_waits_for_an_earlier_commit),

@@ -181,17 +181,18 @@ static bool has_dependencies(const struct gossip_quorum *quorum, const struct gr
 /* Merging */
 
 /* Ranks commonly make the same directories, write the same configuration file, or remove the same old checkpoint. Such
- * ops agree although their times and owners differ. */
+ * ops agree although their times differ. The owner of a new entry is only the user who ran the rank, but that of an
+ * existing entry may have been changed on purpose. */
 static bool agree(const struct replica_op *a, const struct replica_op *b)
 {
     struct replica_entry entry = b->entry;
     if (a->tombstone || b->tombstone)
         return a->tombstone == b->tombstone;
-    if (a->entry.kind == REPLICA_KIND_DIRECTORY)
-        return b->entry.kind == REPLICA_KIND_DIRECTORY;
     entry.mtime_ns = a->entry.mtime_ns;
-    entry.uid = a->entry.uid;
-    entry.gid = a->entry.gid;
+    if (replica_stamp_is_zero(&a->base) && replica_stamp_is_zero(&b->base)) {
+        entry.uid = a->entry.uid;
+        entry.gid = a->entry.gid;
+    }
     return replica_entry_equal(&a->entry, &entry);
 }
 

@@ -112,8 +112,7 @@ static void hash_op(const struct replica_op *op, struct replica_hash *ret_target
     replica_op_pack(&bytes, &bare);
     replica_merkle_hash_bytes(bytes.data, bytes.size, ret_target);
     bare.tombstone = op->tombstone;
-    bare.entry.kind = op->tombstone ? bare.entry.kind : op->entry.kind;
-    if (!op->tombstone && op->entry.kind != REPLICA_KIND_DIRECTORY) {
+    if (!op->tombstone) {
         bare.entry = op->entry;
         bare.entry.mtime_ns = 0;
         bare.entry.uid = bare.entry.gid = 0;

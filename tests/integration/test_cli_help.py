@@ -18,7 +18,7 @@ CALLS = {
     "mv": ("v m{n} n{n}", "mkdir v m{n}"), "rm": ("v f{n}", "cp v tree/f f{n}"), "cp": ("v tree/f c{n}",), "checkout": ("v {at}/out{n}",), "warm": ("v",),
     "pin": ("v",), "unpin": ("v", "pin v"), "evict": ("v",), "run": ("-v v:{at}/place -- true",), "mount": ("w {at}/mounted{n}",),
     "umount": ("{at}/mounted{n}", "mount w {at}/mounted{n}"), "commit": ("v",), "reload": ("v",), "hold": ("v",), "discard": ("",), "log": ("v",),
-    "show": ("v {commit}",), "mounts": ("",), "tag": ("v", "tag v t{n}"),
+    "show": ("v {commit}",), "mounts": ("",), "tag": ("v", "tag v v --force"),
     "restore": ("v tree/gone{n}", "cp v tree/f tree/gone{n}", "rm v tree/gone{n}"), "version": ("",), "help": ("",),
 }
 ELSEWHERE = ("node", "watch", "cluster init", "cluster leave", "bucket check")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server
@@ -34,7 +34,7 @@ VALUES = {
     "log --limit": "1", "commit --label": "{label}", "reload --label": "{label}", "hold --label": "{label}", "discard --label": "{label} v -y",
     "commit --group": "g --size 1 --rank 0", "commit --size": "1 --group g --rank 0", "commit --rank": "0 --group g --size 1",
     **{f"{verb} --message": "why" for verb in ("commit", "put", "mkdir", "mv", "cp", "rm", "restore")},
-    "tag --force": "t{n}", "tag --delete": "t{n}",
+    "tag --force": "v", "tag --delete": "v",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.

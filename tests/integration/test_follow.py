@@ -95,6 +95,24 @@ class Mounts(Following):
         self.cache.cli("commit", top)
         self.assertEqual(self.voter.cli("cat", self.v, "/own").stdout, b"own")
 
+    def test_the_list_shows_a_moved_tag_and_no_own_commits_and_discard_skips_versions(self):
+        self.begin()
+        self.voter.cli("tag", self.v, "production")
+        top = self.mount("--commit", "manual")
+        tagged = os.path.join(self.cache.directory, f"tagged-{self.v}")
+        os.mkdir(tagged)
+        self.cache.cli("mount", f"{self.v}@production", tagged)
+        self.stack.callback(self.cache.cli, "umount", tagged)
+        os.mkdir(f"{top}/own")
+        self.cache.cli("commit", top)
+        wait_for("the cache has the commit", lambda: self.listed(tagged)["behind"] == 1)
+        self.assertEqual((self.listed(top)["behind"], self.listed(tagged)["tag_moved"]), (0, False))
+        self.voter.cli("tag", self.v, "production", "--force")
+        wait_for("the tag has moved", lambda: b"@production (moved)" in self.cache.cli("mounts").stdout)
+        self.assertGreater(self.listed(top)["behind"], 0)
+        self.assertIn(f"mounted at {top}", self.cache.cli("discard", self.v, "-y", check=6).stderr.decode())
+        self.assertIn(b"following", self.cache.cli("hold", top).stderr)
+
     def test_following_survives_restarts(self):
         """The second mount takes over the changes of one that did not follow."""
         self.begin(alone=True)
@@ -142,6 +160,7 @@ class Mounts(Following):
         self.voter.cli("tag", self.v, "production", "--delete")
         self.await_state(top, "stalled")
         self.assertIn(b"the tag production was deleted", self.cache.cli("mounts").stdout)
+        self.assertIn(b"is stalled: the tag production was deleted", self.cache.cli("doctor", check=None).stdout)
         self.assertEqual(read(f"{top}/model"), b"second")
         self.voter.cli("tag", self.v, "production")
         self.expect(top, "model", b"third")

@@ -120,6 +120,18 @@ class Api(GroupTest):
         ranks[1].api.write(ranks[1].view, "config", b"of rank 0")
         self.assert_publishes(ranks)
 
+    def test_a_write_below_a_directory_that_another_rank_renames_is_refused(self):
+        ranks = self.ranks(2)
+        self.assert_publishes(ranks)
+        ranks[0].api.call("fs.rename", view=ranks[0].view, **{"from": "step", "to": "done"})
+        ranks[1].api.write(ranks[1].view, "step/deep/late", b"late")
+        for rank in [rank.arrive(2) for rank in ranks]:
+            self.assertRaisesRegex(remora.ApiError, "EXISTS.*/step.*after the group commit", rank.result)
+        self.assertEqual(len(self.commits()), 1)
+        ranks[0].api.call("fs.rename", view=ranks[0].view, **{"from": "done", "to": "step"})
+        self.assertEqual([rank.result()["unseen"] for rank in [rank.arrive(2) for rank in ranks]], [[], []])
+        self.assertEqual(ranks[0].api.read(ranks[0].view, "step/deep/late"), b"late")
+
     def test_bad_parameters(self):
         rank, = self.ranks(1)
         for params, text in (({"size": 0}, "from 1 to 32768"), ({"size": 32769}, "from 1 to 32768"), ({"size": 1 << 32 | 1}, "from 1 to"),

@@ -115,7 +115,7 @@ class Requested(unittest.TestCase):
 
             result = cache.cli("volume", "gc", "--history", "v")
             self.assertEqual(sorted(result.stdout.decode().splitlines()), [f"freed 4.0 MiB on n{i}" for i in (1, 2, 3)])
-            self.assertRegex(result.stderr, rb"(?s)2.0 MiB that open views show, such as one on cache.*1.0 MiB of lost versions")
+            self.assertRegex(result.stderr, rb"(?s)2.0 MiB that open views show, such as one on cache.*remora discard.*1.0 MiB of lost versions")
             for node in (cache, cluster[3]):
                 self.assertIn(b"older than the history", node.cli("ls", f"v@{commits[3]}", check=1).stderr)
                 self.assertEqual(len(node.cli("cat", f"v@{commits[2]}", "/f").stdout), MIB)

@@ -99,6 +99,22 @@ class OneNode(unittest.TestCase):
         self.assertEqual(node.cli("cat", "v", "gone/file").stdout, SMALL)
         self.assertEqual(node.cli("log", "v", "--lost", "--json").stdout.count(b'"path"'), 0)
 
+    def test_cp_copies_contents_and_mirrors(self):
+        node = self.node
+        create(node, "runs", {"one/a": b"1", "two/b": b"2"})
+        node.cli("volume", "create", "release")
+        for volume in ("runs", "release"):
+            for arguments, expected in ((["runs:/one/."], "a"), (["runs:/two/."], "ab"), (["--delete", "runs:/two"], "b")):
+                before = commits(node, volume)
+                node.cli("cp", "-r", *arguments, f"{volume}:/model")
+                self.assertEqual(node.cli("ls", "-R", volume, "model").stdout.decode().split(), [f"model/{name}" for name in expected])
+                self.assertEqual(commits(node, volume), before + 1)
+        node.cli("tag", "runs", "t")
+        self.refused(1, "No such file", "cp", "-r", "--delete", "runs:/missing", "release:/model")
+        self.refused(1, "Not a directory", "cp", "-r", "runs:/one/a/.", "release:/model")
+        self.refused(2, "several were given", "cp", "-r", "--delete", "runs:/one", "runs:/two", "release:/model")
+        self.refused(1, "versions are read-only", "cp", "-r", "release:/model", "runs@t:/x")
+
     def test_a_diff_has_pages(self):
         node = self.node
         node.cli("volume", "create", "empty")

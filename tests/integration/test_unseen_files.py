@@ -28,6 +28,11 @@ class UnseenFiles(unittest.TestCase):
         self.api.call("fs.remove", view=view, path="step.tmp", recursive=True)
         self.assertEqual(self.api.commit(view)["unseen"], [])
 
+    def test_a_group_commit_is_not_advised_after_one(self):
+        self.rename_over_a_shard(self.api.view("v", label="job"))
+        errors = self.node.cli("commit", "v", "--group", "g", "--size", "1", "--rank", "0").stderr.decode()
+        self.assertRegex(errors, "warning: step.tmp was renamed or removed.*after the commit, not before it")
+
     def test_a_background_commit_logs_it_and_the_next_commit_reports_it_once(self):
         view = self.api.view("v", label="job", auto=True)
         self.api.call("view.hold", view=view, hold=True)

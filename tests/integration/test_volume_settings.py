@@ -25,7 +25,7 @@ class Alone(remora.AloneTest):
         node.cli("volume", "create", "v")
         self.assertEqual(settings(node, "v"), ([], None, True))
         self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nfeatures +none\n")
-        node.cli("volume", "set", "v", "--history", "36h")
+        self.assertIn(b"keeps history for 36 hours", node.cli("volume", "set", "v", "--history", "36h").stderr)
         self.assertEqual(settings(node, "v"), (["versions"], DAY_MS * 3 // 2, True))
         node.cli("volume", "set", "v", "--free-history", "off")
         node.kill()

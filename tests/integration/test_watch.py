@@ -169,6 +169,8 @@ class Watching(Following):
         self.cache.start()
         wait_for(lambda: f"{printed()}", lambda: printed() == ["A d/", "A d/a?[2J", "D d/a?[2J"])
         wait_for(lambda: f"{replies()}", lambda: [one["change"] for reply in replies() for one in reply["changes"]] == ["added", "added", "deleted"])
+        self.remove("d")
+        wait_for(lambda: f"{printed()}", lambda: printed()[-1] == "D d/")
         for watch in watches:
             watch.send_signal(signal.SIGINT)
             self.assertEqual(watch.wait(), 130)

@@ -45,6 +45,14 @@ def test_handles_publish_one_commit(volume, monkeypatch):
     assert [(entry.id, entry.paths) for entry in volume.log()] == [(commit.id, 2)]
 
 
+def test_a_group_commit_refuses_an_open_file(volume):
+    with volume.open("shard", "wb") as file:
+        file.write(b"data")
+        with pytest.raises(remora.Error, match="/shard is still open for writing"):
+            volume.commit(group="g", size=1, rank=0)
+    assert volume.commit(group="g", size=1, rank=0).size == 4
+
+
 def test_a_failed_group_commit_keeps_the_files_unpublished(volume):
     write(volume, "shard")
     with pytest.raises(remora.Unavailable, match="of 2"):

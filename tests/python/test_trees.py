@@ -46,3 +46,12 @@ def test_a_clone_is_independent_and_files_can_be_copied_back(volume):
     volume.copy_from(clone.name, ["d/b"], "e")
     volume.copy_from(clone, ["d/a", "d/b"], "new")
     assert [path for _, path in changes(clone, volume)] == ["e", "later", "new", "new/a", "new/b"]
+
+
+def test_copy_from_replaces_or_merges_a_directory_without_nesting(volume):
+    upload(volume, {"one/a": b"1", "two/b": b"2"})
+    for source, options, expected in (("/one", {"delete": True}, "a"), ("/two", {"delete": True}, "b"), ("/one/.", {}, "ab")):
+        volume.copy_from(volume.name, source, "/model", recursive=True, **options)
+        assert [entry.path for entry in volume.listdir("model")] == [f"model/{name}" for name in expected]
+    with pytest.raises(FileNotFoundError):
+        volume.copy_from(volume.name, "/missing", "/model", recursive=True, delete=True)

@@ -285,6 +285,26 @@ static void different_changes_of_a_path_fail_the_group(void **state)
     test_job_end(&job);
 }
 
+static void a_write_below_a_removed_directory_fails_the_group(void **state)
+{
+    struct test_job job;
+    (void)state;
+    test_job_begin(&job, 1);
+    put(&job, A, "old/deep/file", "one");
+    test_job_start(&job);
+    test_job_expect(&job, 0);
+    for (size_t node = A; node <= C; node++)
+        assert_int_equal(world_view_reload(job.world, node, &job.three.views[node]), 0);
+    assert_int_equal(world_edit_remove(job.world, A, &job.three.views[A], "old/deep/file"), 0);
+    assert_int_equal(world_edit_remove(job.world, A, &job.three.views[A], "old/deep"), 0);
+    assert_int_equal(world_edit_remove(job.world, A, &job.three.views[A], "old"), 0);
+    put(&job, C, "old/deep/late", "two");
+    join_all(&job);
+    for (size_t i = 0; i < JOB_RANKS; i++)
+        test_job_expect_reason(&job, job.calls[i], REPLICA_E_EXISTS, "after the group commit");
+    test_job_end(&job);
+}
+
 /* All ranks make one directory, write one file at different times, and remove another. */
 static void equal_changes_of_a_path_are_merged(void **state)
 {
@@ -607,6 +627,7 @@ int main(void)
         cmocka_unit_test(a_leftover_member_is_replaced),
         cmocka_unit_test(a_member_that_has_left_unheard_is_replaced),
         cmocka_unit_test(different_changes_of_a_path_fail_the_group),
+        cmocka_unit_test(a_write_below_a_removed_directory_fails_the_group),
         cmocka_unit_test(equal_changes_of_a_path_are_merged),
         cmocka_unit_test(attributes_of_a_directory_must_agree),
         cmocka_unit_test(long_op_lists_are_merged),

@@ -91,12 +91,23 @@ static void a_removal_that_was_thawed_and_undone_is_forgotten(void **state)
     assert_string_equal(commit_and_check(fixture, view), "");
 }
 
+static void own_commits_are_not_counted_as_unseen(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *writer = open_view(fixture, 1, "", 0), *reader = open_view(fixture, 2, "", 0);
+    write_shard(fixture, writer, "tmp/0");
+    commit(fixture, writer);
+    assert_int_equal(replica_view_unseen_commits(writer, fixture->volume), 0);
+    assert_int_equal(replica_view_unseen_commits(reader, fixture->volume), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_directory_that_was_never_committed_is_found),
         TEST(a_directory_that_is_removed_whole_is_found_until_the_view_reloads),
         TEST(a_removal_that_was_thawed_and_undone_is_forgotten),
+        TEST(own_commits_are_not_counted_as_unseen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

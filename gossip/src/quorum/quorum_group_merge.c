@@ -5,6 +5,7 @@
 #include "quorum/quorum_voter.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/path_set.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -13,6 +14,8 @@
 
 #define MERGED_OPS_MAX 5000 /* In one step: a few milliseconds. */
 #define KEPT           "nothing was committed, and the changes are kept"
+#define RENAME_LATER   KEPT ": undo that, and rename or remove the directory after the group commit"
+#define SHOWN_PATH_MAX 800 /* Bytes of a path in a reason. */
 
 struct cursor {
     const struct group_entry *entry; /* The roster does not change during an attempt. */
@@ -30,7 +33,8 @@ struct group_merge {
     struct replica_buffer ops;
     uint64_t op_count, byte_count;
     struct replica_vector deps;
-    struct replica_message message; /* That of the lowest rank that has one. */
+    struct replica_message message;  /* That of the lowest rank that has one. */
+    struct replica_path_set removed; /* The topmost directories that the merged ops remove. */
 };
 
 static int compare_first_ranks(const void *a, const void *b)
@@ -65,6 +69,7 @@ void quorum_group_merge_destroy(struct group_merge **merge)
     for (size_t i = 0; i < (*merge)->cursors_n; i++)
         replica_buffer_close(&(*merge)->cursors[i].list);
     replica_buffer_close(&(*merge)->ops);
+    replica_path_set_close(&(*merge)->removed);
     free((*merge)->cursors);
     free((*merge)->heap);
     free(*merge);
@@ -196,19 +201,50 @@ static bool agree(const struct replica_op *a, const struct replica_op *b)
     return replica_entry_equal(&a->entry, &entry);
 }
 
+static bool removes_directory(const struct replica_op *op)
+{
+    return op->target == REPLICA_TARGET_PATH && op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY;
+}
+
+static int shown_size(struct replica_path path)
+{
+    return path.size < SHOWN_PATH_MAX ? (int)path.size : SHOWN_PATH_MAX;
+}
+
 static void describe_conflict(const struct gossip_quorum *quorum, const struct replica_op *op,
                               const struct cursor *a, const struct cursor *b,
                               char ret_reason[GROUP_REASON_MAX])
 {
     char first[GROUP_WHO_MAX], second[GROUP_WHO_MAX];
     const bool is_path = op->target == REPLICA_TARGET_PATH;
-    const int shown = !is_path ? 0 : op->path.size < 800 ? (int)op->path.size : 800;
+    const int shown = !is_path ? 0 : shown_size(op->path);
     quorum_group_roster_describe_entry(quorum->member, a->entry, first);
     quorum_group_roster_describe_entry(quorum->member, b->entry, second);
-    snprintf(ret_reason, GROUP_REASON_MAX,
-             "%s%.*s was changed differently by %s and by %s; " KEPT ": let only one rank change it",
+    snprintf(ret_reason, GROUP_REASON_MAX, "%s%.*s was changed differently by %s and by %s; %s",
              is_path ? "/" : "a file with several hard links", shown, is_path ? op->path.text : "", first,
-             second);
+             second,
+             removes_directory(op) || removes_directory(&b->op) ? RENAME_LATER
+                                                                : KEPT ": let only one rank change it");
+}
+
+/* Refuses a write below a directory that another member removes, because the file would stay at its old path. Ops are
+ * sorted by parent, so a directory comes before everything below it. Directories that do not fit into the set are left to
+ * the warning of replica/view_unseen.h, and so are those that a member has both made and removed, which leave no op. */
+static int check_removed(const struct gossip_quorum *quorum, struct group_merge *merge,
+                         const struct cursor *writer, char ret_reason[GROUP_REASON_MAX])
+{
+    const struct replica_op *op = &writer->op;
+    char who[GROUP_WHO_MAX];
+    if (removes_directory(op))
+        return replica_path_set_add(&merge->removed, op->path) == REPLICA_E_NOMEM ? REPLICA_E_NOMEM : 0;
+    if (op->target != REPLICA_TARGET_PATH || op->tombstone ||
+        !replica_path_set_covers(&merge->removed, merge->removed.n, op->path))
+        return 0;
+    quorum_group_roster_describe_entry(quorum->member, writer->entry, who);
+    snprintf(ret_reason, GROUP_REASON_MAX,
+             "/%.*s was written by %s in a directory that another rank has renamed or removed; " RENAME_LATER,
+             shown_size(op->path), op->path.text, who);
+    return REPLICA_E_EXISTS;
 }
 
 /* Appends one op for the lowest target: that of the lowest rank, on the newest base that any member saw. */
@@ -217,7 +253,7 @@ static int merge_target(const struct gossip_quorum *quorum, struct group_merge *
 {
     struct cursor *first = pop(merge);
     struct replica_op op = first->op;
-    int rv = 0;
+    int rv = check_removed(quorum, merge, first, ret_reason);
     while (rv == 0 && merge->heap_n > 0 && replica_op_compare(&merge->heap[0]->op, &op) == 0) {
         struct cursor *other = pop(merge);
         if (!agree(&op, &other->op) && !REPLICA_MUTANT(GROUP_MERGE_CONFLICTS)) {

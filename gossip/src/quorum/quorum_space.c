@@ -94,7 +94,8 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
                obstacle);
     if (holders->shown_bytes > 0)
         append(ret_text,
-               "; open views, such as one on node %s, show %llu MiB of old versions: reload or unmount them",
+               "; open views, such as one on node %s, show %llu MiB of old versions: reload or unmount them, "
+               "or `remora discard` those of failed runs",
                viewer, mib(holders->shown_bytes));
     if (holders->lost_bytes > 0)
         append(ret_text, "; lost versions keep %llu MiB until they expire (`remora log --lost`)",

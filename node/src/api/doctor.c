@@ -319,6 +319,16 @@ static void look_at_conflicts(struct api_call *call, struct doctor_report *repor
     }
 }
 
+static void look_at_following(struct api_call *call, struct doctor_report *report)
+{
+    struct node_mount_info mount;
+    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &mount); i++)
+        if (strcmp(mount.follow_state, "stalled") == 0)
+            doctor_say(report, "following", DOCTOR_WARNING,
+                       "remove the cause; the mount keeps its version and tries again by itself",
+                       "the mount at %s is stalled: %s", mount.path, mount.follow_problem);
+}
+
 static void look_at_clocks(struct api_call *call, struct doctor_report *report)
 {
     int64_t ahead_ms;
@@ -379,6 +389,7 @@ void api_doctor(struct api_call *call)
     look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);
     look_at_conflicts(call, &doctor->report);
+    look_at_following(call, &doctor->report);
     api_rescue_diagnose(call, &doctor->report);
     look_at_clocks(call, &doctor->report);
     api_job(call, run_doctor, reply_doctor);

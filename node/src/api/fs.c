@@ -142,8 +142,14 @@ int api_fs_get_writable_view(struct api_call *call, struct replica_view **ret_vi
 {
     int code = api_params_get_view(call, ret_view);
     if (code == 0 && replica_view_info(*ret_view)->options.flags & REPLICA_VIEW_READ_ONLY) {
+        const struct replica_view_version *version = &replica_view_info(*ret_view)->options.version;
         code = REPLICA_E_READONLY;
-        api_call_fail(call, code, "%s: %s", call->method->name, advice(code));
+        if (version->kind != REPLICA_VIEW_LATEST)
+            api_call_fail(call, code,
+                          "@%s is a version, and versions are read-only; write to the volume itself",
+                          version->text);
+        else
+            api_call_fail(call, code, "%s: %s", call->method->name, advice(code));
     }
     return code;
 }

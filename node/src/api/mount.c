@@ -2,7 +2,9 @@
 #include "api/methods.h"
 
 #include "mount/mount.h"
+#include "replica/tag.h"
 #include "replica/view_sub.h"
+#include "replica/view_unseen.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -271,12 +273,27 @@ void api_mount_remove(struct api_call *call)
                        reply_unmounted, mounting);
 }
 
-static void pack_mount(struct replica_buffer *out, const struct node_mount_info *mount,
-                       const struct gossip_volume *volume, const struct replica_view_info *view,
-                       uint64_t applied_seq)
+/* Whether the view shows a tag that now names another tree, or has been deleted. */
+static bool has_tag_moved(const struct replica_view_options *options, const struct replica_volume *replica)
 {
+    struct replica_id shown, named;
+    struct replica_path below;
+    int rv;
+    if (replica == NULL || replica_volume_state(replica)->applied_seq <= options->snapshot ||
+        !replica_tag_of_tree(options->sub, &shown, &below))
+        return false;
+    rv = replica_tag_find(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                          options->version.text, &named);
+    return rv == REPLICA_E_NOTFOUND || (rv == 0 && !replica_id_equal(&shown, &named));
+}
+
+static void pack_mount(struct replica_buffer *out, const struct node_mount_info *mount,
+                       const struct gossip_volume *volume, const struct replica_view *mounted,
+                       const struct replica_volume *replica)
+{
+    const struct replica_view_info *view = replica_view_info(mounted);
     const struct replica_path sub = replica_view_sub_shown(&view->options);
-    replica_pack_map(out, 14);
+    replica_pack_map(out, 15);
     api_pack_cstr(out, "path", mount->path);
     api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
     api_pack_key(out, "sub");
@@ -288,11 +305,11 @@ static void pack_mount(struct replica_buffer *out, const struct node_mount_info 
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);
     api_pack_uint(out, "committing", view->commit == REPLICA_COMMIT_NONE ? 0 : view->committing);
-    api_pack_uint(out, "behind",
-                  applied_seq > view->options.snapshot ? applied_seq - view->options.snapshot : 0);
+    api_pack_uint(out, "behind", replica == NULL ? 0 : replica_view_unseen_commits(mounted, replica));
     api_pack_cstr(out, "follow", mount_words_follow_name(mount->follow));
     api_pack_cstr(out, "follow_state", mount->follow_state);
     api_pack_cstr(out, "follow_problem", mount->follow_problem);
+    api_pack_bool(out, "tag_moved", has_tag_moved(&view->options, replica));
 }
 
 void api_mount_list(struct api_call *call)
@@ -308,8 +325,7 @@ void api_mount_list(struct api_call *call)
         const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &info.volume);
         if (view == NULL || !api_may(call, volume == NULL ? "" : volume->name, NODE_RIGHT_READ))
             continue;
-        pack_mount(&items, &info, volume, replica_view_info(view),
-                   replica == NULL ? 0 : replica_volume_state(replica)->applied_seq);
+        pack_mount(&items, &info, volume, view, replica);
         n++;
     }
     api_call_reply_begin(call, &reply);

@@ -15,8 +15,8 @@ static bool is_full(void *context)
     return page->n >= CHANGES_MAX || page->changes.size >= API_REPLY_MAX / 2;
 }
 
-/* entry NULL: the path was deleted. commit NULL: it is not known. */
-static void add_change(struct watch_page *page, struct replica_path path, bool is_new,
+/* entry NULL: the path was deleted, and was_directory says what it was. commit NULL: it is not known. */
+static void add_change(struct watch_page *page, struct replica_path path, bool is_new, bool was_directory,
                        const struct replica_entry *entry, const struct replica_id *commit)
 {
     char id[2 * REPLICA_ID_SIZE + 1] = "";
@@ -27,7 +27,10 @@ static void add_change(struct watch_page *page, struct replica_path path, bool i
     api_pack_key(&page->changes, "path");
     replica_pack_str(&page->changes, path.text, path.size);
     api_pack_cstr(&page->changes, "change", entry == NULL ? "deleted" : is_new ? "added" : "modified");
-    api_pack_cstr(&page->changes, "kind", entry == NULL ? "" : api_entry_kind_name(entry->kind));
+    api_pack_cstr(&page->changes, "kind",
+                  entry != NULL   ? api_entry_kind_name(entry->kind)
+                  : was_directory ? "directory"
+                                  : "");
     api_pack_uint(&page->changes, "size",
                   entry != NULL && entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
     api_pack_cstr(&page->changes, "commit", id);
@@ -43,8 +46,9 @@ static int add_difference(void *context, const struct replica_tree_change *chang
     struct replica_path path;
     const int rv = replica_path_join(page->span.path.path, change->path, text, &path);
     if (rv == 0 && path.size > 0)
-        add_change(page, path, change->before == NULL, change->after == NULL ? NULL : &change->after->entry,
-                   NULL);
+        add_change(page, path, change->before == NULL,
+                   change->before != NULL && change->before->entry.kind == REPLICA_KIND_DIRECTORY,
+                   change->after == NULL ? NULL : &change->after->entry, NULL);
     return rv;
 }
 
@@ -97,7 +101,8 @@ static int add_op(void *context, const struct replica_op *op)
     if (is_full(page))
         return REPLICA_E_AGAIN;
     if (is_watched(page, op->path))
-        add_change(page, op->path, op->base.hlc == 0, op->tombstone ? NULL : &op->entry, walk->commit);
+        add_change(page, op->path, op->base.hlc == 0, op->entry.kind == REPLICA_KIND_DIRECTORY,
+                   op->tombstone ? NULL : &op->entry, walk->commit);
     page->cursor.ops = walk->seen;
     return 0;
 }

@@ -472,6 +472,27 @@ static int refuse_options(struct parser *parser)
     return 0;
 }
 
+/* Explains the two common slips that leave a word over. False: it is neither. */
+static bool explain_extra_word(struct parser *parser)
+{
+    const struct cli_args *args = parser->args;
+    bool has_warm = false;
+    for (size_t i = 0; i < args->words_n; i++)
+        has_warm = has_warm || strcmp(args->words[i], "warm") == 0;
+    if (has_warm && cli_args_find(args, "follow") != NULL)
+        snprintf(parser->message, CLI_MESSAGE_MAX,
+                 "the value of --follow needs an equals sign: --follow=warm");
+    else if (strcmp(args->verb->name, "volume gc") == 0 && cli_args_find(args, "history") == NULL)
+        snprintf(
+            parser->message, CLI_MESSAGE_MAX,
+            "`volume gc` works on the whole node and takes no volume; `remora volume gc --history %.200s` "
+            "frees that volume's old versions permanently",
+            args->words[0]);
+    else
+        return false;
+    return true;
+}
+
 static int check_words(struct parser *parser)
 {
     const struct cli_verb *verb = parser->args->verb;
@@ -500,7 +521,7 @@ static int check_words(struct parser *parser)
     else if (n < verb->words_min) /* `volume ls` lists volumes in other programs */
         snprintf(parser->message, CLI_MESSAGE_MAX, "usage: remora %s %s%s", verb->name, verb->arguments,
                  strcmp(verb->name, "ls") == 0 ? "; `remora volume list` lists the volumes" : "");
-    else
+    else if (!explain_extra_word(parser))
         snprintf(parser->message, CLI_MESSAGE_MAX, "\"%.200s\" is too much; usage: remora %s%s%s",
                  parser->args->words[verb->words_max], verb->name, verb->arguments[0] != '\0' ? " " : "",
                  verb->arguments);

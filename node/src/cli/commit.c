@@ -106,9 +106,11 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
     for (size_t i = 0; i < commit->unseen_n; i++)
         cli_warn(
             "%s was renamed or removed, but other writers have committed files in it that this view had not "
-            "seen, and those stay there; run `remora reload` before you rename or remove a shared "
-            "directory, or use a group commit",
-            commit->unseen[i]);
+            "seen, and those stay there; %s",
+            commit->unseen[i],
+            cli_flag(cli, "group") ? "rename or remove a shared directory after the commit, not before it"
+                                   : "run `remora reload` before you rename or remove a shared directory, or "
+                                     "do that after a group commit");
 }
 
 /* `remora commit VOL` takes the only view that there is, and that may be what a failed `remora run` has left: whoever

@@ -138,6 +138,12 @@ static const struct cli_option MKDIR[] = {
     {'p', "parents", CLI_FLAG, NULL, "create missing parents; succeed if the directory exists"},
     MESSAGE,
     END};
+static const struct cli_option CP[] = {
+    {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"},
+    RECURSIVE_TOO,
+    {0, "delete", CLI_FLAG, NULL, "make DST equal to SRC, and delete entries that SRC does not have"},
+    MESSAGE,
+    END};
 static const struct cli_option RECURSIVE[] = {
     {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"},
     RECURSIVE_TOO,
@@ -379,9 +385,11 @@ const struct cli_verb CLI_VERBS[] = {
     {"cp", "VOL SRC... DST", "copy within or between volumes, as one commit",
      "Symbolic links are copied as links. An existing file is replaced; its other hard links keep the old\n"
      "data. No file data is copied within a volume.\n\n"
+     "If DST is a directory, SRC is copied into it; SRC/. means all entries of SRC. With --delete, DST\n"
+     "itself becomes the copy, unless it ends in \"/\".\n\n"
      "`cp SRC[@X]:PATH... DST:PATH` copies from another volume or from a version. The voters of DST fetch\n"
      "only the file data that they do not have.",
-     RECURSIVE, 3, -1, cli_verb_cp},
+     CP, 3, -1, cli_verb_cp},
     {"checkout", "VOL[:SUB] DIR", "copy a volume to a plain read-only tree; needs no privileges",
      "DIR becomes a symbolic link to a complete generation of the tree, which is stored in .NAME.remora\n"
      "next to it and is read at disk speed. An atomic rename switches to a new generation, and an old one\n"

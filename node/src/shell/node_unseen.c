@@ -19,8 +19,8 @@ static void log_directory(void *context, struct replica_path directory)
         node_log(
             NODE_LOG_WARNING, "unseen_files",
             "volume=%s path=\"%.*s\" text=\"a commit renamed or removed this directory, but other writers "
-            "have committed files in it that the view had not seen, and those stay there; reload before "
-            "renaming or removing a shared directory, or use a group commit\"",
+            "have committed files in it that the view had not seen, and those stay there; rename or remove "
+            "a shared directory only after its writers have committed and the view has been reloaded\"",
             logging->volume, (int)directory.size, directory.text);
 }
 

@@ -23,4 +23,8 @@ int replica_view_unseen_check(struct replica_view *view, const struct replica_vo
 /* Appends to out, as an array, the directories that were found since the last call, and forgets them. */
 void replica_view_unseen_report(struct replica_view *view, struct replica_buffer *out);
 
+/* Counts the commits that the volume has applied and the view does not show. A view shows its own commits at once,
+ * but only the newest REPLICA_VIEW_OWN_MAX are in memory, so older ones count until it reloads. */
+uint64_t replica_view_unseen_commits(const struct replica_view *view, const struct replica_volume *volume);
+
 #endif

@@ -47,3 +47,13 @@ void replica_view_unseen_report(struct replica_view *view, struct replica_buffer
     replica_path_set_pack(out, &view->unseen);
     replica_path_set_close(&view->unseen);
 }
+
+uint64_t replica_view_unseen_commits(const struct replica_view *view, const struct replica_volume *volume)
+{
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    const struct replica_view_options *options = &view->info.options;
+    uint64_t n = state->applied_seq > options->snapshot ? state->applied_seq - options->snapshot : 0;
+    for (size_t i = 0; i < view->own_n && n > 0; i++)
+        n -= replica_vector_covers_dot(&state->applied, &view->own[i].dot);
+    return n;
+}

@@ -11,14 +11,18 @@ from . import entries
 _log = logging.getLogger("remora")
 
 
-def warn_of_unseen(volume: str, answer: dict[str, Any]) -> None:
+def warn_of_unseen(volume: str, answer: dict[str, Any], in_group: bool = False) -> None:
     """`answer` is the result of view.commit. Older nodes do not send `unseen`."""
+    advice = (
+        "rename or remove a shared directory after the commit, not before it"
+        if in_group
+        else "reload before you rename or remove a shared directory, or do that after a group commit"
+    )
     for directory in answer.get("unseen", ()):
         _log.warning(
             "remora://%s/%s was renamed or removed, but other writers have committed files in it that this view had "
-            "not seen, and those stay there; reload before you rename or remove a shared directory, or use a group "
-            "commit",
-            *(volume, directory),
+            "not seen, and those stay there; %s",
+            *(volume, directory, advice),
         )
 
 

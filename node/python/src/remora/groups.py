@@ -8,7 +8,7 @@ import math
 import os
 from typing import Any
 
-from . import mounts
+from . import mounts, writers
 from .commits import warn_of_unseen
 from .connection import Connection
 from .errors import Error, Gone, Indeterminate, Invalid
@@ -88,6 +88,12 @@ def _choose_mount(own: View, volume: str) -> bytes | None:
 
 def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
     """Returns the result of view.group_commit. `own` is the view of the calling handle."""
+    if unclosed := writers.open_paths(own):
+        raise Error(
+            errno.EBUSY,
+            f"remora://{volume}/{unclosed[0]} is still open for writing, so the group commit would not publish all of "
+            "it; close the file and commit again",
+        )
     mounted = _choose_mount(own, volume)
     try:
         if mounted is None:
@@ -96,5 +102,5 @@ def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
             answer = _arrive(connection_to(own.socket_path), mounted, params)
     except Gone:
         raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
-    warn_of_unseen(volume, answer)
+    warn_of_unseen(volume, answer, in_group=True)
     return answer

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
 from . import commits, entries
-from .errors import Gone, Indeterminate
+from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
 if TYPE_CHECKING:
@@ -92,20 +93,36 @@ def clone(self: Volume, name: str) -> Volume:
     return type(self)(name, self._socket)
 
 
+def _means_contents(path: str) -> bool:
+    return path.rstrip("/").rpartition("/")[2] == "."
+
+
 def copy_from(
-    self: Volume, source: Volume | str, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False, *,
-    message: str = "",
+    self: Volume, source: Volume | str, src_paths: Path | Sequence[Path], dst_path: Path, recursive: bool = False, *,
+    delete: bool = False, message: str = "",
 ) -> entries.Commit:
-    """Copies files from another volume or version in one commit, like `copy_files`. The voters of this volume fetch
+    """Copies one path or several from another volume or version in one commit. As with `cp`, a source goes inside
+    `dst_path` if that is a directory, and "dir/." means all entries of a directory. The voters of this volume fetch
     only the file data that they do not have.
 
-        release.copy_from("runs@best", ["/model"], "/model", recursive=True)
+    With `delete`, `dst_path` becomes equal to the one source, and entries that the source lacks are deleted. The source's
+    name is then appended only if `dst_path` ends in "/".
+
+        release.copy_from("runs@best", "/model", "/model", recursive=True, delete=True)
     """
+    sources = [str(src_paths)] if isinstance(src_paths, (str, os.PathLike)) else [str(path) for path in src_paths]
+    if delete and len(sources) != 1:
+        raise Invalid(f"`delete` makes the target equal to one source, but {len(sources)} were given")
     with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
         to = str(dst_path)
-        is_directory = len(src_paths) > 1 or to.endswith("/") or self._is_directory(target, to)
-        paths = [(str(path), f"{to}/{PurePosixPath(path).name}" if is_directory else to) for path in src_paths]
-        for path, _ in paths:
-            if not recursive and self._is_directory(origin, path):
+        goes_inside = len(sources) > 1 or to.endswith("/") or (not delete and self._is_directory(target, to))
+        paths = []
+        for path in sources:
+            # This raises for a missing source, for which view.copy without `merge` would delete the target.
+            is_directory = origin.call("fs.stat", path=path)[0]["kind"] == "directory"
+            if is_directory and not recursive:
                 raise IsADirectoryError(errno.EISDIR, "pass recursive=True to copy a directory", path)
-        return _copy(target, origin, paths, merge=True, message=message)
+            if _means_contents(path) and not is_directory:
+                raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), path)
+            paths.append((path, f"{to}/{PurePosixPath(path).name}" if goes_inside and not _means_contents(path) else to))
+        return _copy(target, origin, paths, merge=not delete, message=message)

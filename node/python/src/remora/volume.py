@@ -135,7 +135,7 @@ class Volume:
 
         With `group`, the call is one rank of a [group commit](training.md): it waits up to `timeout` seconds (default
         600) for the other ranks, publishes the changes of all as one commit, and reloads. `size` and `rank` default
-        to WORLD_SIZE and RANK. A rank's changes must be either in one mount or in files from `open`.
+        to WORLD_SIZE and RANK. A rank's changes must be either in one mount or in files from `open`, all closed.
 
             volume.commit()
             volume.commit(group=f"step-{step}")

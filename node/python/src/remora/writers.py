@@ -69,6 +69,7 @@ class Destination:
     def __init__(self, view: View, path: str, mode: Mode) -> None:
         self.view = view
         self.mode = mode
+        self.pid = os.getpid()
         with view.probe() as probe:
             probe.require_writable()
             # A new file replaces a symbolic link, as it replaces any other file.
@@ -122,6 +123,11 @@ def wait_for_dropped_files() -> None:
     for thread in threading.enumerate():
         if thread.name == _CLOSER and thread.is_alive():
             thread.join()
+
+
+def open_paths(view: View) -> list[str]:
+    """Returns the paths that this process has open for writing in a view."""
+    return sorted(one.path for one in _in_use.copy() if one.view is view and one.pid == os.getpid())
 
 
 def force_close(file: weakref.ref[Any]) -> None:

@@ -117,15 +117,33 @@ static int copy(struct cli *cli, const char *from, const char *to, bool director
     return error == 0 ? 0 : cli_call_fail(cli, error, from);
 }
 
+/* Whether a path was written as DIR/., which means the contents of DIR. */
+static bool means_contents(const char *word)
+{
+    size_t n = strlen(word);
+    while (n > 0 && word[n - 1] == '/')
+        n--;
+    return n > 0 && word[n - 1] == '.' && (n == 1 || word[n - 2] == '/');
+}
+
 /* cli->view is the source. */
 static int add_source(struct cli *cli, const char *word, const struct target *target, struct cli_copy *copies)
 {
     char to[REPLICA_PATH_MAX + 1];
     struct remora_entry entry;
     struct cli_path source;
+    bool directory;
     int code = cli_path(word, &source);
-    if (code == 0)
+    if (code != 0)
+        return code;
+    /* With --delete the target is the copy itself, unless it ends in a slash, as for `put`. */
+    if (means_contents(word) || (cli_flag(cli, "delete") && !target->path.slash))
+        memcpy(to, target->path.text, target->path.size + 1);
+    else
         code = resolve(target, &source, to);
+    source.slash = source.slash || means_contents(word);
+    if (code == 0 && cli->args.target_volume == NULL)
+        code = check_source(cli, &source, to, &directory);
     if (code == 0)
         code = cli_entry_stat_written(cli, &source, &entry);
     if (code != 0)
@@ -138,14 +156,16 @@ static int add_source(struct cli *cli, const char *word, const struct target *ta
     return code;
 }
 
-static int copy_between_volumes(struct cli *cli)
+/* Copies with view.copy, which can read another volume, merge into a directory and delete. */
+static int copy_trees(struct cli *cli)
 {
-    struct cli_copy copies = {.merges = true};
+    const char *volume = cli->args.target_volume != NULL ? cli->args.target_volume : cli->args.words[0];
+    struct cli_copy copies = {.merges = !cli_flag(cli, "delete")};
     struct remora_view target_view;
     struct target target;
     int code = cli_copy_open_source(cli, cli->args.words[0], &copies.source);
     if (code == 0)
-        code = cli_connect_view(cli, cli->args.target_volume, 0);
+        code = cli_connect_view(cli, volume, 0);
     if (code == 0)
         code = find_target(cli, &target);
     target_view = cli->view;
@@ -161,9 +181,14 @@ static int copy_between_volumes(struct cli *cli)
 
 int cli_verb_cp(struct cli *cli)
 {
+    bool needs_trees = cli->args.target_volume != NULL || cli_flag(cli, "delete");
     int code;
-    if (cli->args.target_volume != NULL)
-        return copy_between_volumes(cli);
+    if (cli_flag(cli, "delete") && cli->args.words_n > 3)
+        return cli_fail(CLI_REFUSED, "--delete makes DST equal to one source, but several were given");
+    for (size_t i = 1; i + 1 < cli->args.words_n; i++)
+        needs_trees = needs_trees || means_contents(cli->args.words[i]);
+    if (needs_trees)
+        return copy_trees(cli);
     code = transfer_all(cli, copy);
     return code == 0 ? cli_commit(cli, "copied", NULL) : code;
 }

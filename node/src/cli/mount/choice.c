@@ -90,6 +90,11 @@ static bool find_mount(const struct choice *choice, const struct replica_id *vie
     return false;
 }
 
+static bool is_discard(const struct choice *choice)
+{
+    return strcmp(choice->cli->args.verb->name, "discard") == 0;
+}
+
 /* path: where it is mounted for all programs; NULL: nowhere. */
 static void add_command(const struct choice *choice, struct group *group, const char *path, const char *label,
                         uint64_t changes)
@@ -97,7 +102,11 @@ static void add_command(const struct choice *choice, struct group *group, const 
     const char *verb = choice->cli->args.verb->name, *volume = choice->cli->args.words[0];
     size_t at = strlen(group->commands), size = sizeof group->commands - at;
     const char *gap = at > 0 ? ", " : "";
-    if (path != NULL)
+    if (path != NULL && is_discard(choice)) /* A mounted view cannot be discarded. */
+        snprintf(group->commands + at, size,
+                 "%s`remora umount %s` and then `remora discard %s --label \"%s\"`", gap, path, volume,
+                 label);
+    else if (path != NULL)
         snprintf(group->commands + at, size, "%s`remora %s %s`", gap, verb, path);
     else
         snprintf(group->commands + at, size, "%s`remora %s %s --label \"%s\"`", gap, verb, volume, label);
@@ -122,6 +131,9 @@ static void consider(void *context, const struct replica_pack_reader *item)
         return;
     /* Without --label, the name of a rescued copy means the copy itself, which is the only read-only view there. */
     if (choice->label == NULL && cli_result_bool(item, "rescued") && !cli_result_bool(item, "read_only"))
+        return;
+    if (choice->label == NULL && is_discard(choice) && changes == 0 && cli_result_bool(item, "read_only") &&
+        !cli_result_bool(item, "rescued"))
         return;
     is_shown = find_mount(choice, &id, path);
     group = is_shown || changes > 0 ? &choice->used : &choice->unused;

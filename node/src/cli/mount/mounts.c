@@ -42,7 +42,8 @@ static void read_row(const struct replica_pack_reader *mount, struct row *row)
     append(row->cells[VOLUME], ":/", text);
     cli_result_label(mount, "at", text, sizeof text);
     if (text[0] != '\0')
-        snprintf(row->cells[VERSION], CELL_TEXT, "@%s", text);
+        snprintf(row->cells[VERSION], CELL_TEXT, "@%s%s", text,
+                 cli_result_bool(mount, "tag_moved") ? " (moved)" : "");
     else if (behind > 0)
         snprintf(row->cells[VERSION], CELL_TEXT, "%llu behind", (unsigned long long)behind);
     else

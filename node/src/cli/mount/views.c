@@ -74,10 +74,13 @@ static void tell_hold(const struct cli *cli, const char *label, bool hold)
     const char *volume = cli->args.words[0], *given = cli_text(cli, "label");
     struct cli_json json;
     if (hold)
-        cli_say(cli, "background commits are held; `remora hold %s%s%s --release` lets them go on", volume,
-                given != NULL ? " --label " : "", given != NULL ? given : "");
+        cli_say(
+            cli,
+            "background commits are held, and so is following if it is on; `remora hold %s%s%s --release` "
+            "resumes them",
+            volume, given != NULL ? " --label " : "", given != NULL ? given : "");
     else
-        cli_say(cli, "background commits of %s go on", volume);
+        cli_say(cli, "background commits of %s go on, and so does following if it is on", volume);
     if (!cli->json)
         return;
     begin_view(&json, volume, label);

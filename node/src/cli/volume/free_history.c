@@ -36,7 +36,9 @@ static void print_voters(const struct cli *cli, const struct replica_pack_reader
     }
     cli_format_size(shown, size);
     if (shown > 0)
-        cli_say(cli, "kept %s that open views show, such as one on %s; reload or unmount them to free it",
+        cli_say(cli,
+                "kept %s that open views show, such as one on %s; reload or unmount them to free it. "
+                "Failed runs also leave views: `remora discard` on that node lists them",
                 size, viewer);
     cli_format_size(lost, size);
     if (lost > 0)

@@ -2,6 +2,7 @@
 #include "cli/volume/settings.h"
 
 #include "process/quantity.h"
+#include "replica/plural.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -62,17 +63,33 @@ void cli_settings_pack(const struct cli_settings *settings, struct replica_buffe
         replica_pack_nil(params);
 }
 
+static const struct {
+    const char *name, *word;
+    uint64_t ms;
+} UNITS[] = {{"d", "day", NODE_DAY_MS},
+             {"h", "hour", 3600 * NODE_SECOND_MS},
+             {"m", "minute", 60 * NODE_SECOND_MS},
+             {"s", "second", NODE_SECOND_MS},
+             {"ms", "millisecond", 1}};
+
+void cli_settings_tell(const struct cli *cli, const char *volume, const struct cli_settings *settings)
+{
+    size_t unit = 0;
+    while (settings->history_ms % UNITS[unit].ms != 0)
+        unit++;
+    const uint64_t count = settings->history_ms / UNITS[unit].ms;
+    if (settings->is_history_default)
+        cli_say(cli, "volume %s now keeps history for the default time", volume);
+    else if (settings->has_history)
+        cli_say(cli, "volume %s now keeps history for %llu %s%s", volume, (unsigned long long)count,
+                UNITS[unit].word, replica_plural(count, "", "s"));
+    if (settings->has_free_history)
+        cli_say(cli, "free history is now %s for volume %s", settings->free_history ? "on" : "off", volume);
+}
+
 /* Prints a duration as --history accepts it: "1d12h". */
 static void print_duration(uint64_t ms)
 {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } UNITS[] = {{"d", NODE_DAY_MS},
-                 {"h", 3600 * NODE_SECOND_MS},
-                 {"m", 60 * NODE_SECOND_MS},
-                 {"s", NODE_SECOND_MS},
-                 {"ms", 1}};
     if (ms == 0)
         putchar('0');
     for (size_t i = 0; ms > 0; ms %= UNITS[i++].ms)

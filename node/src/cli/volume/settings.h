@@ -17,6 +17,8 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
 /* Fails if settings were given and the connected node would ignore them. Returns 0 or an exit code. */
 int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings);
 void cli_settings_pack(const struct cli_settings *settings, struct replica_buffer *params);
+/* Confirms the settings that were given, with the unit of the duration spelled out. */
+void cli_settings_tell(const struct cli *cli, const char *volume, const struct cli_settings *settings);
 /* Prints the lines of `volume info` for the settings of a volume. An older node reports none. */
 void cli_settings_print(const struct replica_pack_reader *volume);
 

@@ -109,7 +109,7 @@ int cli_verb_volume_set(struct cli *cli)
     code = cli_call(cli, "volume.set", &params, NULL, &result);
     if (code == 0) {
         print_json(cli, &result);
-        cli_say(cli, "changed the settings of volume %s", name);
+        cli_settings_tell(cli, name, &settings);
     }
     cli_result_close(&result);
     return code;

@@ -2,10 +2,12 @@
 
 #include "replica/error.h"
 #include "replica/hlc.h"
+#include "replica/tag_note.h"
 #include "replica/tree.h"
 #include "view/view.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,6 +26,7 @@ struct replica_tag_edit {
 
     struct replica_tree_compare *source;
     struct replica_tag_totals totals;
+    struct replica_tag_note note;
     bool is_pending; /* An earlier list has written the tree's entry in REPLICA_TAG_PENDING. */
 
     struct id_set named;     /* trees that pointers name after the edit; sorted */
@@ -85,6 +88,7 @@ static int add_object_op(struct replica_tag_edit *edit, const struct replica_op 
         return 0;
     *slot = op->object;
     edit->objects_n++;
+    edit->note.inodes++;
     return replica_op_list_add(edit->list, op);
 }
 
@@ -109,6 +113,7 @@ static int copy_entry(void *context, const struct replica_tree_change *change)
         return rv;
     edit->totals.files += version->entry.kind != REPLICA_KIND_DIRECTORY;
     edit->totals.bytes += version->entry.kind == REPLICA_KIND_FILE ? version->entry.size : 0;
+    edit->note.inodes += replica_id_is_zero(&version->object);
     if (replica_id_is_zero(&version->object))
         return put_entry(edit, path, &version->entry);
     /* The source's object can still be written, so the tree needs one of its own. */
@@ -141,6 +146,8 @@ static int put_pointer(struct replica_tag_edit *edit)
     replica_buffer_init(&bytes);
     if (!op.tombstone)
         rv = replica_tag_pointer_entry(&edit->options.tree, edit->totals, &bytes, &op.entry);
+    if (rv == 0 && !op.tombstone)
+        rv = replica_tag_note_add(&edit->note, &bytes, &op.entry);
     if (rv == 0)
         rv = replica_op_list_add(edit->list, &op);
     replica_buffer_close(&bytes);
@@ -378,6 +385,9 @@ int replica_tag_edit_new(const struct replica_tag_edit_options *options, struct 
     edit->options = *options;
     edit->map = view_map(options->base);
     edit->snapshot = replica_view_info(options->base)->options.snapshot;
+    edit->note.inodes = 1; /* the pointer */
+    if (options->source_name != NULL)
+        snprintf(edit->note.source, sizeof edit->note.source, "%s", options->source_name);
     edit->change.action = options->action;
     memcpy(edit->change.name, options->name, strlen(options->name));
     edit->phase = EDIT_POINTING;

@@ -105,6 +105,20 @@ class Alone(remora.AloneTest):
         self.assertEqual(show(self.node, as_version(first["stamp_ms"])), first)
         self.assertEqual(self.node.cli("ls", as_version(first["stamp_ms"] - 1)).stdout, b"")
 
+    def test_show_prints_the_zone_and_a_time_that_contains_the_commit(self):
+        commit = put(self.node, "a", b"1")
+        text = self.node.cli("show", "v", commit).stdout.decode()
+        self.assertRegex(text, r"\ntime    \S+ \S+ [+-]\d{4}\n")
+        self.assertIn(f"\nstamp   {as_version(show(self.node, 'v', commit)['stamp_ms'])}\n", text)
+
+    def test_unpin_accepts_any_abbreviation_of_the_commit(self):
+        commit = put(self.node, "a", b"1")
+        for pinned, given in ((commit[:6], commit), (commit, commit[:6])):
+            self.node.cli("pin", f"v@{pinned}")
+            self.node.cli("unpin", f"v@{commit[:-1]}{'1' if commit[-1] == '0' else '0'}", check=1)
+            self.node.cli("unpin", f"v@{given}")
+            self.assertEqual(json.loads(self.node.cli("pin", "--json").stdout)["pins"], [])
+
     def test_versions_that_do_not_exist_are_refused(self):
         commit = put(self.node, "a", b"1")
         for command in ("ls", "show"):

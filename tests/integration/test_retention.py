@@ -172,6 +172,27 @@ class Alone(unittest.TestCase):
         node.cli("tag", "v", "best", "--delete")
         put(node, "/g", 5 * MIB)
 
+    def test_restore_does_not_skip_a_freed_version(self):
+        node = self.start()
+        tagged = put(node, "/f", MIB)
+        node.cli("tag", "v", "keep")
+        put(node, "/f", MIB)
+        latest = put(node, "/f", MIB)
+        call(node, "volume.free_history", name="v")
+        self.assertIn(b"previous version has been freed", node.cli("restore", "v", "/f", check=1).stderr)
+        self.assertEqual(node.cli("cat", "v", "/f").stdout, latest)
+        put(node, "/f", MIB)
+        node.cli("restore", "v", "/f")
+        self.assertEqual(node.cli("cat", "v", "/f").stdout, latest)
+        node.cli("restore", "v", "/f", "--at", versions(node, "f")[-1]["commit"])
+        self.assertEqual(node.cli("cat", "v", "/f").stdout, tagged)
+
+    def test_a_file_from_standard_input_rotates(self):
+        node = self.start("--capacity", "20M")
+        for _ in range(30):
+            data = put(node, "/f", 4 * MIB)
+        self.assertEqual(node.cli("cat", "v", "/f").stdout, data)
+
     def test_a_file_with_two_names_is_freed_after_both(self):
         node = self.start("--capacity", "8M")
         put(node, "/f", 5 * MIB)

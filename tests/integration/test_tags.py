@@ -123,12 +123,32 @@ class OneNode(remora.AloneTest):
                          [("delete", "previous"), ("move", "stable"), ("create", "previous"), ("", "")])
         self.assertIn(b"moved tag stable", node.cli("log", "v").stdout)
 
+    def test_a_tag_records_its_source(self):
+        node = self.node
+        newest, _, first = (commit["commit"] for commit in answer(node, "log", "v")["commits"])
+        self.assertEqual(answer(node, "tag", "v", "head")["source"], newest)
+        node.cli("tag", f"v@{first[:6]}", "old")
+        self.assertIn(b"tagged v@production (from @stable)", node.cli("tag", "v@stable", "production").stderr)
+        listed = {tag["tag"]: tag for tag in answer(node, "tag", "v")["tags"]}
+        self.assertEqual({name: tag["source"] for name, tag in listed.items()},
+                         {"head": newest, "old": first, "production": "stable", "stable": first})
+        for name, tag in listed.items():
+            self.assertEqual(tree(node, f"v@{tag['source']}"), tree(node, f"v@{name}"))
+        logged = answer(node, "log", "v")["commits"][0]
+        self.assertEqual((logged["commit"], logged["message"]), (listed["production"]["log_entry"], "from @stable"))
+
+    def test_a_misplaced_version_gets_a_hint(self):
+        self.refused("write v@other", "diff", "v@stable", "other", code=1)
+        self.refused("write v@stable", "restore", "v", "stable", code=1)
+        self.refused("write only @stable", "tag", "v@stable:/model", "best")
+
     def test_tags_do_not_count_as_files_or_history(self):
         def figures():
             info = answer(self.node, "volume", "info", "v")
-            return info["size"], info["files"], info["history_size"], answer(self.node, "warm", "v")["files"]
+            return info["size"], info["files"], info["directories"], info["history_size"], answer(self.node, "warm", "v")["files"]
 
         before = figures()
+        self.assertIn(b"\ndirectories   2\n", self.node.cli("volume", "info", "v").stdout)
         for arguments in (["second"], ["stable", "--force"], ["second", "--delete"]):
             self.node.cli("tag", "v", *arguments)
             self.assertEqual(figures(), before)

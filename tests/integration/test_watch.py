@@ -145,6 +145,20 @@ class Watching(Following):
         with self.assertRaisesRegex(ApiError, "DELETED|NOTFOUND"):
             self.watcher.wait(waiting)
 
+    def test_the_command_tells_how_to_resume_after_a_rename(self):
+        self.begin(alone=True)
+        watch = self.stack.enter_context(subprocess.Popen([REMORA, "watch", self.v, "--socket", self.cache.socket], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        self.stack.callback(watch.kill)
+        self.assertIn(b"watching", watch.stderr.readline())
+        self.voter.cli("volume", "rename", self.v, f"{self.v}-new", "-y")
+        self.publish("first", b"")  # It ends a call that was already waiting.
+        said = watch.stderr.read().decode()
+        self.assertEqual(watch.wait(), 1)
+        self.assertIn("renamed or deleted", said)
+        self.publish("second", b"")
+        reply = self.watcher.call("volume.watch", name=f"{self.v}-new", cursor=said.split()[-1])
+        self.assertEqual((reply["gap"], reply["changes"][-1]["path"]), (False, "second"))
+
     def test_the_command_prints_changes_across_a_restart(self):
         self.begin(alone=True)
         outputs = [os.path.join(self.cache.directory, name) for name in ("text", "json")]

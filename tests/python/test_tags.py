@@ -1,5 +1,6 @@
 """Tags and versions from Python."""
 import asyncio
+import datetime
 import errno
 import pickle
 
@@ -44,6 +45,26 @@ def test_a_handle_follows_its_tag_except_while_it_is_held(volume):
             missing()
     with pytest.raises(remora.Invalid, match="commit id"):
         volume.tag("1000")
+
+
+def test_tags_and_the_log_name_their_source(volume):
+    first = publish(volume, "first")
+    volume.tag("v1")
+    (tag,), entry = volume.tags(), volume.log()[0]
+    assert (tag.source, tag.log_entry) == (first.id, entry.id)
+    assert (entry.tag, entry.tag_action) == ("v1", "create")
+    with pytest.raises(remora.Invalid, match="whole volume"):
+        volume.at("v1").info()
+    with pytest.raises(remora.Invalid, match=f"{volume.name}@v1"):
+        remora.Volume.from_name(volume.name, version="v1")
+
+
+def test_a_datetime_names_a_version_only_with_a_time_zone(volume):
+    publish(volume, "first")
+    time = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=-8)))
+    assert volume.at(time).name.startswith(f"{volume.name}@{time + datetime.timedelta(hours=8):%Y%m%dT%H%M%S}.")
+    with pytest.raises(remora.Invalid, match="no time zone"):
+        volume.at(time.replace(tzinfo=None))
 
 
 def test_a_version_is_read_through_urls_and_never_written(volume):

@@ -5,6 +5,7 @@
 #include "replica/pin_path.h"
 #include "replica/resolve.h"
 #include "replica/tag_edit.h"
+#include "replica/tag_note.h"
 #include "replica/view_files.h"
 #include "replica/view_reader.h"
 #include "replica/view_sub.h"
@@ -48,6 +49,7 @@ static struct replica_tag_edit_options plan(struct fixture *fixture, enum replic
 {
     struct replica_view *base = open_latest(fixture);
     return (struct replica_tag_edit_options){
+        .source_name = "v1",
         .base = base,
         .source = action == REPLICA_TAG_DELETE || action == REPLICA_TAG_PART ? NULL : base,
         .action = action,
@@ -328,6 +330,7 @@ static void a_tree_leads_back_to_its_pointer(void **state)
     assert_int_equal(
         replica_map_lookup(map, support_path(REPLICA_TAG_POINTERS "/second"), UINT64_MAX, &pointer), 0);
     assert_int_equal(replica_tag_pointer_totals(&pointer.entry).bytes, 1000 + 3 + 2 * 6);
+    assert_string_equal(replica_tag_note_of(&pointer.entry).source, "v1");
     replica_version_close(&pointer);
     assert_true(replica_tag_of_pointer(support_path(REPLICA_TAG_POINTERS "/second"), &found));
     assert_false(replica_tag_of_pointer(support_path(REPLICA_TAG_POINTERS "/second/a"), &found));

@@ -27,6 +27,7 @@
 #define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
 #define DELAY_MS       10   /* the longest first delay; it doubles with each attempt */
 #define FAILURE_MAX    1024
+#define RECENT_COMMITS 32 /* The newest stamp is among the commits that were applied last. */
 
 struct tag_view {
     struct replica_id id; /* zero: it is not open */
@@ -40,7 +41,8 @@ struct tagging {
     struct replica_id volume;
     char volume_name[GOSSIP_VOLUME_NAME_MAX + 1], name[REPLICA_TAG_NAME_MAX + 1];
     struct replica_view_version version;
-    struct tag_view base, source; /* The source is open only for a version. */
+    char source_name[REPLICA_TAG_NAME_MAX + 1]; /* the X of a VOL@X with the tagged tree; empty: unknown */
+    struct tag_view base, source;               /* The source is open only for a version. */
     struct replica_tag_edit_options options;
     struct replica_tag_edit *edit;
     int code;          /* of the worker */
@@ -126,9 +128,10 @@ static void reply_tagged(struct api_call *call)
     char commit[2 * REPLICA_ID_SIZE + 1];
     replica_id_format(&tagging->commit, commit);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
+    replica_pack_map(&reply, 5);
     api_pack_cstr(&reply, "tag", tagging->name);
-    api_pack_cstr(&reply, "commit", commit);
+    api_pack_cstr(&reply, "source", tagging->source_name);
+    api_pack_cstr(&reply, "log_entry", commit);
     api_pack_uint(&reply, "files", totals.files);
     api_pack_uint(&reply, "size", totals.bytes);
     api_call_reply(call, &reply);
@@ -147,7 +150,8 @@ static void fail_edit(struct api_call *call, int code)
     const struct tagging *tagging = call->state;
     const char *volume = tagging->volume_name, *name = tagging->name;
     if (code == REPLICA_E_EXISTS)
-        fail_tagging(call, code, "the tag %s@%s already exists; `force` (--force) moves it", volume, name);
+        fail_tagging(call, code, "the tag %s@%s already exists; use the force option to move it", volume,
+                     name);
     else if (code == REPLICA_E_NOTFOUND)
         fail_tagging(call, code, "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", volume,
                      name, volume);
@@ -205,7 +209,7 @@ static void on_refused(struct api_call *call, void *context, int code, const uin
         fail_tagging(
             call, REPLICA_E_BUSY,
             "another command is creating the tag %s@%s, or its node stopped while it did; try again, or "
-            "override it with `force` (--force)",
+            "override it with the force option",
             tagging->volume_name, tagging->name);
     } else {
         api_random_id(&random);
@@ -271,7 +275,11 @@ static void on_committed(struct api_call *call, void *context, int code, const u
 
 static void commit_list(struct api_call *call)
 {
-    const struct tagging *tagging = call->state;
+    struct tagging *tagging = call->state;
+    struct replica_message *message = &tagging->tree.message;
+    message->text[0] = '\0';
+    if (tagging->tree.ops.tag.action != REPLICA_TAG_PART && tagging->source_name[0] != '\0')
+        snprintf(message->text, sizeof message->text, "from @%s", tagging->source_name);
     if (replica_id_is_zero(&tagging->commit) &&
         node_wall_ms() > tagging->began_ms + REPLICA_TAG_ABANDONED_MS / 2)
         fail_edit(call, REPLICA_E_EXPIRED);
@@ -345,6 +353,34 @@ static uint64_t find_cluster_time(const struct api_call *call)
     return stamped_ms < tagging->began_ms ? stamped_ms : tagging->began_ms;
 }
 
+static int note_newest(void *context, uint64_t apply_seq, bool committed, const struct replica_delta *delta)
+{
+    const struct replica_stamp stamp = replica_delta_stamp(delta);
+    struct replica_stamp *newest = context;
+    (void)apply_seq;
+    (void)committed;
+    if (replica_stamp_compare(&stamp, newest) > 0)
+        *newest = stamp;
+    return 0;
+}
+
+/* A node that has just installed an image has no commits in its log, so the latest state has no name there. */
+static void name_source(struct api_call *call, const struct replica_view_options *view)
+{
+    struct tagging *tagging = call->state;
+    struct replica_volume *volume = gossip_peer_volume(api_peer(call), &tagging->volume);
+    struct replica_stamp newest = {.hlc = 0};
+    if (view->version.kind == REPLICA_VIEW_COMMIT)
+        replica_id_format(&view->version.stamp.commit, tagging->source_name);
+    else if (view->version.kind != REPLICA_VIEW_LATEST)
+        memcpy(tagging->source_name, view->version.text, sizeof tagging->source_name);
+    else if (volume != NULL &&
+             replica_volume_commits(volume, view->snapshot + 1, RECENT_COMMITS, note_newest, &newest) == 0 &&
+             newest.hlc != 0)
+        replica_id_format(&newest.commit, tagging->source_name);
+    tagging->options.source_name = tagging->source_name;
+}
+
 static void on_view_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     struct tagging *tagging = call->state;
@@ -355,6 +391,9 @@ static void on_view_opened(struct api_call *call, void *context, int code, const
         return;
     }
     code = opened == NULL ? REPLICA_E_CANCELLED : replica_view_picture_new(opened, &view->picture);
+    if (code == 0 && tagging->options.source_name == NULL && /* The source is opened first. */
+        (tagging->options.action == REPLICA_TAG_CREATE || tagging->options.action == REPLICA_TAG_MOVE))
+        name_source(call, &replica_view_info(opened)->options);
     if (code != 0) {
         fail_edit(call, code);
     } else if (view == &tagging->source) {

@@ -1,5 +1,9 @@
 /* tag.list */
+#include "api/tag_list.h"
+
 #include "api/methods.h"
+#include "replica/tag_edit.h"
+#include "replica/tag_note.h"
 
 #include <string.h>
 
@@ -13,15 +17,17 @@ static int pack_tag(void *context, struct replica_path name, const struct replic
 {
     struct tag_page *page = context;
     const struct replica_tag_totals totals = replica_tag_pointer_totals(&version->entry);
+    const struct replica_tag_note note = replica_tag_note_of(&version->entry);
     char commit[2 * REPLICA_ID_SIZE + 1];
     struct replica_id tree;
     if (!replica_tag_name_is_valid(name) || !replica_tag_pointer_read(&version->entry, &tree))
         return 0;
     replica_id_format(&version->stamp.commit, commit);
-    replica_pack_map(&page->items, 6);
+    replica_pack_map(&page->items, 7);
     api_pack_key(&page->items, "tag");
     replica_pack_str(&page->items, name.text, name.size);
-    api_pack_cstr(&page->items, "commit", commit);
+    api_pack_cstr(&page->items, "source", note.source);
+    api_pack_cstr(&page->items, "log_entry", commit);
     api_pack_uint(&page->items, "time_ms", version->time_ms);
     api_pack_key(&page->items, "node");
     api_pack_store_name(&page->items, gossip_peer_member(api_peer(page->call)), &version->node);
@@ -68,4 +74,24 @@ static void reply_tags(struct api_call *call, int code)
 void api_tag_list(struct api_call *call)
 {
     api_volume_refresh_newest(call, reply_tags);
+}
+
+static int add_inodes(void *context, struct replica_path name, const struct replica_version *version)
+{
+    (void)name;
+    *(uint64_t *)context += replica_tag_note_of(&version->entry).inodes;
+    return 0;
+}
+
+uint64_t api_tag_list_count_inodes(const struct replica_volume *volume)
+{
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    const struct replica_path dir = {REPLICA_TAG_POINTERS, strlen(REPLICA_TAG_POINTERS)};
+    uint64_t inodes = 0;
+    size_t reads = 0;
+    bool more;
+    if (!state->map_lost)
+        (void)replica_map_list(replica_volume_map(volume), dir, (struct replica_path){"", 0},
+                               state->applied_seq, REPLICA_TAGS_MAX, &reads, &more, add_inodes, &inodes);
+    return inodes;
 }

@@ -1,6 +1,7 @@
 /* The registry of volumes. Changes go through the control log; a caller that was answered finds them in this
  * node's copy. */
 #include "api/methods.h"
+#include "api/tag_list.h"
 
 #include "replica/horizon.h"
 
@@ -264,7 +265,14 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
     return kept;
 }
 
-#define INFO_FIELDS 10
+#define INFO_FIELDS 11
+
+static uint64_t count_directories(const struct replica_volume *replica)
+{
+    const struct replica_totals *totals = &replica_volume_state(replica)->totals;
+    const uint64_t others = totals->inodes - totals->files, of_tags = api_tag_list_count_inodes(replica);
+    return others > of_tags ? others - of_tags : 0;
+}
 
 static void reply_info(struct api_call *call, int code)
 {
@@ -288,6 +296,7 @@ static void reply_info(struct api_call *call, int code)
     pack_volume(&reply, gossip_peer_member(api_peer(call)), volume, VOLUME_FIELDS + INFO_FIELDS);
     api_pack_uint(&reply, "size", state->totals.bytes);
     api_pack_uint(&reply, "files", state->totals.files);
+    api_pack_uint(&reply, "directories", replica == NULL ? 0 : count_directories(replica));
     api_pack_uint(&reply, "inodes", state->totals.inodes);
     api_pack_uint(&reply, "history_size",
                   replica == NULL ? 0 : replica_volume_horizon(replica).history_bytes);

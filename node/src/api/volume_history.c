@@ -118,6 +118,7 @@ struct history {
     size_t n;
     uint64_t limit;
     bool more;
+    bool has_gap;                /* A version of the path has been left out since the last listed one. */
     struct replica_buffer bytes; /* of the version before, as its entry names them */
 };
 
@@ -148,6 +149,8 @@ static int pack_version(struct history *history, struct replica_path path,
 {
     bool is_kept;
     const int rv = replica_volume_horizon_keeps(history->volume, version, &is_kept);
+    if (rv == 0 && !is_kept && !version->lost && history->path.size > 0)
+        history->has_gap = true;
     if (rv != 0 || !is_kept)
         return rv;
     if (history->n == history->limit) {
@@ -155,7 +158,7 @@ static int pack_version(struct history *history, struct replica_path path,
         return 1;
     }
     history->n++;
-    replica_pack_map(&history->items, 8);
+    replica_pack_map(&history->items, 9);
     api_pack_key(&history->items, "path");
     replica_pack_str(&history->items, path.text, path.size);
     api_pack_uint(&history->items, "time_ms", version->time_ms);
@@ -167,6 +170,8 @@ static int pack_version(struct history *history, struct replica_path path,
     api_pack_bool(&history->items, "same", is_same(history, version));
     api_pack_key(&history->items, "commit");
     pack_commit_id(&history->items, &version->stamp.commit);
+    api_pack_bool(&history->items, "gap", history->has_gap);
+    history->has_gap = false;
     return 0;
 }
 

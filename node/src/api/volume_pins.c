@@ -84,6 +84,38 @@ static void unpin_next(struct api_call *call)
     api_call_reply(call, &reply);
 }
 
+/* A pin has the abbreviation under which it was made. This replaces another abbreviation of the same commit by that one. */
+static void use_pinned_spelling(struct api_call *call, const struct replica_id *volume,
+                                struct replica_view_version *version)
+{
+    const struct gossip_peer *peer = api_peer(call);
+    const struct replica_view_version *found = NULL;
+    bool is_ambiguous = false;
+    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
+        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+        const struct replica_pin_path parts = replica_pin_path_split(pin.path);
+        const struct replica_view_version *pinned;
+        const struct replica_view *view;
+        char id[2 * REPLICA_ID_SIZE + 1];
+        if (!parts.is_cut || !replica_id_equal(&pin.volume, volume))
+            continue;
+        if (strcmp(parts.version, version->text) == 0)
+            return;
+        view = replica_pin_path_view(gossip_peer_views(peer), volume, &parts);
+        if (view == NULL)
+            continue;
+        pinned = &replica_view_info(view)->options.version;
+        replica_id_format(&pinned->stamp.commit, id);
+        if (pinned->kind != REPLICA_VIEW_COMMIT || strncmp(id, version->text, strlen(version->text)) != 0)
+            continue;
+        is_ambiguous =
+            is_ambiguous || (found != NULL && !replica_id_equal(&found->stamp.commit, &pinned->stamp.commit));
+        found = pinned;
+    }
+    if (found != NULL && !is_ambiguous)
+        *version = *found;
+}
+
 /* What is pinned may have been removed since: so the paths need not be there. */
 void api_volume_pins_remove(struct api_call *call)
 {
@@ -97,6 +129,8 @@ void api_volume_pins_remove(struct api_call *call)
         return;
     unpinning->volume = volume->id;
     version_word_format(volume->name, &version, unpinning->name);
+    if (version.kind == REPLICA_VIEW_COMMIT)
+        use_pinned_spelling(call, &volume->id, &version);
     if (api_selection_get_paths(call, &version, &unpinning->paths, &unpinning->n) == 0)
         unpin_next(call);
 }

@@ -94,6 +94,11 @@ static bool classify(const char *text, size_t n, struct replica_view_version *re
 
 static int read_version(const char *text, size_t n, struct replica_view_version *ret_version, char *message)
 {
+    const char *colon = memchr(text, ':', n);
+    if (colon != NULL && colon + 1 < text + n && colon[1] == '/')
+        return refuse(message,
+                      "\"@%.*s\" includes a path, but a whole volume is needed here; write only @%.*s",
+                      shown(n), text, shown((size_t)(colon - text)), text);
     if (!classify(text, n, ret_version))
         return refuse(
             message,

@@ -26,6 +26,7 @@ struct replica_tag_edit_options {
     struct replica_view *source;    /* what the tag is to show; NULL for DELETE and PART */
     enum replica_tag_action action; /* PART only removes the trees that no pointer names */
     const char *name;               /* valid, or empty for PART; copied */
+    const char *source_name;        /* the X of the source VOL@X, or NULL if it is unknown; copied */
     struct replica_id tree;         /* random */
     uint64_t now_ms; /* for the age of incomplete trees; it must not be ahead of the voters' clocks */
     /* A store that is known to have given up every tree that it wrote before idle_ms, by its own clock. Zero: none. */

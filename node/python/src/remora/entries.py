@@ -109,10 +109,13 @@ class Pin:
 
 @dataclass(frozen=True)
 class Tag:
-    """A tag. `commit`, `time` and `node` describe the commit that created or last moved it."""
+    """A tag. `source` is the version that was tagged: a commit id, a time or another tag's name, or "" if it is unknown.
+    `log_entry`, `time` and `node` describe the commit that created or last moved the tag. That commit does not name the
+    tagged files: read them with `volume.at(tag.name)`."""
 
     name: str
-    commit: str
+    source: str
+    log_entry: str
     time: datetime
     node: str
     files: int
@@ -120,7 +123,9 @@ class Tag:
 
     @classmethod
     def of(cls, tag: dict[str, Any]) -> Tag:
-        return cls(tag["tag"], tag["commit"], _time_of(tag["time_ms"]), tag["node"], tag["files"], tag["size"])
+        return cls(
+            tag["tag"], tag["source"], tag["log_entry"], _time_of(tag["time_ms"]), tag["node"], tag["files"], tag["size"]
+        )
 
 
 @dataclass(frozen=True)
@@ -147,6 +152,8 @@ class LogEntry:
     size: int
     pending: bool
     message: str = ""
+    tag: str = ""  # the tag that the commit changes
+    tag_action: str = ""  # "create", "move", "delete", or "part" for a further commit of a large tag
 
     @classmethod
     def of(cls, commit: dict[str, Any]) -> LogEntry:
@@ -158,4 +165,6 @@ class LogEntry:
             size=commit["bytes"],
             pending=commit["state"] == "pending",
             message=commit.get("message", ""),
+            tag=commit.get("tag", ""),
+            tag_action=commit.get("tag_action", ""),
         )

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timezone
 from typing import TYPE_CHECKING
 
 from .entries import Tag
+from .errors import Invalid
 from .view import View, call
 
 if TYPE_CHECKING:
@@ -24,15 +26,23 @@ def check_version(socket_path: str, name: str) -> None:
         view.close()
 
 
-def at(self: Volume, version: str) -> Volume:
+def _format_time(time: datetime) -> str:
+    if time.utcoffset() is None:
+        raise Invalid(f"the time {time} has no time zone; use `astimezone()` if it is a local time")
+    utc = time.astimezone(timezone.utc)
+    return f"{utc:%Y%m%dT%H%M%S}.{utc.microsecond // 1000:03}Z"
+
+
+def at(self: Volume, version: str | datetime) -> Volume:
     """Returns a read-only handle to a version of the volume: a tag, a commit id, or a time such as
-    "20270131T120000Z". `Volume.from_name("models@production")` does the same. A handle to a tag follows the tag when
-    it moves, except inside `hold()`. Raises FileNotFoundError if there is no such version.
+    "20270131T120000Z" or a datetime with a time zone. `Volume.from_name("models@production")` does the same. A handle
+    to a tag follows the tag when it moves, except inside `hold()`. For an entry of `log()`, pass its `id`: its `time`
+    is when the commit began, so that version lacks the commit. Raises FileNotFoundError if there is no such version.
 
         with volume.at("production").open("config.json") as file:
             config = json.load(file)
     """
-    name = f"{volume_of(self.name)}@{version}"
+    name = f"{volume_of(self.name)}@{_format_time(version) if isinstance(version, datetime) else version}"
     check_version(self._socket, name)
     return type(self)(name, self._socket, self._mount_options)
 

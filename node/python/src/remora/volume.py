@@ -92,6 +92,8 @@ class Volume:
 
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
+        if isinstance(version, str):
+            raise Invalid(f'`version` is the volume format, 1 or 2; for a tag, commit or time, use "{name}@{version}"')
         path = socket or default_socket()
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
@@ -461,11 +463,12 @@ class Volume:
 
     @method
     def info(self) -> entries.VolumeInfo:
-        """Returns the volume's name, version, size, number of files, voters and settings.
+        """Returns the volume's name, version, size, number of files, voters and settings. Raises Invalid on a handle
+        from `at()`; `tags()` has the size of each tag.
 
             print(volume.info().size)
         """
-        return entries.VolumeInfo.of(call(self._socket, "volume.info", name=volume_of(self.name)))
+        return entries.VolumeInfo.of(call(self._socket, "volume.info", name=self.name))
 
     @method
     def configure(self, *, history: settings.History = None, free_history: bool | None = None) -> None:

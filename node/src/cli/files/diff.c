@@ -1,6 +1,7 @@
 /* remora diff */
 #include "cli/files/copy.h"
 #include "cli/output/json.h"
+#include "replica/tag.h"
 
 #include <string.h>
 
@@ -75,6 +76,18 @@ static void print_page(const struct cli *cli, struct diff *diff, const struct cl
     }
 }
 
+/* In `diff runs@v1 v2`, the second word names a volume, although the user probably means a version. */
+static int open_second(struct cli *cli, struct remora_view *ret_view)
+{
+    const char *first = cli->args.words[0], *second = cli->args.words[1], *at = strchr(first, '@');
+    const int code = cli_copy_open_source(cli, second, ret_view);
+    if (code == CLI_FAILED && at != NULL &&
+        replica_tag_name_is_valid((struct replica_path){second, strlen(second)}))
+        cli_say(cli, "if %s is a version and not a volume, write %.*s@%s", second, (int)(at - first), first,
+                second);
+    return code;
+}
+
 int cli_verb_diff(struct cli *cli)
 {
     struct diff diff = {.position = ""};
@@ -82,7 +95,7 @@ int cli_verb_diff(struct cli *cli)
     if (code == 0)
         code = cli_copy_open_source(cli, cli->args.words[0], &diff.before);
     if (code == 0)
-        code = cli_copy_open_source(cli, cli->args.words[1], &diff.after);
+        code = open_second(cli, &diff.after);
     cli_json_init(&diff.json, stdout);
     for (bool has_more = true; code == 0 && has_more; has_more = diff.position[0] != '\0') {
         struct cli_result result;

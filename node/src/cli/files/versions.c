@@ -4,6 +4,7 @@
 #include "cli/files/copy.h"
 #include "cli/output/json.h"
 #include "cli/paths/entry.h"
+#include "replica/tag.h"
 
 #include <string.h>
 
@@ -94,20 +95,28 @@ struct past {
     char previous[COMMIT_TEXT];
     char removal[COMMIT_TEXT]; /* the last one */
     bool has_same,
-        has_lost; /* earlier ones with the bytes that are there now; ones that lost to another writer */
+        has_lost;    /* earlier ones with the bytes that are there now; ones that lost to another writer */
+    bool is_unknown; /* The path has no history at all. */
+    bool has_gap;    /* A version that is newer than `previous` has been freed. */
 };
 
 /* There is nothing to restore. `remora log VOL PATH` may list earlier versions all the same, so the reason says why none of them
  * will do. */
-static int refuse_past(const struct past *past, const char *path)
+static int refuse_past(const struct past *past, const char *volume, const char *path)
 {
     const char *reason = "no earlier version of it is kept";
-    if (past->has_lost)
+    if (past->has_gap && past->previous[0] != '\0')
+        reason = "its previous version has been freed; `remora log VOL PATH` lists older ones, and --at "
+                 "restores one";
+    else if (past->has_lost)
         reason =
             "no earlier version with other bytes is kept, but for those that lost to another writer; --at "
             "brings one back";
     else if (past->has_same)
         reason = "all earlier versions of it that are kept have the same bytes";
+    if (past->is_unknown && replica_tag_name_is_valid((struct replica_path){path, strlen(path)}))
+        return cli_fail(CLI_FAILED, "%s: %s; if it is a version and not a path, write %s@%s", path, reason,
+                        volume, path);
     return cli_fail(CLI_FAILED, "%s: %s", cli_path_shown(path), reason);
 }
 
@@ -121,11 +130,14 @@ static int find_past(struct cli *cli, const struct cli_path *path, struct past *
     *ret_past = (struct past){.previous = ""};
     cli_result_reader(&result, &map);
     n = code == 0 ? cli_result_array(&map, "versions", &versions) : 0;
+    ret_past->is_unknown = n == 0;
     for (size_t i = 0; i < n; i++) {
         struct replica_pack_reader version = versions;
         bool deleted = cli_result_bool(&version, "deleted");
         char *commit = deleted ? ret_past->removal : ret_past->previous;
         replica_pack_skip(&versions);
+        if (ret_past->previous[0] == '\0' && cli_result_bool(&version, "gap"))
+            ret_past->has_gap = true;
         if (cli_result_bool(&version, "lost")) {
             ret_past->has_lost = true;
             continue;
@@ -138,8 +150,8 @@ static int find_past(struct cli *cli, const struct cli_path *path, struct past *
             cli_result_text(&version, "commit", commit, COMMIT_TEXT);
     }
     cli_result_close(&result);
-    if (code == 0 && ret_past->previous[0] == '\0')
-        code = refuse_past(ret_past, path->text);
+    if (code == 0 && (ret_past->previous[0] == '\0' || ret_past->has_gap))
+        code = refuse_past(ret_past, cli->args.words[0], path->text);
     return code;
 }
 

@@ -6,6 +6,7 @@
 #include "replica/plural.h"
 
 #include <string.h>
+#include <time.h>
 
 #define TEXT 256
 
@@ -32,16 +33,32 @@ static void print_message(const struct replica_pack_reader *commit)
     putchar('\n');
 }
 
-static void print_head(const struct replica_pack_reader *commit)
+/* Prints the local time with its zone, and the earliest VOL@TIME that contains the commit. */
+static void print_times(const char *name, const struct replica_pack_reader *commit)
+{
+    const uint64_t stamp_ms = cli_result_number(commit, "stamp_ms");
+    const time_t began = (time_t)(cli_result_number(commit, "time_ms") / 1000),
+                 stamped = (time_t)(stamp_ms / 1000);
+    char text[TEXT];
+    struct tm parts;
+    if (localtime_r(&began, &parts) != NULL &&
+        strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %z", &parts) > 0)
+        printf("time    %s\n", text);
+    if (gmtime_r(&stamped, &parts) != NULL && strftime(text, sizeof text, "%Y%m%dT%H%M%S", &parts) > 0)
+        printf("stamp   %.*s@%s.%03uZ\n", (int)strcspn(name, "@"), name, text, (unsigned)(stamp_ms % 1000));
+}
+
+static void print_head(const char *name, const struct replica_pack_reader *commit)
 {
     const uint64_t paths = cli_result_number(commit, "paths");
-    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], bytes[CLI_SIZE_TEXT];
+    char id[TEXT], node[TEXT], bytes[CLI_SIZE_TEXT];
     cli_result_label(commit, "commit", id, sizeof id);
     cli_result_label(commit, "node", node, sizeof node);
-    cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
     cli_format_size(cli_result_number(commit, "bytes"), bytes);
-    printf("commit  %s\ntime    %s\nnode    %s\nsize    %llu %s, %s\n", id, time, node,
-           (unsigned long long)paths, replica_plural(paths, "path", "paths"), bytes);
+    printf("commit  %s\n", id);
+    print_times(name, commit);
+    printf("node    %s\nsize    %llu %s, %s\n", node, (unsigned long long)paths,
+           replica_plural(paths, "path", "paths"), bytes);
     print_message(commit);
 }
 
@@ -115,7 +132,7 @@ static int print_pages(struct showing *showing)
     if (showing->cli->json)
         print_json_head(&showing->json, &commit);
     else
-        print_head(&commit);
+        print_head(showing->name, &commit);
     do
         print_changes(showing, &commit);
     while (showing->has_next && (code = read_page(showing, &commit)) == 0);

@@ -119,6 +119,12 @@ int cli_verb_watch(struct cli *cli)
                 cli_warn("the node does not answer; the watch continues when it is back");
             is_lost = true;
             reconnect(cli);
+        } else if (watcher.has_begun && error == REPLICA_E_NOTFOUND) {
+            code = cli_fail(
+                CLI_FAILED,
+                "the watch of %s has ended, because the volume was renamed or deleted; after a rename, "
+                "watch the new name with --cursor %s",
+                watcher.volume, watcher.cursor);
         } else if (!cli_interrupted()) {
             code = cli_call_fail(cli, error, NULL);
         }

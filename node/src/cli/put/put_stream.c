@@ -46,7 +46,8 @@ static int read_piece(const struct stream *stream, uint8_t *data, size_t *ret_n)
     return 0;
 }
 
-/* The first piece makes the file, the others are written behind it. */
+/* A stream of one short piece is put whole. A longer one is written into an empty file: a put of its first piece would be
+ * a complete content, which the node sends to the voters although no commit will reference it. */
 static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *data, size_t n)
 {
     struct cli *cli = stream->cli;
@@ -56,15 +57,15 @@ static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *dat
                                  .mode = cli_make_mode(0666),
                                  .uid = geteuid(),
                                  .gid = getegid(),
-                                 .size = n,
+                                 .size = n < PIECE ? n : 0,
                                  .data = data,
                                  .fd = -1};
-    int error;
+    int error = 0;
     clock_gettime(CLOCK_REALTIME, &now);
     entry.mtime_ns = cli_nanoseconds(&now);
     if (offset == 0)
         error = remora_put(cli->remora, &cli->view, &entry, 1, true);
-    else
+    if (error == 0 && (offset > 0 || n == PIECE))
         error = remora_write(cli->remora, &cli->view, stream->path, offset, data, n, false);
     return error == 0 ? 0 : cli_call_fail(cli, error, stream->path);
 }

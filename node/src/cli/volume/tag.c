@@ -8,7 +8,8 @@
 
 #include <string.h>
 
-#define TEXT 256
+#define TEXT        256
+#define SOURCE_TEXT (TEXT + sizeof " (from @)")
 
 int cli_tag_each(struct cli *cli, const char *volume,
                  int (*visit)(void *context, const struct replica_pack_reader *tag), void *context)
@@ -51,23 +52,34 @@ static void begin_json(struct tag_listing *listing)
     cli_json_begin(&listing->json, '[');
 }
 
+/* Writes " (from @X)", or nothing if the source is unknown. */
+static void format_source(const struct replica_pack_reader *tag, char ret_text[SOURCE_TEXT])
+{
+    char source[TEXT];
+    cli_result_label(tag, "source", source, sizeof source);
+    ret_text[0] = '\0';
+    if (source[0] != '\0')
+        snprintf(ret_text, SOURCE_TEXT, " (from @%s)", source);
+}
+
 static int print_tag(void *context, const struct replica_pack_reader *tag)
 {
     struct tag_listing *listing = context;
     const uint64_t files = cli_result_number(tag, "files");
-    char name[TEXT], node[TEXT], time[CLI_TIME_TEXT], size[CLI_SIZE_TEXT];
+    char name[TEXT], node[TEXT], time[CLI_TIME_TEXT], size[CLI_SIZE_TEXT], source[SOURCE_TEXT];
     struct replica_pack_reader item = *tag;
     if (listing->n++ == 0 && listing->cli->json)
         begin_json(listing);
     cli_result_label(tag, "tag", name, sizeof name);
     cli_result_label(tag, "node", node, sizeof node);
+    format_source(tag, source);
     cli_format_time((int64_t)(cli_result_number(tag, "time_ms") / 1000), time);
     cli_format_size(cli_result_number(tag, "size"), size);
     if (listing->cli->json)
         cli_json_item(&listing->json, &item);
     else if (listing->cli->terminal)
-        printf("%s  %-16s  %8llu %-5s  %10s  %s\n", time, node, (unsigned long long)files,
-               replica_plural(files, "file", "files"), size, name);
+        printf("%s  %-16s  %8llu %-5s  %10s  %s%s\n", time, node, (unsigned long long)files,
+               replica_plural(files, "file", "files"), size, name, source);
     else
         puts(name);
     return 0;
@@ -94,9 +106,10 @@ static void tell_tagged(struct cli *cli, const struct cli_result *result, const 
 {
     const int volume_n = (int)strcspn(volume, "@");
     struct replica_pack_reader map;
-    char size[CLI_SIZE_TEXT];
+    char size[CLI_SIZE_TEXT], source[SOURCE_TEXT];
     uint64_t files;
     cli_result_reader(result, &map);
+    format_source(&map, source);
     files = cli_result_number(&map, "files");
     cli_format_size(cli_result_number(&map, "size"), size);
     if (cli->json)
@@ -104,8 +117,8 @@ static void tell_tagged(struct cli *cli, const struct cli_result *result, const 
     else if (cli_flag(cli, "delete"))
         cli_say(cli, "deleted the tag %s@%s", volume, name);
     else
-        cli_say(cli, "tagged %.*s@%s: %llu %s, %s", volume_n, volume, name, (unsigned long long)files,
-                replica_plural(files, "file", "files"), size);
+        cli_say(cli, "tagged %.*s@%s%s: %llu %s, %s", volume_n, volume, name, source,
+                (unsigned long long)files, replica_plural(files, "file", "files"), size);
 }
 
 static int change_tag(struct cli *cli, const char *volume, const char *name)

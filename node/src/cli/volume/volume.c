@@ -266,6 +266,15 @@ static void print_log(const struct replica_pack_reader *map)
     printf("log           %s, %llu %s\n", text, commits, replica_plural(commits, "commit", "commits"));
 }
 
+/* A node of an earlier release does not report the number. */
+static uint64_t count_directories(const struct replica_pack_reader *map)
+{
+    struct replica_pack_reader value;
+    if (cli_result_find(map, "directories", &value))
+        return cli_result_number(map, "directories");
+    return cli_result_number(map, "inodes") - cli_result_number(map, "files");
+}
+
 static void print_info(const struct cli_result *result)
 {
     struct replica_pack_reader map, reader;
@@ -288,7 +297,7 @@ static void print_info(const struct cli_result *result)
     printf("\n");
     print_bytes("size", cli_result_number(&map, "size"));
     printf("files         %llu\ndirectories   %llu\n", (unsigned long long)cli_result_number(&map, "files"),
-           (unsigned long long)(cli_result_number(&map, "inodes") - cli_result_number(&map, "files")));
+           (unsigned long long)count_directories(&map));
     print_bytes("history", cli_result_number(&map, "history_size"));
     print_log(&map);
     print_time("last commit", cli_result_number(&map, "last_commit_ms"));

@@ -123,13 +123,16 @@ static void pack_claim(const struct gossip_member_record *record, struct replica
 {
     struct replica_buffer about;
     replica_buffer_init(&about);
-    replica_pack_array(&about, 6);
+    replica_pack_array(&about, 9);
     replica_pack_uint(&about, record->generation);
     replica_pack_uint(&about, record->roles);
     replica_pack_cstr(&about, record->name);
     replica_pack_cstr(&about, "");
     replica_pack_cstr(&about, record->endpoint);
     replica_pack_cstr(&about, "");
+    replica_pack_cstr(&about, "");
+    replica_pack_uint(&about, 0);
+    replica_pack_uint(&about, GOSSIP_FEATURES); /* A voter without them would be replaced. */
     replica_pack_array(out, 6);
     replica_pack_id(out, &record->store);
     replica_pack_bin(out, about.data, about.size);

@@ -215,12 +215,16 @@ static void a_long_list_visits_everything_once_and_the_missing_in_order(void **s
     int rv;
     assert_int_equal(memory_contents_new(&order.elsewhere), 0);
     for (unsigned i = 0; i < n; i++)
-        add_file(fixture, i, i % MISSING_EVERY == 0 ? order.elsewhere : fixture->contents, i % MISSING_EVERY == 0 ? i : 1 + i % 6);
-    assert_int_equal(replica_contents_ingest(fixture->contents, fixture->ops.data, fixture->ops.size, &fixture->delta.ops_content), 0);
+        add_file(fixture, i, i % MISSING_EVERY == 0 ? order.elsewhere : fixture->contents,
+                 i % MISSING_EVERY == 0 ? i : 1 + i % 6);
+    assert_int_equal(replica_contents_ingest(fixture->contents, fixture->ops.data, fixture->ops.size,
+                                             &fixture->delta.ops_content),
+                     0);
     replica_delta_pack(&fixture->record, &fixture->delta);
     assert_int_equal(replica_closure_init(&closure, fixture->record.data, fixture->record.size), 0);
     while (fixture->visited < 1000)
-        assert_int_equal(replica_closure_scan(&closure, fixture->contents, 500, visit, fixture), REPLICA_E_AGAIN);
+        assert_int_equal(replica_closure_scan(&closure, fixture->contents, 500, visit, fixture),
+                         REPLICA_E_AGAIN);
     assert_true(replica_closure_is_scanning(&closure));
     gone = content_of(fixture->contents, 1);
     replica_closure_went(&closure, &gone);
@@ -244,7 +248,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(everything_missing_is_found_and_crossed_off, setup, teardown),
         cmocka_unit_test_setup_teardown(an_op_list_that_is_a_content_comes_first, setup, teardown),
         cmocka_unit_test_setup_teardown(lists_out_of_order_or_count_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_long_list_visits_everything_once_and_the_missing_in_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_long_list_visits_everything_once_and_the_missing_in_order, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(nothing_to_do_needs_nothing, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

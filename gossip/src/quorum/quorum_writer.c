@@ -29,10 +29,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MINT_OPS_PER_MS 50 /* The coordinator of a large commit gets 2 s more for each 100,000 ops. */
-#define RETRY_MS_MAX 4000 /* how far the pause between retries grows */
-#define WITHDRAWN    "given up by its caller; nothing happened"
-#define REST_MAX     700 /* of a reason */
+#define MINT_OPS_PER_MS 50   /* The coordinator of a large commit gets 2 s more for each 100,000 ops. */
+#define RETRY_MS_MAX    4000 /* how far the pause between retries grows */
+#define WITHDRAWN       "given up by its caller; nothing happened"
+#define REST_MAX        700 /* of a reason */
 
 struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
@@ -107,7 +107,8 @@ void quorum_writer_set_retry(const struct gossip_quorum *quorum, struct commit *
                              struct gossip_time time, struct gossip_update *update)
 {
     commit->retry_ms = quorum->options.retry_ms;
-    if (commit->phase == COMMIT_MINTING) /* A second dot makes every voter scan and store the whole list again. */
+    if (commit->phase ==
+        COMMIT_MINTING) /* A second dot makes every voter scan and store the whole list again. */
         commit->retry_ms += (uint32_t)(commit->op_count / MINT_OPS_PER_MS);
     commit->retry_at_ms = time.now_ms + commit->retry_ms;
     gossip_update_wake(update, commit->retry_at_ms);

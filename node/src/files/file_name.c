@@ -4,7 +4,7 @@
 #include <string.h>
 
 void node_file_name_of_path(const struct gossip_peer *peer, const struct replica_id *volume,
-                        struct replica_path path, char ret_text[NODE_FILE_NAME_TEXT])
+                            struct replica_path path, char ret_text[NODE_FILE_NAME_TEXT])
 {
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), volume);
     const struct replica_volume *replica = gossip_peer_volume(peer, volume);
@@ -15,14 +15,15 @@ void node_file_name_of_path(const struct gossip_peer *peer, const struct replica
         below = path;
     else if (record != NULL && replica != NULL &&
              replica_tag_find_name(replica_volume_map(replica), &tree, tag) == 0) {
-        snprintf(ret_text, NODE_FILE_NAME_TEXT, "%s@%s:/%.*s", record->name, tag, (int)below.size, below.text);
+        snprintf(ret_text, NODE_FILE_NAME_TEXT, "%s@%s:/%.*s", record->name, tag, (int)below.size,
+                 below.text);
         return;
     }
     snprintf(ret_text, NODE_FILE_NAME_TEXT, "/%.*s", (int)below.size, below.size > 0 ? below.text : "");
 }
 
 bool node_file_name_of_content(const struct gossip_peer *peer, const struct replica_id *volume,
-                           const struct replica_content_id *content, char ret_text[NODE_FILE_NAME_TEXT])
+                               const struct replica_content_id *content, char ret_text[NODE_FILE_NAME_TEXT])
 {
     const struct replica_volume *replica = gossip_peer_volume(peer, volume);
     char path[REPLICA_PATH_MAX + 1];

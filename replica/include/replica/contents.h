@@ -113,8 +113,8 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
                                                    const struct replica_content_id *id);
 /* The same for n contents in ascending order, which is several times faster. ABSENT may be out of date by the time of the
  * return, and also stands for an error. */
-void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
-                             enum replica_contents_state *ret_states);
+void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids,
+                             size_t n, enum replica_contents_state *ret_states);
 
 /* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);

@@ -12,8 +12,8 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
     return id->length == 0 ? REPLICA_CONTENTS_COMPLETE : contents->ops->state(contents, id);
 }
 
-void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
-                             enum replica_contents_state *ret_states)
+void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids,
+                             size_t n, enum replica_contents_state *ret_states)
 {
     if (contents->ops->states != NULL)
         contents->ops->states(contents, ids, n, ret_states);

@@ -91,8 +91,8 @@ static bool has(struct replica_contents *contents, const struct replica_content_
     return found;
 }
 
-static void get_states(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
-                       enum replica_contents_state *ret_states)
+static void get_states(struct replica_contents *contents, const struct replica_content_id *const *ids,
+                       size_t n, enum replica_contents_state *ret_states)
 {
     struct store *store = store_of(contents);
     struct replica_kv_cursor *cursor = NULL;

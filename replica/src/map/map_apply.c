@@ -366,8 +366,9 @@ static void keep_newest(const struct replica_map *map, const struct replica_appl
 
 /* The version that an op replaces. The ops for a new tree all lie in one gap between the map's keys, so only the first of
  * them needs a seek. Errors: NOTFOUND. */
-static int get_before(const struct replica_map *map, uint64_t apply_seq, const struct replica_target_name *name,
-                      struct replica_map_run *run, struct replica_version *ret_version)
+static int get_before(const struct replica_map *map, uint64_t apply_seq,
+                      const struct replica_target_name *name, struct replica_map_run *run,
+                      struct replica_version *ret_version)
 {
     struct replica_kv_cursor *cursor;
     struct map_key key;
@@ -377,7 +378,8 @@ static int get_before(const struct replica_map *map, uint64_t apply_seq, const s
     map_key_start(&key, 'e', &map->volume);
     map_key_append_target(&key, name);
     map_key_append(&key, "\x01", 1); /* after all versions of this target */
-    if (run->gap_seq == apply_seq && replica_bytes_compare(key.bytes, key.size, run->gap_low, run->gap_low_size) > 0 &&
+    if (run->gap_seq == apply_seq &&
+        replica_bytes_compare(key.bytes, key.size, run->gap_low, run->gap_low_size) > 0 &&
         replica_bytes_compare(key.bytes, key.size, run->gap_high, run->gap_high_size) <= 0)
         return REPLICA_E_NOTFOUND;
     rv = replica_kv_cursor_open(map->kv, &cursor);

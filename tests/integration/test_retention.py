@@ -123,7 +123,8 @@ class Requested(unittest.TestCase):
                 self.assertEqual([one["path"] for one in versions(node)], ["conflict"])
                 self.assertEqual(call(node, "volume.info", name="v")["history_size"], 3 * MIB)
                 log = call(node, "volume.log", name="v")
-                self.assertEqual(([one["commit"] for one in log["commits"]], log["cut"]), (commits[:3], True))
+                # The two newest commits are concurrent, so each node applies them in its own order.
+                self.assertEqual((sorted(one["commit"] for one in log["commits"]), log["cut"]), (sorted(commits[:3]), True))
             self.assertEqual(len(cache.cli("cat", "v", "/conflict", "--at", versions(cache)[0]["commit"]).stdout), MIB)
             self.assertEqual(api.read(view, "shown"), shown)
 

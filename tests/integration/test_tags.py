@@ -334,7 +334,7 @@ class ManyNodes(unittest.TestCase):
             self.assertEqual([(pin["at"], pin["path"], pin["present"]) for pin in answer(cache, "pin")["pins"]],
                              [(first[2:], "model", 2 * LARGE), ("stable", "latest", 2 * LARGE)])
             self.assertIn(b"v@stable:/latest", cache.cli("pin").stdout)
-            cache.cli("evict", "v")
+            remora.wait_for("the cache has found the voter again", lambda: cache.cli("evict", "v", check=None).returncode == 0)
             self.assertTrue(local(first))
             cache.cli("unpin", first)
             cache.cli("evict", "v")

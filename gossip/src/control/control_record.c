@@ -160,7 +160,8 @@ static bool configuration_valid(const struct gossip_configuration *configuration
 void control_record_pack_volume(struct replica_buffer *out, const struct gossip_volume *volume)
 {
     assert(configuration_valid(&volume->configuration)); /* or this node would not start any more */
-    replica_pack_array(out, VOLUME_FIELDS);
+    /* Without a feature the settings have their defaults, and the record stays as every release writes it. */
+    replica_pack_array(out, volume->features != 0 ? VOLUME_FIELDS : VOLUME_FIELDS_MIN);
     replica_pack_id(out, &volume->id);
     replica_pack_cstr(out, volume->name);
     replica_pack_uint(out, volume->version);
@@ -177,6 +178,8 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
     pack_voters(out, volume->configuration.next, volume->configuration.next_n);
     replica_vector_pack(out, &volume->configuration.cut);
     replica_pack_uint(out, volume->configuration.floor);
+    if (volume->features == 0)
+        return;
     replica_pack_uint(out, volume->features);
     replica_pack_uint(out, volume->history_ms);
     replica_pack_bool(out, volume->frees_history);
@@ -228,7 +231,9 @@ int control_record_read_volume(struct replica_pack_reader *reader, struct gossip
 
 void control_record_pack_proposal(struct replica_buffer *out, const struct control_proposal *proposal)
 {
-    replica_pack_array(out, PROPOSAL_FIELDS);
+    const bool is_extended = proposal->features != 0 || proposal->settings.has_history ||
+                             proposal->settings.has_frees_history || proposal->verdict != 0;
+    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN);
     replica_pack_uint(out, proposal->kind);
     replica_pack_id(out, &proposal->id);
     replica_pack_uint(out, proposal->base);
@@ -246,6 +251,8 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
     replica_pack_uint(out, proposal->phase);
     replica_vector_pack(out, &proposal->cut);
     replica_pack_uint(out, proposal->floor);
+    if (!is_extended)
+        return;
     replica_pack_uint(out, proposal->features);
     replica_pack_bool(out, proposal->settings.has_history);
     replica_pack_uint(out, proposal->settings.history_ms);

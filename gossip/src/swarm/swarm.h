@@ -300,6 +300,7 @@ struct swarm_fetch {
     bool begun;
     bool searching, scanning;
     bool awaits_space; /* It could not begin, because space was still being made. */
+    bool is_released;  /* It is not begun because no node had the content, and not for lack of space. */
     bool has_retried;  /* for lack of space, since the last piece that was stored */
 };
 

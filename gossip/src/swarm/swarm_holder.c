@@ -412,6 +412,7 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
     if (!fetch->begun) {
         const int rv = swarm_space_begin(swarm, fetch);
         fetch->awaits_space = rv == REPLICA_E_BUSY;
+        fetch->is_released = false;
         if (rv != 0) {
             swarm->no_memory = swarm->no_memory || rv == REPLICA_E_NOMEM;
             swarm_arrival_note_room(fetch, rv, update);

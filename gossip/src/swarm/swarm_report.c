@@ -147,7 +147,8 @@ static bool has_left(const struct gossip_swarm *swarm, const struct replica_id *
 static enum gossip_swarm_stall cause(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     bool usable = false, bad = false, silent = false;
-    if ((fetch->tally != NULL && fetch->tally->code != 0) || (fetch->searching && !fetch->begun))
+    if ((fetch->tally != NULL && fetch->tally->code != 0) ||
+        (fetch->searching && !fetch->begun && !fetch->is_released))
         return GOSSIP_STALL_DISK;
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
         const struct swarm_peer *peer = holder->peer;

@@ -96,8 +96,10 @@ void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     uint64_t lacking;
     (void)replica_contents_reserve(swarm->contents, &fetch->content, 0, &lacking);
-    if (fetch->large == NULL)
+    if (fetch->large == NULL && fetch->begun) {
         fetch->begun = false;
+        fetch->is_released = true;
+    }
 }
 
 static uint64_t bytes_in_flight(const struct swarm_fetch *fetch)

@@ -8,7 +8,6 @@ import fsspec
 import pytest
 
 import remora
-from remora.fsspec import RemoraFileSystem
 
 
 def publish(volume, text):
@@ -67,15 +66,13 @@ def test_a_datetime_names_a_version_only_with_a_time_zone(volume):
         volume.at(time.replace(tzinfo=None))
 
 
-def test_a_version_is_read_through_urls_and_never_written(volume):
+def test_a_version_is_read_through_urls_and_never_written(volume, fs):
     publish(volume, "first")
     volume.tag("v1")
     publish(volume, "second")
-    fsspec.register_implementation("remora", RemoraFileSystem, clobber=True)
     version, name = volume.at("v1"), f"{volume.name}@v1"
     with fsspec.open(f"remora://{name}/config") as file:
         assert file.read() == b"first"
-    fs = RemoraFileSystem(skip_instance_cache=True)
     assert fs.glob(f"remora://{name}/*") == [f"{name}/config"]
     for write in (lambda: version.open("new", "w"), lambda: version.remove_file("config"), lambda: fs.pipe(f"{name}/new", b"x"),
                   lambda: fs.rm(f"{name}/config"), lambda: fs.mkdir(f"{name}/d")):

@@ -362,6 +362,9 @@ class ManyNodes(unittest.TestCase):
             for node in old:
                 self.assertEqual(tree(node, "v@stable"), tagged)
             old[0].cli("volume", "voters", "v", "--set", "new")
+            # The old voters are also the control log, so the others must hear of the change before these are killed.
+            remora.wait_for("all nodes know the new voter", lambda: all(
+                answer(node, "volume", "voters", "v")["voters"] == ["new"] for node in (new, cache)))
             for node in old:
                 node.cli("volume", "gc")
                 node.kill()

@@ -44,10 +44,10 @@ static void copy_slowly(void *context, size_t node, struct gossip_peer_options *
 /* The next voters leave room for readers: a file a second here. */
 static void the_next_copy_at_a_bounded_rate(void **state)
 {
-    static const size_t next[] = {3, 4, 5};
     static uint8_t bytes[SIZE];
     (void)state;
     for (int bounded = 0; bounded < 2; bounded++) {
+        struct test_roles roles;
         struct world_options options;
         struct test_three three;
         uint64_t began_ms;
@@ -61,8 +61,12 @@ static void the_next_copy_at_a_bounded_rate(void **state)
             assert_int_equal(world_edit_put(three.world, 0, &three.views[0], path, bytes, sizeof bytes), 0);
         }
         assert_int_equal(world_view_commit(three.world, 0, &three.views[0]), 0);
+        roles = test_roles_of(&three, 6);
+        for (size_t i = 0; i < 3; i++) /* The rate bounds the copy of what a next voter has applied. */
+            assert_int_equal(world_view_reload(three.world, roles.others[i], &three.views[roles.others[i]]),
+                             0);
         began_ms = world_now(three.world);
-        test_change_ask(&three, 1, next, 3);
+        test_change_ask(&three, 1, roles.others, 3);
         test_change_await(&three, 3, 2, GOSSIP_PHASE_FINAL);
         assert_int_equal(world_now(three.world) - began_ms >= 9000, bounded);
         test_three_end(&three);

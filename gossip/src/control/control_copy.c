@@ -396,7 +396,8 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
         copy->replaces = true;
         return 0;
     }
-    if (!has_more(control, state) || state->index < copy->high) { /* the latter: it was set up anew */
+    if (!has_more(control, state) ||
+        state->index < copy->high) { /* A lower index means that the source was reset. */
         end_pull(control);
         return 0;
     }

@@ -20,8 +20,9 @@ struct verdict {
     uint64_t missing, arrived;           /* PENDING: contents, bytes */
     const struct replica_closure *stuck; /* PENDING, and nothing comes in any more; else NULL */
     struct gossip_space_status space;    /* REFUSED for lack of space */
-    bool
-        carried; /* READY: all of the closure travels in the record, so nothing has to be kept for it. The proposal that creates a tag must be, since it excludes rivals */
+    /* READY: the answer need not wait for a sync, because the whole closure travels in the record. It is false for a merged
+     * group commit and for the creation of a tag, whose proposals must survive a loss of power. */
+    bool carried;
 };
 
 /* Names contents that this voter lacks while nothing comes in. If enough voters to decide lack the same one,

@@ -1,6 +1,6 @@
 /* The follower's side of a subscription: the local requests that follow a volume, and the voter that pushes to them.
  *
- * The voter is chosen anew for each renewal, by rendezvous hashing over the voters that are alive and have not been silent.
+ * Each renewal chooses its voter again, by rendezvous hashing over the voters that are alive and have not been silent.
  * That spreads the followers evenly, moves them when the voters change, and brings them back when a voter returns. */
 #include "replication/subscription.h"
 

@@ -1,6 +1,7 @@
 /* Filling an update: what a step wants written, sent, answered and ordered. */
 #include "gossip/step.h"
 
+#include "gossip/bucket.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -16,8 +17,27 @@ void gossip_update_init(struct gossip_update *update)
     update->wake_ms = UINT64_MAX;
 }
 
+void gossip_bucket_order_destroy(struct gossip_bucket_order **order)
+{
+    if (*order == NULL)
+        return;
+    replica_buffer_close(&(*order)->url);
+    replica_buffer_close(&(*order)->bytes);
+    free((*order)->extents);
+    free(*order);
+    *order = NULL;
+}
+
+static void drop_orders(struct gossip_update *update)
+{
+    while (update->orders_n > 0)
+        gossip_bucket_order_destroy(&update->orders[--update->orders_n]);
+}
+
 void gossip_update_close(struct gossip_update *update)
 {
+    drop_orders(update);
+    free(update->orders);
     replica_kv_batch_close(&update->log);
     replica_kv_batch_close(&update->map);
     replica_buffer_close(&update->bytes);
@@ -34,6 +54,7 @@ void gossip_update_clear(struct gossip_update *update)
     replica_kv_batch_clear(&update->log);
     replica_kv_batch_clear(&update->map);
     replica_buffer_clear(&update->bytes);
+    drop_orders(update);
     update->sends_n = 0;
     update->answers_n = 0;
     update->uploads_n = 0;
@@ -152,6 +173,15 @@ void gossip_update_settle(struct gossip_update *update, const struct replica_id 
 {
     if (RESERVE(update, settles))
         update->settles[update->settles_n++] = (struct gossip_settle){.view = *view, .draft = draft};
+}
+
+void gossip_update_order(struct gossip_update *update, struct gossip_bucket_order *order)
+{
+    if (reserve(update, replica_grow(&update->orders, update->orders_n, &update->orders_capacity,
+                                     sizeof(struct gossip_bucket_order *))))
+        update->orders[update->orders_n++] = order;
+    else
+        gossip_bucket_order_destroy(&order);
 }
 
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,

@@ -15,10 +15,13 @@
 
 static void pack_tag_change(struct replica_buffer *out, const struct replica_tag_change *tag)
 {
-    replica_pack_array(out, TAG_ITEMS);
-    replica_pack_uint(out, tag->action);
+    const bool is_catalog = tag->action == REPLICA_TAG_CATALOG;
+    replica_pack_array(out, (size_t)TAG_ITEMS + is_catalog);
+    replica_pack_uint(out, is_catalog ? REPLICA_TAG_PART : tag->action);
     replica_pack_cstr(out, tag->name);
     replica_pack_stamp(out, &tag->base);
+    if (is_catalog)
+        replica_pack_bool(out, true);
 }
 
 void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
@@ -110,6 +113,7 @@ static void read_tag_change(struct replica_pack_reader *reader, struct replica_t
     struct replica_stamp base;
     struct replica_path name;
     uint64_t action;
+    bool is_catalog = false;
     size_t n;
     replica_pack_skip(reader);
     replica_pack_read_array(&item, SIZE_MAX, &n);
@@ -119,6 +123,9 @@ static void read_tag_change(struct replica_pack_reader *reader, struct replica_t
     if (item.failed || n < TAG_ITEMS || action == REPLICA_TAG_NONE ||
         (!replica_tag_name_is_valid(name) && (action != REPLICA_TAG_PART || name.size > 0)))
         return;
+    if (action == REPLICA_TAG_PART && n > TAG_ITEMS && replica_pack_read_bool(&item, &is_catalog) == 0 &&
+        is_catalog)
+        action = REPLICA_TAG_CATALOG;
     *ret_tag = (struct replica_tag_change){.action = (enum replica_tag_action)action, .base = base};
     memcpy(ret_tag->name, name.text, name.size);
 }

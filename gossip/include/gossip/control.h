@@ -26,6 +26,15 @@
 #define GOSSIP_HISTORY_DEFAULT       UINT64_MAX /* as history_ms: each node's own setting applies */
 #define GOSSIP_HISTORY_MS_MAX        (36500ull * 24 * 3600 * 1000) /* 100 years, well within the range of an hlc */
 
+#define GOSSIP_BUCKET_ADDRESS_MAX 511 /* bytes of s3://BUCKET/PREFIX */
+
+/* Where a volume's data lives. The address and the epoch are set once. */
+struct gossip_volume_bucket {
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* without a trailing slash; "": the volume has no bucket */
+    uint64_t epoch; /* of this volume's ownership of the prefix: 1, or one more with each recovery */
+    bool is_fenced; /* Another volume has taken the prefix over, so this one is read-only for good. */
+};
+
 struct gossip_volume {
     struct replica_id id;
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
@@ -40,6 +49,7 @@ struct gossip_volume {
     uint32_t features;   /* GOSSIP_FEATURE_* that are enabled */
     uint64_t history_ms; /* retention of superseded versions, or GOSSIP_HISTORY_DEFAULT */
     bool frees_history;  /* A full voter frees the oldest history before it refuses a commit. */
+    struct gossip_volume_bucket bucket;
 };
 
 /* A change of a volume's settings. A value counts only if its `has_` flag is set. */
@@ -47,6 +57,9 @@ struct gossip_settings {
     bool has_history, has_frees_history;
     uint64_t history_ms; /* at most GOSSIP_HISTORY_MS_MAX, or GOSSIP_HISTORY_DEFAULT */
     bool frees_history;
+    /* With an address, the volume gets that bucket, which enables GOSSIP_FEATURE_BUCKETS. REFUSED if it has another one, or
+     * if another volume has this one. is_fenced fences the volume. */
+    struct gossip_volume_bucket bucket;
 };
 
 /* Whether text, of n bytes, can name a volume: 1–64 of [A-Za-z0-9-_.], but neither "." nor "..", because

@@ -35,7 +35,9 @@ enum gossip_member_state {
  * records the features that are enabled for it (gossip/control.h). A new feature takes the next bit, and a
  * name in node/src/api/feature.c. */
 #define GOSSIP_FEATURE_VERSIONS (1u << 0) /* tags, group commits, commit messages, retention per volume */
-#define GOSSIP_FEATURES         GOSSIP_FEATURE_VERSIONS /* all that this version supports */
+#define GOSSIP_FEATURE_BUCKETS  (1u << 1) /* data in an object store */
+#define GOSSIP_FEATURES                                                                                      \
+    (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS) /* all that this version supports */
 
 /* What is known of a member. The texts are borrowed until the next step; NULL is taken for an empty one. */
 struct gossip_member_record {

@@ -4,6 +4,7 @@
 #ifndef GOSSIP_PEER_H
 #define GOSSIP_PEER_H
 
+#include "gossip/bucket_options.h"
 #include "gossip/control.h"
 #include "gossip/quorum.h"
 #include "gossip/replication.h"
@@ -16,6 +17,7 @@ struct gossip_peer_options {
     struct gossip_replication_options replication;
     struct gossip_quorum_options quorum;
     struct gossip_swarm_options swarm;
+    struct gossip_bucket_options bucket;
     struct gossip_directory *directory; /* borrowed; outlives the peer */
     struct gossip_member_record self;   /* store, generation, endpoint, roles … */
     struct gossip_principal principal;  /* our own credential */
@@ -93,6 +95,7 @@ enum gossip_peer_request_kind {
     /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
      * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */
     GOSSIP_PEER_FOLLOW,
+    GOSSIP_PEER_BUCKET, /* volume, bucket: gossip/bucket.h */
 };
 
 struct gossip_peer_request {
@@ -105,7 +108,7 @@ struct gossip_peer_request {
     struct gossip_group_call group; /* COMMIT */
     /* COMMIT: if not NULL, this finished list is committed (borrowed for the step). The view must have no uncommitted
      * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
-     * being deleted, for example with an open view that shows it */
+     * being deleted, for example with an open view that shows it. Only the module bucket commits a list without a view, in `volume` */
     const struct replica_op_list *ops;
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
@@ -131,6 +134,7 @@ struct gossip_peer_request {
     struct replica_path path; /* PIN, UNPIN: borrowed for the step */
     /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
     const struct replica_path_set *targets;
+    const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
     bool held, updates;
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context; /* borrowed until the final answer */
@@ -183,6 +187,7 @@ enum gossip_peer_event_kind {
      * FETCH); others are answered with code. Commits, reloads, openings and control requests under way are
      * not answered any more: the shell does */
     GOSSIP_PEER_EVENT_FAILED,
+    GOSSIP_PEER_EVENT_BUCKET, /* result: an order has ended */
 };
 struct gossip_peer_event {
     enum gossip_peer_event_kind kind;
@@ -206,6 +211,7 @@ struct gossip_peer_event {
     int code;
     const char *const *endpoints;
     size_t endpoints_n;
+    const struct gossip_bucket_result *result; /* gossip/bucket.h */
 };
 /* Bad messages are counted and dropped, never an error. Errors: NOMEM, IO, CORRUPT: the shell must stop. */
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,

@@ -33,6 +33,7 @@ enum gossip_module {
     GOSSIP_MODULE_REPLICATION,
     GOSSIP_MODULE_QUORUM,
     GOSSIP_MODULE_SWARM,
+    GOSSIP_MODULE_BUCKET,
     GOSSIP_MODULE_N
 };
 
@@ -148,6 +149,8 @@ struct gossip_note {
     uint64_t base, verdict;
 };
 
+struct gossip_bucket_order; /* gossip/bucket.h */
+
 /* Filled by steps, emptied by the shell. Reused between steps: _init once, _clear before each. */
 struct gossip_update {
     struct replica_kv_batch log;
@@ -161,6 +164,8 @@ struct gossip_update {
     size_t uploads_n, uploads_capacity;
     struct gossip_settle *settles;
     size_t settles_n, settles_capacity;
+    struct gossip_bucket_order **orders; /* The shell takes an order by setting its pointer to NULL. */
+    size_t orders_n, orders_capacity;
     struct gossip_note *notes;
     size_t notes_n, notes_capacity;
     struct gossip_fault faults[GOSSIP_FAULTS_MAX];
@@ -194,6 +199,7 @@ void gossip_update_upload(struct gossip_update *update, const struct replica_id 
                           const struct replica_content_id *content, struct replica_piece piece,
                           uint32_t following);
 void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft);
+void gossip_update_order(struct gossip_update *update, struct gossip_bucket_order *order); /* takes it */
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,
                         const struct replica_id *volume, const struct replica_id *store,
                         const struct replica_content_id *content);
@@ -223,7 +229,8 @@ enum gossip_stream {
     GOSSIP_STREAM_REPLICATION,
     GOSSIP_STREAM_QUORUM,
     GOSSIP_STREAM_PEER,
-    GOSSIP_STREAM_SWARM
+    GOSSIP_STREAM_SWARM,
+    GOSSIP_STREAM_BUCKET
 };
 struct gossip_random {
     uint64_t state[4];

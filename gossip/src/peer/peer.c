@@ -1,6 +1,7 @@
 /* Making a peer out of its modules, and what the shell reads of it between steps. */
 #include "peer/peer.h"
 
+#include "bucket/bucket.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 
@@ -16,6 +17,7 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
     gossip_replication_options_default(&options->replication);
     gossip_quorum_options_default(&options->quorum);
     gossip_swarm_options_default(&options->swarm);
+    gossip_bucket_options_default(&options->bucket);
 }
 
 /* What swarm asks about volumes */
@@ -156,6 +158,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
         rv = gossip_swarm_new(&options->swarm, peer->contents, peer->member, &directory, &peer->self,
                               options->seed, &peer->swarm);
     if (rv == 0)
+        rv = bucket_new(peer, &options->bucket, options->seed, &peer->bucket);
+    if (rv == 0)
         gossip_swarm_set_cache_size(peer->swarm, options->contents_limit);
     if (rv != 0)
         return rv;
@@ -163,6 +167,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
+    peer->quorum.bucket = peer->bucket;
     peer->quorum.make_space = make_space_for_commit;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
@@ -206,6 +211,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
 {
     if (*peer == NULL)
         return;
+    bucket_destroy(&(*peer)->bucket);
     gossip_quorum_close(&(*peer)->quorum);
     subscription_close(&(*peer)->replication);
     gossip_swarm_destroy(&(*peer)->swarm);

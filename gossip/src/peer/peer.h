@@ -128,6 +128,8 @@ struct gossip_peer {
     struct gossip_member *member;
     struct gossip_control *control;
     struct gossip_swarm *swarm;
+    struct gossip_bucket *bucket;
+    uint64_t batch, synced; /* of the running step */
     struct replica_views *views;
     struct attached_volume_table table;
     struct gossip_replication replication;

@@ -1,6 +1,7 @@
 /* Local requests: to which module each goes. Edits of views are carried out here, one call a step. */
 #include "peer/peer.h"
 
+#include "bucket/bucket.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
 
@@ -180,6 +181,7 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .token = request->token,
                                     .timeout_ms = request->timeout_ms,
                                     .view = request->view,
+                                    .volume = request->volume,
                                     .mode = request->mode,
                                     .stays = request->stays,
                                     .up_to = request->up_to,
@@ -238,6 +240,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
     for (size_t i = 0; i < peer->edits_n; i++)
         if (peer->edits[i].token == event->request->token)
             peer->edits[i].token = 0;
+    bucket_remote_cancel(peer->bucket, event->request->token);
     peer_pins_cancel(peer, event->request->token);
     subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);
@@ -313,6 +316,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_FOLLOW:
         return subscription_follow(&peer->replication, &event->request->volume, event->request->token,
                                    update);
+    case GOSSIP_PEER_BUCKET:
+        return bucket_request(peer->bucket, event->request);
     case GOSSIP_PEER_READINESS:
         return peer_readiness_begin(peer, event->request->token, event->time.now_ms, update);
     }

@@ -6,6 +6,7 @@
  * is dropped with the whole update. */
 #include "peer/peer.h"
 
+#include "bucket/bucket.h"
 #include "control/control.h"
 #include "replica/error.h"
 #include "replication/rescue.h"
@@ -213,6 +214,8 @@ static int deliver_all(struct gossip_peer *peer, const struct gossip_peer_event 
         struct gossip_note note = update->notes[i];
         int rv = deliver(peer, &clean, &note, update);
         assert(i < NOTES_MAX);
+        if (rv == 0 && peer->failed == 0)
+            rv = bucket_note(peer->bucket, &note);
         if (rv != 0)
             return rv;
     }
@@ -255,6 +258,8 @@ static int message(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_MESSAGE, event, NULL, update);
     case GOSSIP_MODULE_SWARM:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MESSAGE, event, NULL, update);
+    case GOSSIP_MODULE_BUCKET:
+        return bucket_remote_receive(peer->bucket, &event->message);
     case GOSSIP_MODULE_N:
         break;
     }
@@ -297,7 +302,9 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    int rv = peer_history_continue(peer, event->time.now_ms, update);
+    int rv = bucket_tick(peer->bucket);
+    if (rv == 0)
+        rv = peer_history_continue(peer, event->time.now_ms, update);
     if (rv == 0)
         rv = peer_reclaim_continue(peer, event->time.now_ms, update);
     if (rv == 0)
@@ -416,6 +423,8 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
         return to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
     case GOSSIP_PEER_EVENT_FAILED:
         return fail(peer, event, update);
+    case GOSSIP_PEER_EVENT_BUCKET:
+        return bucket_call_result(peer->bucket, event->result);
     }
     return 0;
 }
@@ -438,6 +447,9 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     int rv = 0;
     assert(update->notes_n == 0);
     cache_set_time(&peer->usage.cache, event->time.now_ms);
+    peer->batch = event->batch;
+    peer->synced = event->synced;
+    bucket_begin_step(peer->bucket, event->time, update);
     if (peer->failed == 0 || peer_failed_takes(peer, event, update))
         rv = route(peer, event, update);
     if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
@@ -450,6 +462,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     }
     if (rv == 0)
         rv = deliver_all(peer, event, update);
+    bucket_call_take_answers(peer->bucket);
     if (update->renew && !peer->ended) {
         peer->ended = true;
         gossip_control_end(peer->control, update);

@@ -423,7 +423,8 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
         update->again = true; /* The views of a group all begin at once. */
         return 0;
     }
-    if ((view != NULL || commit->role == COMMIT_MERGED) && commit->phase == COMMIT_BUILDING)
+    if ((view != NULL || commit->role == COMMIT_MERGED || commit->tag.action == REPLICA_TAG_CATALOG) &&
+        commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
     return check_time(quorum, commit, event, update);
 }
@@ -621,6 +622,9 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
     int rv = 0;
     if (event->kind == GOSSIP_QUORUM_EVENT_START)
         return take_up(quorum, update);
+    if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT && event->ops != NULL &&
+        event->ops->tag.action == REPLICA_TAG_CATALOG)
+        return quorum_writer_given_catalog(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT)
         return request_commit(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_SETTLED)

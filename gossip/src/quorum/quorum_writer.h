@@ -141,6 +141,9 @@ bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struc
 /* Copies the ops and freezes the view. Errors: NOTFOUND (the list is empty), NOMEM. */
 int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view, const struct replica_id *id,
                                const struct replica_op_list *ops, struct gossip_update *update);
+/* Begins a catalog commit (replica/catalog.h). It has no view and no journal, so a restart forgets it. */
+int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                struct gossip_update *update);
 /* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */
 void quorum_writer_given_end(struct commit *commit, struct gossip_update *update);
 /* The data that the ops reference exists on no node that can be reached. */

@@ -202,7 +202,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     free(delta);
     if (rv == REPLICA_E_TOOBIG)
         return quorum_writer_end_fail(quorum, commit, rv, "the commit builds on too many others", update);
-    if (rv == 0 && commit->role == COMMIT_PLAIN)
+    if (rv == 0 && commit->role == COMMIT_PLAIN && view != NULL)
         rv = replica_view_commit_journal(view, commit->proposal.data, commit->proposal.size, &update->log);
     replica_buffer_close(&commit->ops);
     replica_rewind_completion_close(&commit->completion);

@@ -182,7 +182,8 @@ int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commi
     }
     commit->beside_until_ms = time.now_ms + BESIDE_WAIT_MS;
     commit->retry_at_ms = time.now_ms + APPLY_WAIT_MS;
-    if (commit->is_given && commit->tag.action != REPLICA_TAG_NONE && commit->ops_content.length > 0)
+    if (commit->is_given && commit->tag.action != REPLICA_TAG_NONE &&
+        commit->tag.action != REPLICA_TAG_CATALOG && commit->ops_content.length > 0)
         commit->retry_at_ms =
             time.now_ms; /* A large tag takes long to apply, and has no lost paths to report. */
     gossip_update_wake(update, commit->retry_at_ms);

@@ -32,12 +32,9 @@ bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struc
     return true;
 }
 
-int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view, const struct replica_id *id,
-                               const struct replica_op_list *ops, struct gossip_update *update)
+static int copy_list(struct commit *commit, const struct replica_op_list *ops)
 {
     assert(commit->ops.size == 0);
-    if (ops->op_count == 0)
-        return REPLICA_E_NOTFOUND;
     if (replica_buffer_append(&commit->ops, ops->bytes.data, ops->bytes.size) != 0 ||
         replica_buffer_append(&commit->origin_contents, ops->contents.data, ops->contents.size) != 0)
         return REPLICA_E_NOMEM;
@@ -46,8 +43,40 @@ int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view,
     commit->byte_count = ops->byte_count;
     commit->tag = ops->tag;
     commit->listed = commit->is_given = true;
-    replica_view_commit_freeze_empty(view, id, commit->time_ms, &update->log);
     return 0;
+}
+
+int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view, const struct replica_id *id,
+                               const struct replica_op_list *ops, struct gossip_update *update)
+{
+    const int rv = ops->op_count == 0 ? REPLICA_E_NOTFOUND : copy_list(commit, ops);
+    if (rv == 0)
+        replica_view_commit_freeze_empty(view, id, commit->time_ms, &update->log);
+    return rv;
+}
+
+int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                struct gossip_update *update)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &event->volume);
+    struct replica_id id;
+    struct commit *commit;
+    int rv;
+    gossip_random_id(&quorum->random, &id);
+    commit = attached == NULL ? NULL : quorum_writer_add(quorum, &id, &event->volume, COMMIT_PLAIN);
+    if (commit == NULL) {
+        quorum_answer_code(update, event->token, REPLICA_E_BUSY, "too many commits at once", false);
+        return 0;
+    }
+    commit->id = id;
+    commit->deps = replica_volume_state(attached->volume)->applied;
+    commit->phase = COMMIT_BUILDING;
+    commit->callers[commit->callers_n++] = (struct commit_caller){
+        .token = event->token, .came_ms = event->time.now_ms, .timeout_ms = quorum->options.deadline_ms};
+    rv = copy_list(commit, event->ops);
+    commit->byte_count = 0;
+    update->again = true;
+    return rv;
 }
 
 void quorum_writer_given_end(struct commit *commit, struct gossip_update *update)

@@ -17,11 +17,9 @@ static void pack_commit_id(struct replica_buffer *out, const struct replica_id *
 
 /* volume.log */
 
-static const char *const TAG_ACTIONS[] = {[REPLICA_TAG_NONE] = "",
-                                          [REPLICA_TAG_CREATE] = "create",
-                                          [REPLICA_TAG_MOVE] = "move",
-                                          [REPLICA_TAG_DELETE] = "delete",
-                                          [REPLICA_TAG_PART] = "part"};
+static const char *const TAG_ACTIONS[] = {
+    [REPLICA_TAG_NONE] = "",         [REPLICA_TAG_CREATE] = "create", [REPLICA_TAG_MOVE] = "move",
+    [REPLICA_TAG_DELETE] = "delete", [REPLICA_TAG_PART] = "part",     [REPLICA_TAG_CATALOG] = "part"};
 
 struct log {
     struct api_call *call;

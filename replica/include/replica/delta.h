@@ -33,6 +33,7 @@ enum replica_tag_action {
     REPLICA_TAG_MOVE,   /* writes the pointer, whether the name is taken or not */
     REPLICA_TAG_DELETE,
     REPLICA_TAG_PART, /* only writes or removes a part of a tree; the name may be empty */
+    REPLICA_TAG_CATALOG, /* changes no tag, but the catalog (replica/catalog.h); older releases read it as PART */
 };
 
 /* What a commit does to a tag (replica/tag.h). It is in the record, so that voters and the log need not read the ops. */

@@ -169,8 +169,8 @@ static void show_convergence(const struct page *page)
 
 static void show_traffic(const struct page *page)
 {
-    static const char *const modules[GOSSIP_MODULE_N] = {"membership", "control log", "spreading",
-                                                         "commit and reload", "contents (requests)"};
+    static const char *const modules[GOSSIP_MODULE_N] = {
+        "membership", "control log", "spreading", "commit and reload", "contents (requests)", "buckets"};
     double bytes[PLAN_NODES_MAX * GOSSIP_MODULE_N];
     for (size_t i = 0; i < page->record->nodes; i++)
         for (size_t module = 0; module < GOSSIP_MODULE_N; module++)

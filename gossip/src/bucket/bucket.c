@@ -1,0 +1,213 @@
+/* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
+#include "bucket/bucket.h"
+
+#include "peer/peer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define MINUTE_MS (60 * 1000)
+
+static const struct bucket_part *const PARTS[] = {
+    NULL,
+};
+
+void gossip_bucket_options_default(struct gossip_bucket_options *options)
+{
+    *options = (struct gossip_bucket_options){.direct_bytes = 4 << 20,
+                                              .object_bytes = 16 << 20,
+                                              .requests = 32,
+                                              .url_ms = 15 * MINUTE_MS,
+                                              .archive_ms = 5000,
+                                              .owner_ms = 20000,
+                                              .collect_ms = 60 * MINUTE_MS,
+                                              .grace_ms = 60 * MINUTE_MS};
+}
+
+int bucket_new(struct gossip_peer *peer, const struct gossip_bucket_options *options, uint64_t seed,
+               struct gossip_bucket **ret_bucket)
+{
+    struct gossip_bucket *bucket = calloc(1, sizeof *bucket);
+    if (bucket == NULL)
+        return REPLICA_E_NOMEM;
+    bucket->options = *options;
+    bucket->peer = peer;
+    gossip_random_init(&bucket->random, seed, GOSSIP_STREAM_BUCKET);
+    *ret_bucket = bucket;
+    return 0;
+}
+
+static void close_volume(struct gossip_bucket *bucket, size_t index)
+{
+    struct bucket_volume *volume = bucket->volumes[index];
+    for (size_t p = 0; PARTS[p] != NULL; p++)
+        if (PARTS[p]->close != NULL)
+            PARTS[p]->close(bucket, volume);
+    bucket->volumes[index] = bucket->volumes[--bucket->volumes_n];
+    free(volume);
+}
+
+void bucket_destroy(struct gossip_bucket **bucket)
+{
+    if (*bucket == NULL)
+        return;
+    (*bucket)->update = NULL;
+    while ((*bucket)->volumes_n > 0)
+        close_volume(*bucket, 0);
+    for (size_t p = 0; PARTS[p] != NULL; p++)
+        if (PARTS[p]->close_node != NULL)
+            PARTS[p]->close_node(*bucket);
+    bucket_call_close(*bucket);
+    bucket_remote_close(*bucket);
+    free((*bucket)->volumes);
+    free(*bucket);
+    *bucket = NULL;
+}
+
+/* Volumes */
+
+static bool has_bucket(const struct gossip_bucket *bucket, const struct replica_id *id)
+{
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, id);
+    return entry != NULL && entry->bucket.address[0] != '\0' && gossip_peer_volume(bucket->peer, id) != NULL;
+}
+
+struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct replica_id *id)
+{
+    struct bucket_volume *volume;
+    if (!has_bucket(bucket, id))
+        return NULL;
+    for (size_t i = 0; i < bucket->volumes_n; i++)
+        if (replica_id_equal(&bucket->volumes[i]->id, id))
+            return bucket->volumes[i];
+    volume = calloc(1, sizeof *volume);
+    if (volume == NULL || replica_grow(&bucket->volumes, bucket->volumes_n, &bucket->volumes_capacity,
+                                       sizeof(struct bucket_volume *)) != 0) {
+        free(volume);
+        bucket->update->failed = true;
+        return NULL;
+    }
+    volume->id = *id;
+    bucket->volumes[bucket->volumes_n++] = volume;
+    bucket->update->again = true;
+    return volume;
+}
+
+/* It runs before every callback and tick, so that these never meet a volume that has gone. */
+static void refresh_volumes(struct gossip_bucket *bucket)
+{
+    const struct attached_volume_table *table = &bucket->peer->table;
+    if (!bucket->are_volumes_stale && bucket->attached_n == table->n)
+        return;
+    bucket->are_volumes_stale = false;
+    bucket->attached_n = table->n;
+    for (size_t i = bucket->volumes_n; i > 0; i--)
+        if (!has_bucket(bucket, &bucket->volumes[i - 1]->id))
+            close_volume(bucket, i - 1);
+    for (size_t i = 0; i < table->n; i++)
+        (void)bucket_find(bucket, &table->items[i]->id);
+}
+
+const struct gossip_volume *bucket_entry(const struct gossip_bucket *bucket,
+                                         const struct bucket_volume *volume)
+{
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &volume->id);
+    assert(entry != NULL);
+    return entry;
+}
+
+struct replica_volume *bucket_replica(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    struct replica_volume *replica = gossip_peer_volume(bucket->peer, &volume->id);
+    assert(replica != NULL);
+    return replica;
+}
+
+struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
+                                         const struct gossip_volume *entry)
+{
+    const struct gossip_configuration *configuration = &entry->configuration;
+    for (size_t i = 0; i < configuration->voters_n; i++)
+        if (gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]))
+            return configuration->voters[i];
+    return configuration->voters[0];
+}
+
+bool bucket_is_archiver(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, volume);
+    const struct replica_id archiver = bucket_choose_archiver(bucket, entry);
+    return !entry->deleted && !entry->bucket.is_fenced && replica_id_equal(&archiver, &bucket->peer->self);
+}
+
+/* Steps */
+
+void bucket_begin_step(struct gossip_bucket *bucket, struct gossip_time time, struct gossip_update *update)
+{
+    bucket->time = time;
+    bucket->update = update;
+    for (size_t i = 0; i < bucket->volumes_n && !bucket->are_volumes_stale; i++)
+        bucket->are_volumes_stale = !has_bucket(bucket, &bucket->volumes[i]->id);
+    refresh_volumes(bucket);
+}
+
+int bucket_tick(struct gossip_bucket *bucket)
+{
+    int rv = bucket_call_deliver(bucket);
+    if (rv == 0)
+        rv = bucket_remote_tick(bucket);
+    for (size_t p = 0; PARTS[p] != NULL; p++) {
+        if (rv == 0 && PARTS[p]->tick_node != NULL)
+            rv = PARTS[p]->tick_node(bucket);
+        for (size_t i = 0; rv == 0 && PARTS[p]->tick != NULL && i < bucket->volumes_n; i++)
+            rv = PARTS[p]->tick(bucket, bucket->volumes[i]);
+    }
+    return rv;
+}
+
+int bucket_note(struct gossip_bucket *bucket, const struct gossip_note *note)
+{
+    int rv = 0;
+    if (note->kind == GOSSIP_NOTE_VOLUME)
+        (void)bucket_find(bucket, &note->volume);
+    for (size_t i = 0; i < bucket->volumes_n; i++) {
+        struct bucket_volume *volume = bucket->volumes[i];
+        if ((!replica_id_is_zero(&note->volume) && !replica_id_equal(&note->volume, &volume->id)) ||
+            !has_bucket(bucket, &volume->id))
+            continue;
+        for (size_t p = 0; PARTS[p] != NULL; p++)
+            if (rv == 0 && PARTS[p]->note != NULL)
+                rv = PARTS[p]->note(bucket, volume, note);
+    }
+    return rv;
+}
+
+/* Local requests */
+
+static int forward_to_archiver(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
+                               enum bucket_method method, const struct replica_buffer *payload)
+{
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &request->volume);
+    if (entry == NULL || entry->bucket.address[0] == '\0') {
+        quorum_answer_code(bucket->update, request->token, REPLICA_E_INVALID,
+                           "the volume has no bucket; give it one with `remora volume bucket NAME URL`",
+                           false);
+        return 0;
+    }
+    return bucket_remote_forward(bucket,
+                                 &(struct bucket_question){.volume = entry->id,
+                                                           .to = bucket_choose_archiver(bucket, entry),
+                                                           .method = method,
+                                                           .payload = payload,
+                                                           .silence_ms = request->timeout_ms},
+                                 request->token);
+}
+
+int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
+{
+    switch (request->bucket->kind) {
+    case GOSSIP_BUCKET_COLLECT:
+        return forward_to_archiver(bucket, request, BUCKET_METHOD_COLLECT, NULL);
+    }
+    return 0;
+}

@@ -1,0 +1,183 @@
+/* The module bucket keeps the data of volumes in object stores. docs/protocol-buckets.md describes the protocol.
+ *
+ * Its parts are written as chains of *calls*: an order to the shell, a request to this peer's other modules, or a request
+ * to a voter. Each call ends with one invocation of a callback, in a later step.
+ *
+ *   bucket.c         the volumes that have a bucket, and the table of parts
+ *   bucket_call.c    calls to the shell and to this peer
+ *   bucket_remote.c  calls between nodes, and the table of their methods
+ *
+ * The update and the time of the running step are in struct gossip_bucket, so that no function has to pass them on. */
+#ifndef GOSSIP_SRC_BUCKET_H
+#define GOSSIP_SRC_BUCKET_H
+
+#include "gossip/bucket.h"
+#include "gossip/peer.h"
+#include "replica/catalog.h"
+#include "replica/error.h"
+
+#define BUCKET_REASON_MAX  1280
+#define BUCKET_PAYLOAD_MAX (288 * 1024) /* of a call between nodes, and of its answer */
+
+/* An attached volume that has a bucket. Each part keeps its own state behind a pointer, which is NULL at first. */
+struct bucket_volume {
+    struct replica_id id;
+    struct bucket_grants *grants;
+    struct bucket_uploads *uploads;
+    struct bucket_registrar *registrar;
+    struct bucket_reads *reads;
+    struct bucket_backlog *backlog;
+    struct bucket_archiver *archiver;
+    struct bucket_checker *checker;
+    struct bucket_points *points;
+    struct bucket_owner *owner;
+    struct bucket_collector *collector;
+    struct bucket_audit *audit;
+};
+
+struct gossip_bucket {
+    struct gossip_bucket_options options;
+    struct gossip_peer *peer; /* The module reads the others, and changes them only by requests and notes. */
+    struct gossip_random random;
+    struct gossip_update *update; /* of the running step */
+    struct gossip_time time;      /* likewise */
+    struct bucket_volume **volumes;
+    size_t volumes_n, volumes_capacity;
+    bool are_volumes_stale;
+    size_t attached_n; /* attached volumes, when `volumes` was last brought up to date */
+    struct bucket_call *calls;
+    size_t calls_n, calls_capacity;
+    uint64_t next_token;
+    struct bucket_remote *remote;
+    struct bucket_recoveries *recoveries;
+};
+
+/* A part of the module. Any function may be NULL. An error is IO, CORRUPT or NOMEM, and stops the node. */
+struct bucket_part {
+    /* In every timer step, before any other module has written. It sets its own wake-up, and keeps update->reads within
+     * GOSSIP_STEP_READS_MAX. */
+    int (*tick)(struct gossip_bucket *bucket, struct bucket_volume *volume);
+    /* A note about that volume, or about none. The map does not show what this step has written. */
+    int (*note)(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct gossip_note *note);
+    /* The volume is gone, or the peer is being destroyed; then bucket->update is NULL. */
+    void (*close)(struct gossip_bucket *bucket, struct bucket_volume *volume);
+    /* The same two, for work that belongs to no attached volume. */
+    int (*tick_node)(struct gossip_bucket *bucket);
+    void (*close_node)(struct gossip_bucket *bucket);
+};
+
+/* bucket.c */
+
+/* Errors: NOMEM. */
+int bucket_new(struct gossip_peer *peer, const struct gossip_bucket_options *options, uint64_t seed,
+               struct gossip_bucket **ret_bucket);
+void bucket_destroy(struct gossip_bucket **bucket);
+void bucket_begin_step(struct gossip_bucket *bucket, struct gossip_time time, struct gossip_update *update);
+int bucket_tick(struct gossip_bucket *bucket);
+int bucket_note(struct gossip_bucket *bucket, const struct gossip_note *note);
+int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
+
+/* NULL: the volume has no bucket, or is not attached. */
+struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct replica_id *id);
+/* Its entry in the registry, and its replica. Both are borrowed for the step, and neither is NULL. */
+const struct gossip_volume *bucket_entry(const struct gossip_bucket *bucket,
+                                         const struct bucket_volume *volume);
+struct replica_volume *bucket_replica(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
+/* The voter that archives and collects: the first one that seems alive. Nodes may disagree, so nothing may rely on there
+ * being only one. */
+struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
+                                         const struct gossip_volume *entry);
+/* Whether that is this node, and the volume is neither deleted nor fenced. */
+bool bucket_is_archiver(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
+
+/* bucket_call.c */
+
+/* How a call has ended. Pointers are borrowed for the callback. */
+struct bucket_answer {
+    int code;
+    const char *reason; /* with a code: text for users */
+    const uint8_t *data;
+    size_t size;
+    struct replica_id from; /* of a call to a voter: the one that was asked last */
+};
+/* An error is IO, CORRUPT or NOMEM, and stops the node. */
+typedef int bucket_done_fn(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer);
+
+/* A new order, returned to the caller. key may be NULL. NULL: there is no memory. */
+struct gossip_bucket_order *bucket_call_new_order(enum gossip_bucket_operation operation,
+                                                  const struct gossip_volume *entry, const char *key);
+/* Takes the order. If it is NULL or one of its buffers has failed, the result is NOMEM. done may be NULL in all calls. */
+int bucket_call_shell(struct gossip_bucket *bucket, struct gossip_bucket_order *order, bucket_done_fn *done,
+                      void *context);
+/* Makes a request as a local program would; its token is set here. Progress answers are dropped, and an answer does not
+ * wait for a sync. */
+int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
+                     bucket_done_fn *done, void *context);
+/* Sorts the list and commits it as this voter, without a view. The list is left empty. The answer is that of any commit
+ * (gossip/quorum.h). After INDETERMINATE, the commit may still happen. */
+int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *volume,
+                       struct replica_op_list *list, bucket_done_fn *done, void *context);
+/* Cancels all calls of any kind that have this context. Their callbacks are not invoked. */
+void bucket_call_forget(struct gossip_bucket *bucket, const void *context);
+
+/* For the peer: the shell has reported a result; the step ends, and has answers for this module; they are due. */
+int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result);
+void bucket_call_take_answers(struct gossip_bucket *bucket);
+int bucket_call_deliver(struct gossip_bucket *bucket);
+void bucket_call_close(struct gossip_bucket *bucket);
+
+/* bucket_remote.c */
+
+/* The numbers are part of the protocol. */
+enum bucket_method {
+    BUCKET_METHOD_READ_URLS = 1,
+    BUCKET_METHOD_WRITE_URL,
+    BUCKET_METHOD_REGISTER,
+    BUCKET_METHOD_COPY,
+    BUCKET_METHOD_STATUS,
+    BUCKET_METHOD_FLUSH,
+    BUCKET_METHOD_CHECK,
+    BUCKET_METHOD_COLLECT,
+    BUCKET_METHOD_AUDIT,
+    BUCKET_METHOD_PROBE,
+    BUCKET_METHODS_N
+};
+
+struct bucket_question {
+    struct replica_id volume;
+    struct replica_id
+        to; /* a seat, which may be this node. Zero: any voter, and another one if that is silent */
+    enum bucket_method method;
+    const struct replica_buffer *payload; /* copied; may be NULL */
+    uint32_t silence_ms;                  /* UNAVAILABLE after so long without a sign of life; 0: 10 s */
+};
+/* The request is repeated until it is answered, so a method may run more than once. The answer is untrusted. */
+int bucket_remote_ask(struct gossip_bucket *bucket, const struct bucket_question *question,
+                      bucket_done_fn *done, void *context);
+
+/* A request that this voter works on. It is a value, which a method copies if it answers later. */
+struct bucket_caller {
+    struct replica_id store, volume, call;
+};
+/* A method has to call bucket_remote_answer or bucket_remote_fail once, now or later. Until then, repetitions of the
+ * request are told that it is in progress. The caller's permission has been checked, and payload is untrusted. If the method
+ * returns MALFORMED, it must not answer. */
+typedef int bucket_method_fn(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                             const struct bucket_caller *caller, const struct gossip_principal *from,
+                             struct replica_pack_reader *payload);
+void bucket_remote_answer(struct gossip_bucket *bucket, const struct bucket_caller *caller,
+                          const struct replica_buffer *payload);
+void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller *caller, int code,
+                        const char *reason);
+/* Asks a voter on behalf of a local request, which gets the voter's answer. */
+int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_question *question,
+                          uint64_t token);
+
+int bucket_remote_receive(struct gossip_bucket *bucket, const struct gossip_message *message);
+int bucket_remote_tick(struct gossip_bucket *bucket);
+void bucket_remote_forget(struct gossip_bucket *bucket, const void *context);
+/* The caller of a forwarded request has gone. */
+void bucket_remote_cancel(struct gossip_bucket *bucket, uint64_t token);
+void bucket_remote_close(struct gossip_bucket *bucket);
+
+#endif

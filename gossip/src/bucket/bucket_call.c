@@ -1,0 +1,227 @@
+/* Calls to the shell and to this peer's other modules. Their tokens come from a range that no local program uses.
+ *
+ * The peer may answer a request in the step that makes it, so answers are kept until the next timer step. A callback
+ * therefore always sees what the request has written. */
+#include "bucket/bucket.h"
+
+#include "peer/peer.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define OWN_TOKEN ((uint64_t)1 << 62)
+
+struct bucket_call {
+    uint64_t token;
+    bool is_order;
+    bucket_done_fn *done; /* NULL: nobody waits */
+    void *context;
+    bool is_answered, is_cancelling; /* requests to the peer */
+    int code;
+    struct replica_buffer payload;
+};
+
+static struct bucket_call *add_call(struct gossip_bucket *bucket, bool is_order, bucket_done_fn *done,
+                                    void *context)
+{
+    if (replica_grow(&bucket->calls, bucket->calls_n, &bucket->calls_capacity, sizeof *bucket->calls) != 0)
+        return NULL;
+    bucket->calls[bucket->calls_n] = (struct bucket_call){
+        .token = OWN_TOKEN | ++bucket->next_token, .is_order = is_order, .done = done, .context = context};
+    return &bucket->calls[bucket->calls_n++];
+}
+
+static struct bucket_call *find_call(const struct gossip_bucket *bucket, uint64_t token)
+{
+    for (size_t i = 0; i < bucket->calls_n; i++)
+        if (bucket->calls[i].token == token)
+            return &bucket->calls[i];
+    return NULL;
+}
+
+/* The caller closes the payload. */
+static struct bucket_call take_call(struct gossip_bucket *bucket, struct bucket_call *call)
+{
+    const struct bucket_call taken = *call;
+    *call = bucket->calls[--bucket->calls_n];
+    return taken;
+}
+
+/* Orders */
+
+struct gossip_bucket_order *bucket_call_new_order(enum gossip_bucket_operation operation,
+                                                  const struct gossip_volume *entry, const char *key)
+{
+    struct gossip_bucket_order *order = calloc(1, sizeof *order);
+    assert(key == NULL || strlen(key) <= GOSSIP_BUCKET_KEY_MAX);
+    if (order == NULL)
+        return NULL;
+    order->operation = operation;
+    order->volume = entry->id;
+    memcpy(order->bucket, entry->bucket.address, sizeof order->bucket);
+    snprintf(order->key, sizeof order->key, "%s", key == NULL ? "" : key);
+    return order;
+}
+
+int bucket_call_shell(struct gossip_bucket *bucket, struct gossip_bucket_order *order, bucket_done_fn *done,
+                      void *context)
+{
+    const bool is_whole = order != NULL && !order->url.failed && !order->bytes.failed;
+    const struct bucket_call *call = is_whole ? add_call(bucket, true, done, context) : NULL;
+    if (call == NULL) {
+        gossip_bucket_order_destroy(&order);
+        return REPLICA_E_NOMEM;
+    }
+    order->token = call->token;
+    gossip_update_order(bucket->update, order);
+    return 0;
+}
+
+int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result)
+{
+    const struct bucket_answer answer = {
+        .code = result->code, .reason = result->reason, .data = result->data, .size = result->size};
+    struct bucket_call *found = find_call(bucket, result->token), call;
+    if (found == NULL)
+        return 0;
+    assert(found->is_order);
+    call = take_call(bucket, found);
+    return call.done == NULL ? 0 : call.done(bucket, call.context, &answer);
+}
+
+static void cancel_order(struct gossip_bucket *bucket, uint64_t token)
+{
+    struct gossip_bucket_order *order = calloc(1, sizeof *order);
+    if (order == NULL)
+        return; /* The order then runs to its end. */
+    order->operation = GOSSIP_BUCKET_CANCEL;
+    order->token = token;
+    gossip_update_order(bucket->update, order);
+}
+
+/* Requests */
+
+static int send_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
+{
+    const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
+                                            .time = bucket->time,
+                                            .batch = bucket->peer->batch,
+                                            .synced = bucket->peer->synced,
+                                            .request = request};
+    return peer_request(bucket->peer, &event, bucket->update);
+}
+
+int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
+                     bucket_done_fn *done, void *context)
+{
+    const struct bucket_call *call = add_call(bucket, false, done, context);
+    struct gossip_peer_request own = *request;
+    if (call == NULL)
+        return REPLICA_E_NOMEM;
+    own.token = call->token;
+    return send_request(bucket, &own);
+}
+
+int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *volume,
+                       struct replica_op_list *list, bucket_done_fn *done, void *context)
+{
+    int rv = replica_op_list_finish(list);
+    assert(list->op_count > 0);
+    assert(list->tag.action == REPLICA_TAG_CATALOG);
+    if (rv == 0)
+        rv = bucket_call_peer(
+            bucket, &(struct gossip_peer_request){.kind = GOSSIP_PEER_COMMIT, .volume = *volume, .ops = list},
+            done, context);
+    replica_op_list_close(list);
+    return rv;
+}
+
+void bucket_call_take_answers(struct gossip_bucket *bucket)
+{
+    struct gossip_update *update = bucket->update;
+    size_t kept = 0;
+    for (size_t i = 0; i < update->answers_n; i++) {
+        const struct gossip_answer *answer = &update->answers[i];
+        struct bucket_call *call;
+        if (answer->token >> 62 != OWN_TOKEN >> 62) {
+            update->answers[kept++] = *answer;
+            continue;
+        }
+        call = answer->final ? find_call(bucket, answer->token) : NULL;
+        if (call == NULL || call->is_answered)
+            continue;
+        call->is_answered = update->again = true;
+        call->code = answer->code;
+        if (answer->size > 0 &&
+            replica_buffer_append(&call->payload, update->bytes.data + answer->offset, answer->size) != 0)
+            update->failed = true;
+    }
+    update->answers_n = kept;
+}
+
+static int finish_request(struct gossip_bucket *bucket, const struct bucket_call *call)
+{
+    struct bucket_answer answer = {
+        .code = call->code, .reason = "", .data = call->payload.data, .size = call->payload.size};
+    char reason[BUCKET_REASON_MAX];
+    if (call->code != 0) {
+        struct replica_pack_reader reader;
+        const char *text;
+        size_t n;
+        replica_pack_reader_init(&reader, answer.data, answer.size);
+        replica_pack_read_array(&reader, SIZE_MAX, &n);
+        replica_pack_read_str(&reader, INT32_MAX, &text, &n);
+        if (!reader.failed)
+            snprintf(reason, sizeof reason, "%.*s", (int)n, text);
+        answer.reason = reader.failed ? replica_error_text(call->code) : reason;
+    }
+    return call->done(bucket, call->context, &answer);
+}
+
+int bucket_call_deliver(struct gossip_bucket *bucket)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < bucket->calls_n;) {
+        struct bucket_call call;
+        if (!bucket->calls[i].is_answered && !bucket->calls[i].is_cancelling) {
+            i++;
+            continue;
+        }
+        if (bucket->update->reads >= GOSSIP_STEP_READS_MAX) {
+            bucket->update->again = true;
+            break;
+        }
+        call = take_call(bucket, &bucket->calls[i]);
+        if (!call.is_answered)
+            rv = send_request(bucket,
+                              &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL, .token = call.token});
+        else if (call.done != NULL)
+            rv = finish_request(bucket, &call);
+        replica_buffer_close(&call.payload);
+    }
+    return rv;
+}
+
+/* A request is cancelled in the next timer step, because this may be called from within another module. */
+void bucket_call_forget(struct gossip_bucket *bucket, const void *context)
+{
+    for (size_t i = 0; i < bucket->calls_n; i++) {
+        struct bucket_call *call = &bucket->calls[i];
+        if (call->done == NULL || call->context != context)
+            continue;
+        call->done = NULL;
+        if (bucket->update != NULL && call->is_order)
+            cancel_order(bucket, call->token);
+        else if (bucket->update != NULL)
+            call->is_cancelling = bucket->update->again = true;
+    }
+    bucket_remote_forget(bucket, context);
+}
+
+void bucket_call_close(struct gossip_bucket *bucket)
+{
+    for (size_t i = 0; i < bucket->calls_n; i++)
+        replica_buffer_close(&bucket->calls[i].payload);
+    free(bucket->calls);
+}

@@ -1,0 +1,15 @@
+/* The entries of the catalog, as its readers and writers share them. docs/bucket-format.md has the encoding. */
+#ifndef REPLICA_SRC_CATALOG_H
+#define REPLICA_SRC_CATALOG_H
+
+#include "replica/catalog.h"
+
+#define CATALOG_OBJECTS   REPLICA_CATALOG_HOME "/objects"
+#define CATALOG_LOCATIONS REPLICA_CATALOG_HOME "/locations"
+#define CATALOG_RETIRED   REPLICA_CATALOG_HOME "/retired"
+
+#define CATALOG_ROOT_BYTES     12 /* of a content's root in the name of a location; the value has the whole id */
+#define CATALOG_LOCATION_ITEMS 7
+#define CATALOG_OBJECT_ITEMS   2
+
+#endif

@@ -1,0 +1,171 @@
+#include "replica/extent.h"
+
+#include "replica/error.h"
+#include "replica/merkle.h"
+#include "replica/pack.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define MAGIC        "remora object"
+#define VERSION      1
+#define INDEX_ITEMS  3
+#define EXTENT_ITEMS 4
+
+static uint32_t root_slots(uint64_t length)
+{
+    return replica_merkle_pages(length) > 1;
+}
+
+/* The slots before the first chunk. */
+static uint32_t id_slots(uint64_t length)
+{
+    return replica_merkle_chunks(length) > 1 ? root_slots(length) + replica_merkle_pages(length) : 0;
+}
+
+uint32_t replica_extent_slots(uint64_t length)
+{
+    return id_slots(length) + replica_merkle_chunks(length);
+}
+
+struct replica_piece replica_extent_piece(uint64_t length, uint32_t slot)
+{
+    assert(slot < replica_extent_slots(length));
+    if (slot >= id_slots(length))
+        return (struct replica_piece){REPLICA_PIECE_CHUNK, slot - id_slots(length)};
+    if (slot >= root_slots(length))
+        return (struct replica_piece){REPLICA_PIECE_PAGE, slot - root_slots(length)};
+    return (struct replica_piece){REPLICA_PIECE_ROOT, 0};
+}
+
+uint32_t replica_extent_slot(uint64_t length, struct replica_piece piece)
+{
+    if (piece.kind == REPLICA_PIECE_ROOT)
+        return 0;
+    return piece.index + (piece.kind == REPLICA_PIECE_PAGE ? root_slots(length) : id_slots(length));
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The total size of the slots before that one. */
+static uint64_t bytes_before(uint64_t length, uint32_t slot)
+{
+    const uint64_t ids = id_slots(length), roots = root_slots(length), id_slots_before = smaller(slot, ids);
+    uint64_t hashes = 0;
+    if (id_slots_before > 0)
+        hashes = roots * replica_merkle_pages(length) +
+                 smaller((id_slots_before - roots) * REPLICA_PAGE_CHUNKS, replica_merkle_chunks(length));
+    return hashes * REPLICA_HASH_SIZE + smaller((slot - id_slots_before) * REPLICA_CHUNK_SIZE, length);
+}
+
+uint64_t replica_extent_size(const struct replica_extent *extent)
+{
+    const uint64_t length = extent->content.length;
+    if (extent->is_hole)
+        return 0;
+    return bytes_before(length, extent->first + extent->count) - bytes_before(length, extent->first);
+}
+
+bool replica_extent_is_sound(const struct replica_extent *extent)
+{
+    const uint64_t length = extent->content.length;
+    if (length > REPLICA_CONTENT_SIZE_MAX || extent->count == 0 ||
+        (uint64_t)extent->first + extent->count > replica_extent_slots(length))
+        return false;
+    if (extent->is_hole)
+        return extent->first >= id_slots(length) && extent->offset == 0;
+    return replica_extent_size(extent) <= REPLICA_OBJECT_DATA_MAX &&
+           extent->offset <= REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX - replica_extent_size(extent);
+}
+
+struct replica_extent replica_extent_part(const struct replica_extent *extent, uint32_t first, uint32_t count)
+{
+    const uint64_t length = extent->content.length;
+    struct replica_extent part = *extent;
+    assert(first >= extent->first);
+    assert(first + count <= extent->first + extent->count);
+    part.first = first;
+    part.count = count;
+    if (!part.is_hole)
+        part.offset += bytes_before(length, first) - bytes_before(length, extent->first);
+    return part;
+}
+
+/* Returns the size of the object. */
+static uint64_t set_offsets(struct replica_extent *extents, size_t n, uint64_t index_size)
+{
+    uint64_t offset = index_size;
+    for (size_t i = 0; i < n; i++) {
+        extents[i].offset = extents[i].is_hole ? 0 : offset;
+        offset += replica_extent_size(&extents[i]);
+    }
+    return offset;
+}
+
+uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, struct replica_buffer *out)
+{
+    assert(out->size == 0);
+    assert(n <= REPLICA_OBJECT_EXTENTS_MAX);
+    replica_pack_array(out, INDEX_ITEMS);
+    replica_pack_cstr(out, MAGIC);
+    replica_pack_uint(out, VERSION);
+    replica_pack_array(out, n);
+    for (size_t i = 0; i < n; i++) {
+        replica_pack_array(out, EXTENT_ITEMS);
+        replica_pack_content_id(out, &extents[i].content);
+        replica_pack_uint(out, extents[i].first);
+        replica_pack_uint(out, extents[i].count);
+        replica_pack_bool(out, extents[i].is_hole);
+    }
+    return set_offsets(extents, n, out->size);
+}
+
+static bool read_extent(struct replica_pack_reader *reader, struct replica_extent *ret_extent)
+{
+    uint64_t first = 0, count = 0;
+    size_t n = 0;
+    replica_pack_read_array(reader, EXTENT_ITEMS, &n);
+    replica_pack_read_content_id(reader, &ret_extent->content);
+    replica_pack_read_uint(reader, UINT32_MAX, &first);
+    replica_pack_read_uint(reader, UINT32_MAX, &count);
+    replica_pack_read_bool(reader, &ret_extent->is_hole);
+    ret_extent->first = (uint32_t)first;
+    ret_extent->count = (uint32_t)count;
+    return !reader->failed && n == EXTENT_ITEMS && replica_extent_is_sound(ret_extent);
+}
+
+int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_extent **ret_extents,
+                              size_t *ret_n)
+{
+    struct replica_pack_reader reader;
+    struct replica_extent *extents;
+    const char *magic;
+    size_t items, magic_n, n, read = 0;
+    uint64_t version;
+    replica_pack_reader_init(&reader, data, smaller(size, REPLICA_OBJECT_INDEX_MAX));
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    replica_pack_read_str(&reader, sizeof MAGIC, &magic, &magic_n);
+    replica_pack_read_uint(&reader, UINT64_MAX, &version);
+    if (reader.failed || replica_bytes_compare(magic, magic_n, MAGIC, sizeof MAGIC - 1) != 0)
+        return REPLICA_E_MALFORMED;
+    if (version != VERSION)
+        return REPLICA_E_VERSION;
+    if (items != INDEX_ITEMS || replica_pack_read_array(&reader, REPLICA_OBJECT_EXTENTS_MAX, &n) != 0 ||
+        n == 0)
+        return REPLICA_E_MALFORMED;
+    extents = calloc(n, sizeof *extents);
+    if (extents == NULL)
+        return REPLICA_E_NOMEM;
+    while (read < n && read_extent(&reader, &extents[read]))
+        read++;
+    if (read < n || set_offsets(extents, n, reader.offset) - reader.offset > REPLICA_OBJECT_DATA_MAX) {
+        free(extents);
+        return REPLICA_E_MALFORMED;
+    }
+    *ret_extents = extents;
+    *ret_n = n;
+    return 0;
+}

@@ -1,5 +1,6 @@
 /* Features and settings of volumes, and the upgrade rule. An "older" node here announces no features. */
 #include "control_support.h"
+#include "gossip/bucket_address.h"
 
 #define DAY_MS     86400000
 #define SETTLE_MS  500
@@ -262,6 +263,92 @@ static void an_upgraded_copy_gets_what_it_dropped(void **state)
                      gossip_control_index(net->nodes[0].control));
 }
 
+static struct gossip_control_request with_bucket(enum gossip_control_request_kind kind, const char *name,
+                                                 const char *address)
+{
+    struct gossip_control_request request = {.kind = kind, .name = name};
+    snprintf(request.settings.bucket.address, sizeof request.settings.bucket.address, "%s", address);
+    return request;
+}
+
+static const struct control_call *ask_with_bucket(struct control_net *net,
+                                                  enum gossip_control_request_kind kind, const char *name,
+                                                  const char *address)
+{
+    const struct gossip_control_request request = with_bucket(kind, name, address);
+    return control_net_await(net, 3 /* the cache */, &request);
+}
+
+static void an_address_has_one_form(void **state)
+{
+    static const char *const VALID[] = {"s3://b", "s3://b/p", "s3://b.c/a=1/...", "s3://b/.p"};
+    static const char *const INVALID[] = {"",          "s3://",      "s3:///p",     "s3://b/",
+                                          "s3://b//p", "s3://b/./p", "s3://b/p/..", "s3://b/p q",
+                                          "gs://b/p",  "s3://b/\033"};
+    (void)state;
+    for (size_t i = 0; i < sizeof VALID / sizeof VALID[0]; i++)
+        assert_true(gossip_bucket_address_is_valid(VALID[i], strlen(VALID[i])));
+    for (size_t i = 0; i < sizeof INVALID / sizeof INVALID[0]; i++)
+        assert_false(gossip_bucket_address_is_valid(INVALID[i], strlen(INVALID[i])));
+}
+
+/* A volume gets its bucket once. The bucket and the fence reach all nodes, and survive a restart. */
+static void a_bucket_is_set_once(void **state)
+{
+    struct control_net *net = *state;
+    const struct gossip_control_request fence = {
+        .kind = GOSSIP_CONTROL_SET, .name = "v", .settings.bucket.is_fenced = true};
+    begin(net, 7, 3, 1, 0, false);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "v", "")->code, 0);
+    assert_int_equal(control_net_await(net, 0, &fence)->code, REPLICA_E_REFUSED);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_SET, "v", "s3://b/")->code, REPLICA_E_INVALID);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_SET, "v", "s3://b/v")->code, 0);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_SET, "v", "s3://b/v")->code, 0);
+    assert_non_null(strstr(ask_with_bucket(net, GOSSIP_CONTROL_SET, "v", "s3://b/w")->reason, "s3://b/v"));
+    assert_false(volume_on(net, 3)->bucket.is_fenced);
+    assert_int_equal(control_net_await(net, 0, &fence)->code, 0);
+    for (size_t i = 0; i < net->n; i++) {
+        restart_with(net, i, GOSSIP_FEATURES);
+        assert_int_equal(volume_on(net, i)->features, GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS);
+        assert_string_equal(volume_on(net, i)->bucket.address, "s3://b/v");
+        assert_int_equal(volume_on(net, i)->bucket.epoch, 1);
+        assert_true(volume_on(net, i)->bucket.is_fenced);
+    }
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "successor", "s3://b/v")->code, 0);
+}
+
+static void live_volumes_share_no_prefix(void **state)
+{
+    static const char *const TAKEN[] = {"s3://b/p/v", "s3://b/p/v/w", "s3://b/p", "s3://b"};
+    struct control_net *net = *state;
+    begin(net, 8, 3, 1, 0, false);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "v", TAKEN[0])->code, 0);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "plain", "")->code, 0);
+    for (size_t i = 0; i < sizeof TAKEN / sizeof TAKEN[0]; i++) {
+        assert_non_null(strstr(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "w", TAKEN[i])->reason, "in use"));
+        assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_SET, "plain", TAKEN[i])->code,
+                         REPLICA_E_REFUSED);
+    }
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_CREATE, "w", "s3://b/p/v2")->code, 0);
+    assert_int_equal(control_net_ask(net, 3, GOSSIP_CONTROL_DELETE, "v", NULL), 0);
+    assert_int_equal(ask_with_bucket(net, GOSSIP_CONTROL_SET, "plain", TAKEN[0])->code, 0);
+    assert_int_equal(control_net_ask(net, 3, GOSSIP_CONTROL_UNDELETE, "v", NULL), REPLICA_E_REFUSED);
+}
+
+/* A bucket needs an operator's credential, and members of the log that support buckets. */
+static void a_bucket_needs_an_operator_and_the_feature(void **state)
+{
+    struct control_net *net = *state;
+    const struct gossip_control_request create = with_bucket(GOSSIP_CONTROL_CREATE, "v", "s3://b/v");
+    begin(net, 9, 3, 1, 0, false);
+    restart_with(net, 2, GOSSIP_FEATURE_VERSIONS);
+    assert_refused(net, 3, &create, 2, "upgrade");
+    restart_with(net, 2, GOSSIP_FEATURES);
+    net->nodes[3].principal.role = GOSSIP_ROLE_CACHE;
+    assert_int_equal(control_net_await(net, 3, &create)->code, REPLICA_E_DENIED);
+    assert_int_equal(control_net_await(net, 0, &create)->code, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +359,10 @@ int main(void)
         CONTROL_TEST(placement_skips_older_nodes),
         CONTROL_TEST(a_downgraded_node_is_replaced),
         CONTROL_TEST(an_upgraded_copy_gets_what_it_dropped),
+        cmocka_unit_test(an_address_has_one_form),
+        CONTROL_TEST(a_bucket_is_set_once),
+        CONTROL_TEST(live_volumes_share_no_prefix),
+        CONTROL_TEST(a_bucket_needs_an_operator_and_the_feature),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

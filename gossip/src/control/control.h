@@ -489,6 +489,7 @@ bool control_feature_is_supported(const struct gossip_control *control, const st
 /* Whether the store is known to lack one of them. Neither holds for a store of unknown version. */
 bool control_feature_is_lacking(const struct gossip_control *control, const struct replica_id *store,
                                 uint32_t features);
+uint32_t control_feature_of_volumes(const struct control_registry *registry);
 /* The features that members of the log need: those of all volumes, and of entries that are not applied yet. */
 uint32_t control_feature_of_log(const struct gossip_control *control);
 /* Whether an entry that is not applied yet enables a feature. */
@@ -499,6 +500,17 @@ int control_feature_check(const struct gossip_control *control, const struct con
                           struct replica_id *ret_older);
 void control_feature_explain(const struct gossip_control *control, const struct control_proposal *proposal,
                              const struct replica_id *older, char ret_reason[CONTROL_REASON_MAX]);
+
+/* control_bucket.c */
+
+#define CONTROL_BUCKET_REASON_MAX (256 + GOSSIP_VOLUME_NAME_MAX + GOSSIP_BUCKET_ADDRESS_MAX)
+
+/* Operators choose addresses, and voters fence. */
+bool control_bucket_may_propose(const struct gossip_principal *from,
+                                const struct gossip_volume_bucket *bucket);
+/* For a proposal that was REFUSED with an outcome that names `obstacle`. False: the reason is not a bucket. */
+bool control_bucket_explain(const struct control_proposal *proposal, const struct gossip_volume *obstacle,
+                            char ret_reason[CONTROL_BUCKET_REASON_MAX]);
 
 /* control_verdict.c */
 #define CONTROL_OUTCOMES_FIELDS 3

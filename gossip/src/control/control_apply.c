@@ -1,6 +1,7 @@
 /* The state machine: what an entry does to the registry. Depends on nothing but the registry and the entry,
  * so that every member comes to the same outcome. */
 #include "control/control.h"
+#include "gossip/bucket_address.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -23,7 +24,14 @@ static void write_change(struct gossip_control *control, const struct gossip_vol
 
 static void apply_settings(const struct control_proposal *proposal, struct gossip_volume *volume)
 {
+    const struct gossip_volume_bucket *bucket = &proposal->settings.bucket;
     volume->features |= proposal->features;
+    if (bucket->address[0] != '\0' && volume->bucket.address[0] == '\0') {
+        volume->bucket = *bucket;
+        volume->bucket.epoch = bucket->epoch > 0 ? bucket->epoch : 1;
+    }
+    if (bucket->is_fenced && volume->bucket.address[0] != '\0')
+        volume->bucket.is_fenced = true;
     if (proposal->settings.has_history)
         volume->history_ms = proposal->settings.history_ms;
     if (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)
@@ -34,6 +42,8 @@ static struct effect create(struct gossip_control *control, uint64_t index,
                             const struct control_proposal *proposal, struct gossip_update *update)
 {
     const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
+    const struct gossip_volume *owner =
+        gossip_bucket_address_owner(control, proposal->settings.bucket.address);
     struct gossip_volume volume = {.version = proposal->version == 0 ? 2 : proposal->version,
                                    .id = proposal->volume,
                                    .created_ms = proposal->time_ms,
@@ -49,6 +59,8 @@ static struct effect create(struct gossip_control *control, uint64_t index,
         return (struct effect){REPLICA_E_REFUSED, existing->id};
     if (existing != NULL)
         return (struct effect){0, existing->id};
+    if (owner != NULL)
+        return (struct effect){REPLICA_E_REFUSED, owner->id};
     if (control->registry.n >= GOSSIP_VOLUMES_MAX || proposal->voters_n == 0 ||
         replica_id_is_zero(&proposal->volume) ||
         control_registry_find(&control->registry, &proposal->volume) != NULL)
@@ -98,12 +110,16 @@ static struct effect undelete_volume(struct gossip_control *control, uint64_t in
 {
     const struct gossip_volume *taken = control_registry_find_name(&control->registry, proposal->name);
     const struct gossip_volume *existing = control_registry_find_deleted(&control->registry, proposal->name);
+    const struct gossip_volume *owner;
     struct gossip_volume volume;
     if (existing == NULL) /* a live one needs no undeleting, and is named as what is in the way */
         return taken == NULL ? (struct effect){.code = REPLICA_E_NOTFOUND}
                              : (struct effect){REPLICA_E_EXISTS, taken->id};
     if (taken != NULL)
         return (struct effect){REPLICA_E_EXISTS, taken->id};
+    owner = gossip_bucket_address_owner(control, existing->bucket.address);
+    if (owner != NULL && !existing->bucket.is_fenced)
+        return (struct effect){REPLICA_E_REFUSED, owner->id};
     volume = *existing;
     volume.deleted = false;
     volume.deleted_ms = 0;
@@ -134,13 +150,29 @@ static struct effect change_voters(struct gossip_control *control, uint64_t inde
     return (struct effect){0, volume.id};
 }
 
+/* The volume because of which `volume` cannot get that bucket, or cannot be fenced. NULL: there is none. */
+static const struct gossip_volume *find_obstacle(const struct gossip_control *control,
+                                                 const struct gossip_volume *volume,
+                                                 const struct gossip_volume_bucket *bucket)
+{
+    if (bucket->address[0] == '\0')
+        return bucket->is_fenced && volume->bucket.address[0] == '\0' ? volume : NULL;
+    if (volume->bucket.address[0] == '\0')
+        return gossip_bucket_address_owner(control, bucket->address);
+    return strcmp(volume->bucket.address, bucket->address) != 0 ? volume : NULL;
+}
+
 static struct effect set_volume(struct gossip_control *control, uint64_t index,
                                 const struct control_proposal *proposal, struct gossip_update *update)
 {
     const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
+    const struct gossip_volume *obstacle;
     struct gossip_volume volume;
     if (existing == NULL || !replica_id_equal(&existing->id, &proposal->volume))
         return (struct effect){.code = REPLICA_E_NOTFOUND};
+    obstacle = find_obstacle(control, existing, &proposal->settings.bucket);
+    if (obstacle != NULL)
+        return (struct effect){REPLICA_E_REFUSED, obstacle->id};
     volume = *existing;
     apply_settings(proposal, &volume);
     volume.index = index;

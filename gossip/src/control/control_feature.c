@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-static uint32_t features_of_volumes(const struct control_registry *registry)
+uint32_t control_feature_of_volumes(const struct control_registry *registry)
 {
     uint32_t features = 0;
     for (size_t i = 0; i < registry->n; i++)
@@ -20,7 +20,7 @@ static uint32_t features_by_seats(const struct control_registry *registry, const
 {
     uint32_t features = 0;
     if (gossip_configuration_has_seat(&registry->members, store))
-        return features_of_volumes(registry);
+        return control_feature_of_volumes(registry);
     for (size_t i = 0; i < registry->n; i++)
         if (gossip_configuration_has_seat(&registry->by_id[i]->configuration, store))
             features |= registry->by_id[i]->features;
@@ -56,7 +56,7 @@ static uint32_t pending_features(const struct gossip_control *control)
 
 uint32_t control_feature_of_log(const struct gossip_control *control)
 {
-    return features_of_volumes(&control->registry) | pending_features(control);
+    return control_feature_of_volumes(&control->registry) | pending_features(control);
 }
 
 bool control_feature_is_pending(const struct gossip_control *control)
@@ -129,7 +129,8 @@ int control_feature_check(const struct gossip_control *control, const struct con
         return check_voters(control, proposal, ret_older);
     case CONTROL_DECIDE: /* Once the feature is in use, one downgraded member must not block undecided attempts. */
         return check_seats(control, &control->members,
-                           GOSSIP_FEATURE_VERSIONS & ~features_of_volumes(&control->registry), ret_older);
+                           GOSSIP_FEATURE_VERSIONS & ~control_feature_of_volumes(&control->registry),
+                           ret_older);
     default: /* Placement chooses the voters of a new volume among the nodes that support its features. */
         return check_seats(control, &control->members, proposal->features, ret_older);
     }

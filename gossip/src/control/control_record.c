@@ -1,5 +1,6 @@
 /* Records of the registry and of its log: on disk, in snapshots and in messages alike. */
 #include "control/control_registry.h"
+#include "gossip/bucket_address.h"
 
 #include <assert.h>
 #include <string.h>
@@ -7,6 +8,8 @@
 #define VOLUME_FIELDS   19
 #define PROPOSAL_FIELDS 23
 #define OUTCOME_FIELDS  5
+#define BUCKET_FIELDS   1 /* They follow in volumes and proposals that have GOSSIP_FEATURE_BUCKETS. */
+#define BUCKET_ITEMS    3
 /* The records of versions without features end after so many fields. */
 #define VOLUME_FIELDS_MIN   16
 #define PROPOSAL_FIELDS_MIN 17
@@ -62,9 +65,27 @@ static bool history_valid(uint64_t history_ms)
     return history_ms <= GOSSIP_HISTORY_MS_MAX || history_ms == GOSSIP_HISTORY_DEFAULT;
 }
 
+static bool bucket_valid(const struct gossip_volume_bucket *bucket)
+{
+    const size_t n = strnlen(bucket->address, sizeof bucket->address);
+    return bucket->epoch <= CONTROL_NUMBER_MAX &&
+           (n == 0 || gossip_bucket_address_is_valid(bucket->address, n));
+}
+
 bool control_record_settings_valid(const struct gossip_settings *settings)
 {
-    return !settings->has_history || history_valid(settings->history_ms);
+    return (!settings->has_history || history_valid(settings->history_ms)) && bucket_valid(&settings->bucket);
+}
+
+uint32_t control_record_features_needed(const struct control_proposal *proposal)
+{
+    const struct gossip_settings *settings = &proposal->settings;
+    if (settings->bucket.address[0] != '\0' || settings->bucket.is_fenced ||
+        (proposal->features & GOSSIP_FEATURE_BUCKETS) != 0)
+        return GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS;
+    return settings->has_history || (proposal->kind == CONTROL_SET && settings->has_frees_history)
+               ? GOSSIP_FEATURE_VERSIONS
+               : 0;
 }
 
 bool control_record_is_verdict(const struct control_outcome *outcome)
@@ -121,6 +142,37 @@ static void pack_voters(struct replica_buffer *out, const struct replica_id *vot
         replica_pack_id(out, &voters[i]);
 }
 
+static size_t bucket_fields(uint32_t features)
+{
+    return (features & GOSSIP_FEATURE_BUCKETS) != 0 ? BUCKET_FIELDS : 0;
+}
+
+static void pack_bucket(struct replica_buffer *out, const struct gossip_volume_bucket *bucket)
+{
+    replica_pack_array(out, BUCKET_ITEMS);
+    replica_pack_cstr(out, bucket->address);
+    replica_pack_uint(out, bucket->epoch);
+    replica_pack_bool(out, bucket->is_fenced);
+}
+
+/* bucket is all zero before. */
+static void read_bucket(struct replica_pack_reader *reader, struct gossip_volume_bucket *bucket)
+{
+    const char *text;
+    size_t items, n;
+    replica_pack_read_array(reader, FIELDS_MAX, &items);
+    if (replica_pack_read_str(reader, GOSSIP_BUCKET_ADDRESS_MAX, &text, &n) == 0 && n > 0) {
+        memcpy(bucket->address, text, n);
+        if (!gossip_bucket_address_is_valid(text, n))
+            reader->failed = true;
+    }
+    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &bucket->epoch);
+    replica_pack_read_bool(reader, &bucket->is_fenced);
+    control_record_skip(reader, items, BUCKET_ITEMS);
+    if (items < BUCKET_ITEMS)
+        reader->failed = true;
+}
+
 void control_record_pack_members(struct replica_buffer *out, const struct gossip_configuration *members)
 {
     replica_pack_array(out, 4);
@@ -161,7 +213,8 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
 {
     assert(configuration_valid(&volume->configuration)); /* or this node would not start any more */
     /* Without a feature the settings have their defaults, and the record stays as every release writes it. */
-    replica_pack_array(out, volume->features != 0 ? VOLUME_FIELDS : VOLUME_FIELDS_MIN);
+    replica_pack_array(out, volume->features != 0 ? VOLUME_FIELDS + bucket_fields(volume->features)
+                                                  : VOLUME_FIELDS_MIN);
     replica_pack_id(out, &volume->id);
     replica_pack_cstr(out, volume->name);
     replica_pack_uint(out, volume->version);
@@ -183,11 +236,14 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
     replica_pack_uint(out, volume->features);
     replica_pack_uint(out, volume->history_ms);
     replica_pack_bool(out, volume->frees_history);
+    if (bucket_fields(volume->features) > 0)
+        pack_bucket(out, &volume->bucket);
 }
 
 /* Reads the rest of a volume record of n fields. */
 static void read_volume_settings(struct replica_pack_reader *reader, size_t n, struct gossip_volume *volume)
 {
+    size_t known = n >= VOLUME_FIELDS ? VOLUME_FIELDS : VOLUME_FIELDS_MIN;
     volume->history_ms = GOSSIP_HISTORY_DEFAULT;
     volume->frees_history = control_record_frees_history(&volume->id);
     if (n >= VOLUME_FIELDS) {
@@ -195,7 +251,12 @@ static void read_volume_settings(struct replica_pack_reader *reader, size_t n, s
         replica_pack_read_uint(reader, UINT64_MAX, &volume->history_ms);
         replica_pack_read_bool(reader, &volume->frees_history);
     }
-    control_record_skip(reader, n, n >= VOLUME_FIELDS ? VOLUME_FIELDS : VOLUME_FIELDS_MIN);
+    /* A version without buckets keeps the feature bit in its copy, and drops the field. */
+    if (n > known && bucket_fields(volume->features) > 0) {
+        read_bucket(reader, &volume->bucket);
+        known += BUCKET_FIELDS;
+    }
+    control_record_skip(reader, n, known);
     if (!history_valid(volume->history_ms))
         reader->failed = true;
 }
@@ -233,7 +294,8 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
 {
     const bool is_extended = proposal->features != 0 || proposal->settings.has_history ||
                              proposal->settings.has_frees_history || proposal->verdict != 0;
-    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN);
+    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS + bucket_fields(proposal->features)
+                                        : PROPOSAL_FIELDS_MIN);
     replica_pack_uint(out, proposal->kind);
     replica_pack_id(out, &proposal->id);
     replica_pack_uint(out, proposal->base);
@@ -259,12 +321,15 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
     replica_pack_bool(out, proposal->settings.has_frees_history);
     replica_pack_bool(out, proposal->settings.frees_history);
     replica_pack_uint(out, proposal->verdict);
+    if (bucket_fields(proposal->features) > 0)
+        pack_bucket(out, &proposal->settings.bucket);
 }
 
 /* Reads the rest of a proposal of n fields. */
 static void read_proposal_settings(struct replica_pack_reader *reader, size_t n,
                                    struct control_proposal *proposal)
 {
+    size_t known = n >= PROPOSAL_FIELDS ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN;
     if (n >= PROPOSAL_FIELDS) {
         proposal->features = read_u32(reader, UINT32_MAX);
         replica_pack_read_bool(reader, &proposal->settings.has_history);
@@ -273,7 +338,11 @@ static void read_proposal_settings(struct replica_pack_reader *reader, size_t n,
         replica_pack_read_bool(reader, &proposal->settings.frees_history);
         replica_pack_read_uint(reader, UINT64_MAX, &proposal->verdict);
     }
-    control_record_skip(reader, n, n >= PROPOSAL_FIELDS ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN);
+    if (n > known && bucket_fields(proposal->features) > 0) {
+        read_bucket(reader, &proposal->settings.bucket);
+        known += BUCKET_FIELDS;
+    }
+    control_record_skip(reader, n, known);
 }
 
 /* A setting without its feature would bypass the upgrade rule. */
@@ -282,9 +351,7 @@ static bool settings_allowed(const struct control_proposal *proposal)
     if (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_SET)
         return proposal->features == 0;
     return control_record_settings_valid(&proposal->settings) &&
-           ((proposal->features & GOSSIP_FEATURE_VERSIONS) != 0 ||
-            !(proposal->settings.has_history ||
-              (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)));
+           (control_record_features_needed(proposal) & ~proposal->features) == 0;
 }
 
 /* Whether a proposal names what its kind needs. */

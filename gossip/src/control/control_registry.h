@@ -79,6 +79,8 @@ struct control_outcome {
 void control_record_mark_frees_history(struct replica_id *volume);
 bool control_record_frees_history(const struct replica_id *volume);
 bool control_record_settings_valid(const struct gossip_settings *settings);
+/* The features that the settings of a CREATE or SET require, and those that its own features imply. */
+uint32_t control_record_features_needed(const struct control_proposal *proposal);
 /* Every other successful outcome names a volume. */
 bool control_record_is_verdict(const struct control_outcome *outcome);
 

@@ -87,8 +87,7 @@ static int add_settings(const struct gossip_control *control, const struct gossi
     const bool is_set = proposal->kind == CONTROL_SET;
     proposal->settings = request->settings;
     proposal->features = request->features;
-    if (request->settings.has_history || (is_set && request->settings.has_frees_history))
-        proposal->features |= GOSSIP_FEATURE_VERSIONS;
+    proposal->features |= control_record_features_needed(proposal);
     if (!control_record_settings_valid(&request->settings) || (is_set && proposal->features == 0))
         return REPLICA_E_INVALID;
     if (is_set && volume == NULL)
@@ -331,10 +330,16 @@ static void answer_request(struct gossip_control *control, const struct control_
                            struct gossip_update *update)
 {
     const struct gossip_volume *volume = control_registry_find(&control->registry, &pending->volume);
+    char reason[CONTROL_BUCKET_REASON_MAX];
     struct replica_buffer payload;
     assert(pending->decided);
     if (!has_caller(pending->proposal.kind, pending->token))
         return;
+    if (pending->code == REPLICA_E_REFUSED && volume != NULL &&
+        control_bucket_explain(&pending->proposal, volume, reason)) {
+        control_request_reason(update, pending->token, pending->code, reason);
+        return;
+    }
     if (pending->code != 0 || volume == NULL) {
         gossip_update_answer(update, pending->token, pending->code, NULL, true);
         return;
@@ -472,6 +477,7 @@ static bool may_propose(const struct gossip_principal *from, const struct contro
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
         return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
+           control_bucket_may_propose(from, &proposal->settings.bucket) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
 }
 

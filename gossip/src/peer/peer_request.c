@@ -1,4 +1,5 @@
 /* Local requests: to which module each goes. Edits of views are carried out here, one call a step. */
+#include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
 #include "bucket/bucket.h"
@@ -261,6 +262,13 @@ static int control(struct gossip_peer *peer, const struct gossip_peer_event *eve
     if (request.kind == GOSSIP_CONTROL_INIT && peer->principal.role != GOSSIP_ROLE_VOTER) {
         quorum_answer_code(update, request.token, REPLICA_E_DENIED,
                            "this node's credential may not vote, and so not begin a cluster", false);
+        return 0;
+    }
+    if (request.settings.bucket.address[0] != '\0' && !gossip_bucket_address_may_choose(&peer->principal)) {
+        quorum_answer_code(update, request.token, REPLICA_E_DENIED,
+                           "this node's credential may not give a volume a bucket; use a node that has the "
+                           "cluster key",
+                           false);
         return 0;
     }
     return gossip_control_step(peer->control, &e, update);

@@ -1,0 +1,22 @@
+/* The address of a volume's data, s3://BUCKET[/PREFIX], and who may choose it. */
+#ifndef GOSSIP_BUCKET_ADDRESS_H
+#define GOSSIP_BUCKET_ADDRESS_H
+
+#include "gossip/control.h"
+
+/* The characters of a bucket's name and of a prefix, besides letters and digits. None needs quoting in a shell. */
+#define GOSSIP_BUCKET_ADDRESS_PUNCTUATION "-_.=+@:,"
+
+/* Whether text, of n bytes, is an address in its only valid form: no component is empty, "." or "..". */
+bool gossip_bucket_address_is_valid(const char *text, size_t n);
+/* Whether two valid addresses are equal, or one lies below the other. */
+bool gossip_bucket_address_overlaps(const char *a, const char *b);
+/* The volume that owns a prefix which overlaps with address: one that is neither deleted nor fenced. It is borrowed until
+ * the next step. NULL: there is none. */
+const struct gossip_volume *gossip_bucket_address_owner(const struct gossip_control *control,
+                                                        const char *address);
+/* An address makes voters use their credentials on it and hand out its data. Only an operator of the cluster may
+ * therefore choose one: a principal that may vote and is not limited to certain volumes. */
+bool gossip_bucket_address_may_choose(const struct gossip_principal *principal);
+
+#endif

@@ -7,6 +7,13 @@
 /* The characters of a bucket's name and of a prefix, besides letters and digits. None needs quoting in a shell. */
 #define GOSSIP_BUCKET_ADDRESS_PUNCTUATION "-_.=+@:,"
 
+/* For messages about an invalid address. */
+#define GOSSIP_BUCKET_ADDRESS_RULE                                                                           \
+    "write s3://BUCKET/PREFIX, in at most 511 letters, digits and characters of "                            \
+    "\"" GOSSIP_BUCKET_ADDRESS_PUNCTUATION "\", with single slashes between them"
+
+/* Accepts an address as users write it, with or without a trailing slash. Errors: INVALID. */
+int gossip_bucket_address_parse(const char *text, size_t n, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1]);
 /* Whether text, of n bytes, is an address in its only valid form: no component is empty, "." or "..". */
 bool gossip_bucket_address_is_valid(const char *text, size_t n);
 /* Whether two valid addresses are equal, or one lies below the other. */

@@ -34,6 +34,17 @@ bool gossip_bucket_address_is_valid(const char *text, size_t n)
     return true;
 }
 
+int gossip_bucket_address_parse(const char *text, size_t n, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1])
+{
+    if (n > 0 && text[n - 1] == '/')
+        n--;
+    if (!gossip_bucket_address_is_valid(text, n))
+        return REPLICA_E_INVALID;
+    memcpy(ret_address, text, n);
+    ret_address[n] = '\0';
+    return 0;
+}
+
 bool gossip_bucket_address_overlaps(const char *a, const char *b)
 {
     while (*a != '\0' && *a == *b) {

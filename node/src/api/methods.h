@@ -32,6 +32,8 @@ void api_bench(struct api_call *call);
 void api_doctor(struct api_call *call);
 
 /* volume.c */
+#define API_EPHEMERAL                                                                                        \
+    "ephemeral-" /* how the names of volumes begin that end with the program that made them */
 void api_volume_reply(struct api_call *call, const struct gossip_volume *volume); /* NULL: nil */
 const char *api_volume_phase_name(enum gossip_phase phase);
 void api_volume_create(struct api_call *call);
@@ -45,7 +47,7 @@ void api_volume_delete(struct api_call *call);
 void api_volume_undelete(struct api_call *call);
 
 /* volume_settings.c */
-#define API_VOLUME_SETTINGS_KEYS 3 /* that api_volume_settings_pack adds to a map */
+#define API_VOLUME_SETTINGS_KEYS 4 /* that api_volume_settings_pack adds to a map */
 void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_volume *volume);
 /* Reads the settings of a new volume into its CREATE request. Returns 0, or answers the call. */
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);

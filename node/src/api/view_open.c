@@ -9,8 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define EPHEMERAL "ephemeral-" /* how the names of volumes begin that end with the program that made them */
-
 struct opening {
     struct api_path sub;
     struct replica_id view, volume;
@@ -111,11 +109,12 @@ static int check_owning(struct api_call *call, const struct opening *opening)
                       "view.open: a view with a `label` outlives its connection, and can own no volume");
         return REPLICA_E_INVALID;
     }
-    if (api_is_own(call) || (volume != NULL && strncmp(volume->name, EPHEMERAL, strlen(EPHEMERAL)) == 0))
+    if (api_is_own(call) ||
+        (volume != NULL && strncmp(volume->name, API_EPHEMERAL, strlen(API_EPHEMERAL)) == 0))
         return 0;
     api_call_fail(
         call, REPLICA_E_DENIED,
-        "view.open: for others than the node's own users `owns_volume` is for volumes named \"" EPHEMERAL
+        "view.open: for others than the node's own users `owns_volume` is for volumes named \"" API_EPHEMERAL
         "...\"");
     return REPLICA_E_DENIED;
 }

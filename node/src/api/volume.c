@@ -2,6 +2,7 @@
  * node's copy. */
 #include "api/methods.h"
 #include "api/tag_list.h"
+#include "api/volume_bucket.h"
 
 #include "replica/horizon.h"
 
@@ -144,6 +145,7 @@ static void change(struct api_call *call, struct gossip_peer_request *request)
 void api_volume_create(struct api_call *call)
 {
     struct gossip_peer_request request = {.control = {.kind = GOSSIP_CONTROL_CREATE}};
+    struct api_bucket_choice bucket;
     uint64_t version = 0, voters = 0;
     if (new_naming(call) == NULL || api_params_get_uint(call, "version", false, 2, &version) != 0 ||
         api_params_get_uint(call, "voters", false, GOSSIP_VOTERS_MAX, &voters) != 0 ||
@@ -158,6 +160,10 @@ void api_volume_create(struct api_call *call)
     }
     if (api_need(call, ((const struct naming *)call->state)->name, NODE_RIGHT_WRITE) != 0)
         return;
+    if (api_volume_bucket_choose(call, ((const struct naming *)call->state)->name, NULL, &bucket) != 0 ||
+        (bucket.is_explicit && api_volume_bucket_need_operator(call) != 0))
+        return;
+    memcpy(request.control.settings.bucket.address, bucket.address, sizeof bucket.address);
     ((struct naming *)call->state)->version = request.control.version = (uint32_t)version;
     request.control.voters_wanted = (uint32_t)voters;
     change(call, &request);

@@ -1,6 +1,7 @@
 /* The settings of a volume: volume.set, and the same parameters in volume.create. */
 #include "api/feature.h"
 #include "api/methods.h"
+#include "api/volume_bucket.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -62,6 +63,7 @@ void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_vo
     else
         replica_pack_uint(out, volume->history_ms);
     api_pack_bool(out, "free_history", volume->frees_history);
+    api_volume_bucket_pack(out, volume);
 }
 
 struct target {

@@ -72,6 +72,8 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "history", CLI_TEXT, "TIME",
      "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
     {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full (default on)"},
+    {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
+    {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
     END,
 };
 static const struct cli_option VOLUME_LIST[] = {

@@ -20,7 +20,11 @@
 #define SCRUB_DEFAULT    (4ull << 20)
 #define HISTORY_DAYS_MAX 36500
 /* A small volume that is always written over may keep a thousand times its size. */
-#define HISTORY_PERCENT_MAX 100000
+#define HISTORY_PERCENT_MAX  100000
+#define BUCKET_PERIOD_MS_MIN 50
+#define BUCKET_PERIOD_MS_MAX                                                                                 \
+    (7 * SECONDS_MAX * 1000)    /* S3 accepts no presigned URL that is valid for longer. */
+#define BUCKET_REQUESTS_MAX 256 /* Each needs a connection. */
 #define LISTEN_DEFAULT      "tcp://127.0.0.1:7410"
 
 static int default_data(char **ret_data)
@@ -54,6 +58,7 @@ int node_config_init(struct node_config *config)
     config->history_days = 7;
     config->history_percent = 10;
     config->log_level = NODE_LOG_INFO;
+    gossip_bucket_options_default(&config->bucket);
     socket_path_default(socket_path, sizeof socket_path);
     memset(host, 0, sizeof host);
     if (gethostname(host, sizeof host - 1) != 0 || host[0] == '\0')
@@ -88,6 +93,7 @@ void node_config_close(struct node_config *config)
     free(config->metrics);
     free(config->http);
     free(config->http_url);
+    free(config->default_bucket);
     free(config->config_file);
     node_config_value_clear_join(config);
     node_config_value_clear_mounts(config);
@@ -192,6 +198,25 @@ static const struct setting SETTINGS[] = {
     {"history-share", PERCENT, AT(history_percent), 0, HISTORY_PERCENT_MAX, "PERCENT",
      "maximum size of a volume's history, relative to the volume; above it, the oldest versions expire early "
      "(default 10)"},
+    {"default-bucket", BUCKET, AT(default_bucket), 0, 0, "URL",
+     "give each volume that is created through this node its own prefix below s3://BUCKET/PREFIX (default: "
+     "none)"},
+    {"bucket-direct-size", BYTES, AT(bucket.direct_bytes), 0, 0, "SIZE",
+     "a commit with less new data sends it to the voters instead of the bucket (default 4M)"},
+    {"bucket-object-size", BYTES, AT(bucket.object_bytes), 0, 0, "SIZE",
+     "the usual size of the objects that this node uploads, from 1M to 64M (default 16M)"},
+    {"bucket-requests", NUMBER, AT(bucket.requests), 1, BUCKET_REQUESTS_MAX, "N",
+     "concurrent uploads to buckets, and concurrent downloads (default 32)"},
+    {"bucket-url-lifetime", MILLISECONDS, AT(bucket.url_ms), 1000, BUCKET_PERIOD_MS_MAX, "S",
+     "how long the presigned URLs that this voter issues are valid (default 15m)"},
+    {"bucket-archive-interval", MILLISECONDS, AT(bucket.archive_ms), BUCKET_PERIOD_MS_MIN,
+     BUCKET_PERIOD_MS_MAX, "S", "time between recovery points while a volume changes (default 5s)"},
+    {"bucket-owner-interval", MILLISECONDS, AT(bucket.owner_ms), BUCKET_PERIOD_MS_MIN, BUCKET_PERIOD_MS_MAX,
+     "S", "time between the heartbeats that a volume's owner writes to its bucket (default 20s)"},
+    {"bucket-gc-interval", MILLISECONDS, AT(bucket.collect_ms), BUCKET_PERIOD_MS_MIN, BUCKET_PERIOD_MS_MAX,
+     "S", "time between garbage collections in a bucket (default 1h)"},
+    {"bucket-gc-grace", MILLISECONDS, AT(bucket.grace_ms), BUCKET_PERIOD_MS_MIN, BUCKET_PERIOD_MS_MAX, "S",
+     "minimum age of an object that is collected, and the delay until it is deleted (default 1h)"},
     {"expect", NUMBER, AT(expect), 1, GOSSIP_CONTROL_MEMBERS_MAX, "N",
      "bootstrap a cluster from exactly the N nodes in --join, including this one; N is 1, 3 or 5"},
     {"replace-after", SECONDS, AT(replace_after_s), 1, SECONDS_MAX, "S",

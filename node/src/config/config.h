@@ -3,6 +3,7 @@
 #ifndef NODE_CONFIG_H
 #define NODE_CONFIG_H
 
+#include "gossip/bucket_options.h"
 #include "gossip/member.h"
 
 #include <limits.h>
@@ -22,10 +23,12 @@ struct node_config {
     char *cache_group; /* NULL: none */
     char *name;        /* for people; the host name */
     char *config_file;
-    char *allow;    /* rules of policy.h; "": none */
-    char *metrics;  /* ADDRESS:PORT; NULL: none are served */
-    char *http;     /* likewise, of the page for browsers */
-    char *http_url; /* the public URL of the dashboard (public_url.h); NULL: none */
+    char *allow;          /* rules of policy.h; "": none */
+    char *metrics;        /* ADDRESS:PORT; NULL: none are served */
+    char *http;           /* likewise, of the page for browsers */
+    char *http_url;       /* the public URL of the dashboard (public_url.h); NULL: none */
+    char *default_bucket; /* the address below which new volumes get a prefix; NULL: none */
+    struct gossip_bucket_options bucket;
     char *join[GOSSIP_JOIN_MAX];
     size_t join_n;
     char *mounts[NODE_CONFIG_MOUNTS_MAX]; /* words of mount_words.h, with absolute directories */

@@ -2,13 +2,15 @@
 #include "gossip/endpoint.h"
 #include "process/complain.h"
 #include "replica/error.h"
+#include "replica/extent.h"
 #include "replica/plural.h"
 
 #include <assert.h>
 
 /* Bytes a second. Four chunks of a MiB are on their way at once, and a holder whose first ones take 20 s counts
  * as unreachable. */
-#define LIMIT_MIN ((uint64_t)256 << 10)
+#define OBJECT_BYTES_MIN (1u << 20) /* An object holds whole chunks. */
+#define LIMIT_MIN        ((uint64_t)256 << 10)
 
 /* config_value.c lets nothing else through than addresses. */
 static struct gossip_endpoint read_endpoint(const char *text)
@@ -50,6 +52,10 @@ int node_config_check(const struct node_config *config, char **ret_message)
         code = check_limit("download-limit", config->download_limit, ret_message);
     if (code != 0)
         return code;
+    if (config->bucket.object_bytes < OBJECT_BYTES_MIN ||
+        config->bucket.object_bytes > REPLICA_OBJECT_DATA_MAX)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "bucket-object-size: give a size from 1M to 64M");
     if (config->http_url != NULL && config->http == NULL)
         return node_complain(REPLICA_E_INVALID, ret_message,
                              "http-url: the dashboard is off; also set http to the address that the proxy "

@@ -8,6 +8,7 @@
 enum setting_type {
     ADDRESS,
     PUBLIC_URL,
+    BUCKET,
     ALLOW,
     FILE_PATH, /* a "~" that the shell has left there is expanded */
     SOCKET,
@@ -19,8 +20,9 @@ enum setting_type {
     BYTES,
     NUMBER,
     PERCENT,
-    SECONDS, /* a duration, stored in whole seconds */
-    DAYS,    /* the same in whole days */
+    MILLISECONDS, /* a duration whose default unit is the second */
+    SECONDS,      /* a duration, stored in whole seconds */
+    DAYS,         /* the same in whole days */
     BOOL,
     LEVEL
 };

@@ -3,6 +3,7 @@
 #include "config/mount_words.h"
 #include "config/policy.h"
 #include "config/public_url.h"
+#include "gossip/bucket_address.h"
 #include "gossip/endpoint.h"
 #include "process/home.h"
 #include "process/http.h"
@@ -223,6 +224,20 @@ static int set_duration(uint32_t *field, const struct setting *setting, const ch
     return 0;
 }
 
+static int set_milliseconds(uint32_t *field, const struct setting *setting, const char *value,
+                            char **ret_message)
+{
+    uint64_t ms;
+    if (node_quantity_parse_duration(value, NODE_SECOND_MS, &ms) != 0 || ms < setting->min ||
+        ms > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a duration from %g to %g seconds; write it with or without a "
+                             "unit (90, 10m, 1.5h)",
+                             setting->name, value, setting->min / 1000.0, setting->max / 1000.0);
+    *field = (uint32_t)ms;
+    return 0;
+}
+
 static int set_bool(bool *field, const char *name, const char *value, char **ret_message)
 {
     static const char *const YES[] = {"", "true", "yes", "on", "1"}, *const NO[] = {"false", "no", "off",
@@ -288,6 +303,15 @@ static int set_public_url(char **field, const char *name, const char *value, cha
     return node_config_value_replace(field, value);
 }
 
+static int set_bucket(char **field, const char *name, const char *value, char **ret_message)
+{
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
+    if (gossip_bucket_address_parse(value, strlen(value), address) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: the URL is not valid; %s", name,
+                             GOSSIP_BUCKET_ADDRESS_RULE);
+    return node_config_value_replace(field, address);
+}
+
 static int set_listen(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
     int code = set_endpoint(&config->listen, name, value, ret_message);
@@ -305,6 +329,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
         return set_address(field, setting->name, value, ret_message);
     case PUBLIC_URL:
         return set_public_url(field, setting->name, value, ret_message);
+    case BUCKET:
+        return set_bucket(field, setting->name, value, ret_message);
     case ALLOW:
         return set_allow(config, setting->name, value, ret_message);
     case FILE_PATH:
@@ -326,6 +352,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
     case NUMBER:
     case PERCENT:
         return set_number(field, setting, value, ret_message);
+    case MILLISECONDS:
+        return set_milliseconds(field, setting, value, ret_message);
     case SECONDS:
     case DAYS:
         return set_duration(field, setting, value, ret_message);

@@ -92,6 +92,7 @@ static int make_peer(struct node *node, char **ret_message)
     options.replication.history_percent = node->config->history_percent;
     if (options.replication.log_bytes > node_store_log_size(node->store))
         options.replication.log_bytes = node_store_log_size(node->store);
+    options.bucket = node->config->bucket;
     options.principal = node->principal;
     options.secret = node_identity_secret(node->store->curve_secret);
     randombytes_buf(&options.seed, sizeof options.seed);

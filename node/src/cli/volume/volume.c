@@ -3,6 +3,7 @@
 #include "cli/output/format.h"
 #include "cli/output/json.h"
 #include "cli/patience.h"
+#include "cli/volume/bucket.h"
 #include "cli/volume/free_history.h"
 #include "cli/volume/settings.h"
 #include "replica/plural.h"
@@ -59,12 +60,15 @@ int cli_verb_volume_create(struct cli *cli)
         return CLI_REFUSED;
     code = cli_settings_parse(cli, &settings);
     if (code == 0)
+        code = cli_bucket_check_options(cli);
+    if (code == 0)
         code = cli_connect(cli);
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
     if (code != 0)
         return code;
-    begin_params(&params, 5 + CLI_SETTINGS_KEYS);
+    begin_params(&params, 6 + CLI_SETTINGS_KEYS);
+    cli_bucket_pack_options(cli, &params);
     cli_settings_pack(&settings, &params);
     pack_text(&params, "name", name);
     pack_timeout(cli, &params);

@@ -82,6 +82,14 @@ struct gossip_bucket_result {
 enum gossip_bucket_request_kind {
     /* volume: collects its garbage now → [objects retired, objects deleted, bytes deleted, bytes repacked] */
     GOSSIP_BUCKET_COLLECT,
+    /* volume → gossip/bucket_status.h */
+    GOSSIP_BUCKET_STATUS,
+    /* volume → nothing, once a recovery point has every commit that had returned before. The timeout limits the archiver's
+     * silence, not the work. READONLY: the volume is fenced. Any other failure has the bucket's code and reason. */
+    GOSSIP_BUCKET_FLUSH,
+    /* This node is about to stop → nothing, once a recovery point has every commit of the volume that this voter has. The
+     * last voter also withdraws the sign of life. Without a seat, the answer comes at once. */
+    GOSSIP_BUCKET_STOP,
 };
 
 /* Of a GOSSIP_PEER_BUCKET request, which has the token, the volume and the timeout. A failure is answered with [reason]. */

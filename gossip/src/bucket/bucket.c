@@ -208,6 +208,11 @@ int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_reques
     switch (request->bucket->kind) {
     case GOSSIP_BUCKET_COLLECT:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_COLLECT, NULL);
+    case GOSSIP_BUCKET_STATUS:
+        return forward_to_archiver(bucket, request, BUCKET_METHOD_STATUS, NULL);
+    case GOSSIP_BUCKET_FLUSH:
+    case GOSSIP_BUCKET_STOP:
+        return forward_to_archiver(bucket, request, BUCKET_METHOD_FLUSH, NULL);
     }
     return 0;
 }

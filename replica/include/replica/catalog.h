@@ -63,6 +63,10 @@ int replica_catalog_covers(const struct replica_map *map, uint64_t seq,
                            const struct replica_content_id *content, size_t *reads,
                            replica_catalog_filter_fn *counts, void *context, bool *ret_covers);
 
+/* Whether the catalog has exactly that location, retired or not. One read. */
+int replica_catalog_has_location(const struct replica_map *map, uint64_t seq,
+                                 const struct replica_location *location, bool *ret_has);
+
 /* Further error: NOTFOUND. */
 int replica_catalog_object(const struct replica_map *map, uint64_t seq, const struct replica_id *id,
                            struct replica_object *ret_object);

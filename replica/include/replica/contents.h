@@ -100,6 +100,11 @@ struct replica_contents_ops {
     void (*totals)(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
     bool (*is_derived)(struct replica_contents *contents,
                        const struct replica_content_id *id); /* may be NULL */
+    /* These two are NULL if is_derived is. */
+    bool (*derived_base)(struct replica_contents *contents, const struct replica_content_id *id,
+                         struct replica_content_id *ret_base);
+    int (*derived_page)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
+                        struct replica_buffer *ret_ids);
     void (*states)(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
                    enum replica_contents_state *ret_states); /* may be NULL */
     void (*destroy)(struct replica_contents *contents);
@@ -118,6 +123,14 @@ void replica_contents_states(struct replica_contents *contents, const struct rep
 
 /* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);
+
+/* Finds the content that has the unchanged chunks of a derived content. False: the content is not derived. */
+bool replica_contents_derived_base(struct replica_contents *contents, const struct replica_content_id *id,
+                                   struct replica_content_id *ret_base);
+/* Reads the chunk ids of a page into ret_ids (cleared first), also those of a derived content. A content of one chunk
+ * yields its root. Errors: as of replica_contents_read_piece. */
+int replica_contents_read_ids(struct replica_contents *contents, const struct replica_content_id *id,
+                              uint32_t page, struct replica_buffer *ret_ids);
 
 /* Zeros in any other state than PARTIAL. */
 struct replica_contents_part replica_contents_part(struct replica_contents *contents,

@@ -129,6 +129,27 @@ int replica_catalog_retirement(const struct replica_map *map, uint64_t seq, cons
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+int replica_catalog_has_location(const struct replica_map *map, uint64_t seq,
+                                 const struct replica_location *location, bool *ret_has)
+{
+    char path[CATALOG_PATH_SIZE];
+    struct replica_version version;
+    struct replica_buffer value;
+    int rv;
+    replica_version_init(&version);
+    replica_buffer_init(&value);
+    rv = catalog_location_entry(location, &value, path);
+    if (rv == 0)
+        rv = replica_map_get(map,
+                             &(struct replica_target_name){.target = REPLICA_TARGET_PATH, .path = PATH(path)},
+                             seq, &version);
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        *ret_has = rv == 0 && !version.tombstone;
+    replica_buffer_close(&value);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Scans */
 
 /* A scan of the live entries of one directory, as far as their names start with a prefix. */

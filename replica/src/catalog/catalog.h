@@ -12,4 +12,10 @@
 #define CATALOG_LOCATION_ITEMS 7
 #define CATALOG_OBJECT_ITEMS   2
 
+#define CATALOG_PATH_SIZE 128
+
+/* Packs the location into the empty buffer `value`, and derives its path. Errors: NOMEM. */
+int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,
+                           char ret_path[CATALOG_PATH_SIZE]);
+
 #endif

@@ -8,7 +8,6 @@
 
 /* Of the hash of a location's value, in its name. To replace a location, a writer would have to find a second preimage. */
 #define VALUE_HASH_BYTES 12
-#define PATH_SIZE        128
 
 /* value is borrowed; NULL removes the entry. */
 static int add_op(struct replica_op_list *list, const char *path, const struct replica_buffer *value)
@@ -29,7 +28,7 @@ static int add_op(struct replica_op_list *list, const char *path, const struct r
 static int add_op_by_id(struct replica_op_list *list, const char *directory, const struct replica_id *id,
                         const struct replica_buffer *value)
 {
-    char path[PATH_SIZE];
+    char path[CATALOG_PATH_SIZE];
     replica_id_format(id, path + snprintf(path, sizeof path, "%s/", directory));
     return add_op(list, path, value);
 }
@@ -64,23 +63,32 @@ void replica_catalog_edit_pack_location(struct replica_buffer *out, const struct
     replica_pack_id(out, &location->claimant);
 }
 
+int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,
+                           char ret_path[CATALOG_PATH_SIZE])
+{
+    char root[2 * CATALOG_ROOT_BYTES + 1], digest[2 * VALUE_HASH_BYTES + 1];
+    struct replica_hash hash;
+    replica_catalog_edit_pack_location(value, location);
+    if (value->failed)
+        return REPLICA_E_NOMEM;
+    replica_merkle_hash_bytes(value->data, value->size, &hash);
+    replica_hex_format(location->extent.content.root, CATALOG_ROOT_BYTES, root);
+    replica_hex_format(hash.bytes, VALUE_HASH_BYTES, digest);
+    snprintf(ret_path, CATALOG_PATH_SIZE, CATALOG_LOCATIONS "/%s%06x%s", root,
+             (unsigned)location->extent.first, digest);
+    return 0;
+}
+
 static int add_location_op(struct replica_op_list *list, const struct replica_location *location,
                            bool removes)
 {
-    char path[PATH_SIZE], root[2 * CATALOG_ROOT_BYTES + 1], digest[2 * VALUE_HASH_BYTES + 1];
+    char path[CATALOG_PATH_SIZE];
     struct replica_buffer value;
-    struct replica_hash hash;
-    int rv = REPLICA_E_NOMEM;
+    int rv;
     replica_buffer_init(&value);
-    replica_catalog_edit_pack_location(&value, location);
-    if (!value.failed) {
-        replica_merkle_hash_bytes(value.data, value.size, &hash);
-        replica_hex_format(location->extent.content.root, CATALOG_ROOT_BYTES, root);
-        replica_hex_format(hash.bytes, VALUE_HASH_BYTES, digest);
-        snprintf(path, sizeof path, CATALOG_LOCATIONS "/%s%06x%s", root, (unsigned)location->extent.first,
-                 digest);
+    rv = catalog_location_entry(location, &value, path);
+    if (rv == 0)
         rv = add_op(list, path, removes ? NULL : &value);
-    }
     replica_buffer_close(&value);
     return rv;
 }

@@ -1,6 +1,8 @@
 /* The calls that pass through to a back end, with the checks that all share. */
 #include "replica/contents.h"
 
+#include "replica/merkle.h"
+
 #include "contents/contents_tree.h"
 #include "replica/error.h"
 
@@ -25,6 +27,24 @@ void replica_contents_states(struct replica_contents *contents, const struct rep
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id)
 {
     return contents->ops->is_derived != NULL && contents->ops->is_derived(contents, id);
+}
+
+bool replica_contents_derived_base(struct replica_contents *contents, const struct replica_content_id *id,
+                                   struct replica_content_id *ret_base)
+{
+    return replica_contents_is_derived(contents, id) && contents->ops->derived_base(contents, id, ret_base);
+}
+
+int replica_contents_read_ids(struct replica_contents *contents, const struct replica_content_id *id,
+                              uint32_t page, struct replica_buffer *ret_ids)
+{
+    replica_buffer_clear(ret_ids);
+    if (id->length <= REPLICA_CHUNK_SIZE)
+        return replica_buffer_append(ret_ids, id->root, sizeof id->root);
+    if (replica_contents_is_derived(contents, id))
+        return contents->ops->derived_page(contents, id, page, ret_ids);
+    return replica_contents_read_piece(contents, id, (struct replica_piece){REPLICA_PIECE_PAGE, page},
+                                       ret_ids);
 }
 
 struct replica_contents_part replica_contents_part(struct replica_contents *contents,

@@ -325,6 +325,30 @@ int replica_derived_read(struct replica_contents *contents, const struct replica
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_ABSENT : rv;
 }
 
+int draft_derived_page(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
+                       struct replica_buffer *ret_ids)
+{
+    uint8_t *ids = replica_buffer_reserve(ret_ids, REPLICA_PAGE_CHUNKS * sizeof(struct replica_hash));
+    if (ids == NULL)
+        return REPLICA_E_NOMEM;
+    return replica_derived_read(contents, id, (struct replica_piece){REPLICA_PIECE_PAGE, page}, ids,
+                                &ret_ids->size);
+}
+
+bool draft_derived_base(struct replica_contents *contents, const struct replica_content_id *id,
+                        struct replica_content_id *ret_base)
+{
+    struct replica_derived derived;
+    struct replica_draft *draft;
+    bool has_base;
+    if (!replica_derived_find(contents, id, &derived) ||
+        replica_draft_open(contents, derived.draft, &draft) != 0)
+        return false;
+    has_base = replica_draft_base_content(draft, ret_base);
+    replica_draft_close(&draft);
+    return has_base;
+}
+
 /* The end */
 
 void replica_derived_retire(struct replica_contents *contents, const struct replica_derived *derived)

@@ -78,6 +78,8 @@ int replica_contents_files_open(const char *path, const struct replica_contents_
     rv = store_init(&files->store, disk, options);
     files->ops = store_ops;
     files->ops.is_derived = draft_derived_exists;
+    files->ops.derived_base = draft_derived_base;
+    files->ops.derived_page = draft_derived_page;
     files->ops.destroy = destroy;
     files->store.base.ops = &files->ops;
     files->directory = replica_disk_posix_root(disk);

@@ -144,6 +144,7 @@
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
+#define REPLICA_MUTANT_TABLE_BUCKET(X)
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
@@ -156,6 +157,7 @@
     REPLICA_MUTANT_TABLE_CONTROL(X)                                                                          \
     REPLICA_MUTANT_TABLE_MEMBER(X)                                                                           \
     REPLICA_MUTANT_TABLE_STORE(X)                                                                            \
+    REPLICA_MUTANT_TABLE_BUCKET(X)                                                                           \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

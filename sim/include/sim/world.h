@@ -20,6 +20,7 @@
 #define WORLD_NODES_MAX 65535 /* as their addresses are given */
 
 struct world;
+struct world_bucket; /* sim/bucket.h */
 
 /* How long something takes: drawn evenly between min and max, or, with a tail, min and an exponential time of
  * that mean on top, cut off at max. */
@@ -47,11 +48,12 @@ struct world_options {
     size_t nodes;
     size_t founders; /* the first so many: 1, 3 or 5; the others join by their addresses, and are caches … */
     size_t candidates; /* … but for these first so many, founders included, who may vote; 0: founders only */
-    struct world_link link;     /* of all that have no other: world_link_set */
-    struct world_disk disk;     /* likewise: world_disk_set */
-    uint32_t snapshot_entries;  /* of the control log; 0: the shipped value */
-    uint32_t commit_timeout_ms; /* without progress; of commits and reloads */
-    void *context;              /* of the functions below; each may be NULL */
+    struct world_link link;      /* of all that have no other: world_link_set */
+    struct world_disk disk;      /* likewise: world_disk_set */
+    uint32_t snapshot_entries;   /* of the control log; 0: the shipped value */
+    uint32_t commit_timeout_ms;  /* without progress; of commits and reloads */
+    struct world_bucket *bucket; /* borrowed; NULL: no volume may have a bucket */
+    void *context;               /* of the functions below; each may be NULL */
     void (*trace)(void *context, const char *line);
     /* Before each life: any option of the shipped modules. */
     void (*configure)(void *context, size_t node, struct gossip_peer_options *options);
@@ -244,6 +246,8 @@ bool world_cluster_begin(struct world *world, uint64_t ms);
 int world_cluster_create(struct world *world, size_t node, const char *name, struct replica_id *ret_volume);
 /* Enables all features for a volume, and runs until every up node knows that. */
 int world_cluster_enable_features(struct world *world, size_t node, const char *name);
+/* Gives a volume a bucket, and runs until every up node knows that. */
+int world_cluster_set_bucket(struct world *world, size_t node, const char *name, const char *address);
 int world_view_open(struct world *world, size_t node, const struct replica_id *volume,
                     struct replica_id *ret_view);
 /* A view survives a restart of its node. */

@@ -201,7 +201,8 @@ static int walk_entry(void *context, struct replica_path name, const struct repl
     walk->path[size + name.size] = '\0';
     if (version->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
         replica_contents_state(walk->world->nodes[walk->node].disk.contents, &blob->content) <
-            REPLICA_CONTENTS_FILLED)
+            REPLICA_CONTENTS_FILLED &&
+        !oracle_bucket_covers(walk->volume, &blob->content))
         strcpy(walk->lacks, walk->path);
     if (version->entry.kind == REPLICA_KIND_DIRECTORY)
         walk_directory(walk, size + name.size);

@@ -182,6 +182,9 @@ void oracle_control_look(struct world *world, size_t node);
 void contents_announced(struct world *world, size_t node, const struct gossip_send *send,
                         const uint8_t *bytes);
 
+/* bucket.c */
+bool oracle_bucket_covers(const struct replica_volume *replica, const struct replica_content_id *content);
+
 /* bounds.c */
 void bounds_look(struct world *world, size_t node);
 /* What is longer than it may be when nothing is under way; NULL: nothing. */

@@ -60,7 +60,7 @@ static int check_bytes(void *context, const struct replica_op *op)
         blob->content.length > 0 &&
         replica_contents_state(check->world->nodes[check->node].disk.contents, &blob->content) <
             REPLICA_CONTENTS_FILLED &&
-        !is_replaced(check, op))
+        !is_replaced(check, op) && !oracle_bucket_covers(check->replica, &blob->content))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
                    (int)op->path.size, op->path.text);
     return 0;

@@ -3,12 +3,15 @@
 
 #include "replica/error.h"
 
+#include <stdio.h>
+
 #define KNOWN_MS_MAX 600000 /* virtual; until all nodes know a new volume */
 
 struct everywhere {
     const struct world *world;
     const char *name;  /* NULL: the cluster itself */
     uint32_t features; /* that the volume must have */
+    bool has_bucket;
 };
 
 static bool is_known_everywhere(void *context)
@@ -26,7 +29,8 @@ static bool is_known_everywhere(void *context)
         if (everywhere->name == NULL)
             continue;
         volume = gossip_control_volume_by_name(gossip_peer_control(peer), everywhere->name);
-        if (volume == NULL || (volume->features & everywhere->features) != everywhere->features)
+        if (volume == NULL || (volume->features & everywhere->features) != everywhere->features ||
+            (everywhere->has_bucket && volume->bucket.address[0] == '\0'))
             return false;
     }
     return true;
@@ -77,6 +81,18 @@ int world_cluster_enable_features(struct world *world, size_t node, const char *
     const struct gossip_control_request request = {
         .kind = GOSSIP_CONTROL_SET, .name = name, .features = GOSSIP_FEATURES};
     struct everywhere everywhere = {.world = world, .name = name, .features = GOSSIP_FEATURES};
+    const int rv = world_call_wait(world, world_cluster_control(world, node, &request));
+    if (rv != 0)
+        return rv;
+    return world_run_until(world, is_known_everywhere, &everywhere, KNOWN_MS_MAX) ? 0 : REPLICA_E_UNAVAILABLE;
+}
+
+int world_cluster_set_bucket(struct world *world, size_t node, const char *name, const char *address)
+{
+    struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET, .name = name, .settings.bucket.epoch = 1};
+    struct everywhere everywhere = {.world = world, .name = name, .has_bucket = true};
+    snprintf(request.settings.bucket.address, sizeof request.settings.bucket.address, "%s", address);
     const int rv = world_call_wait(world, world_cluster_control(world, node, &request));
     if (rv != 0)
         return rv;

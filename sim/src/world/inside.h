@@ -13,11 +13,13 @@
  *   call.c     what is asked of nodes, and their answers
  *   cluster.c  … of the registry of the cluster
  *   view.c     … of their views, edit.c to change them
+ *   bucket.c   the object store for tests; ../bucket/ has its inside
  *   ../oracle/ what must hold, looked at after each step and at the end
  *   world.c    making, running */
 #ifndef SIM_SRC_WORLD_INSIDE_H
 #define SIM_SRC_WORLD_INSIDE_H
 
+#include "bucket/inside.h"
 #include "gossip/outbox.h"
 #include "oracle/oracle.h"
 #include "sim/world.h"
@@ -49,7 +51,8 @@ enum event_kind {
     EVENT_SETTLED, /* … and its node hears so */
     EVENT_DAMAGED, /* a content was found so */
     EVENT_LEFT,
-    EVENT_RENEW
+    EVENT_RENEW,
+    EVENT_BUCKET /* the next stage of an order */
 };
 
 struct event {
@@ -180,6 +183,7 @@ struct node {
     uint64_t last_step_ms, steps_at_once;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */
     struct world_traffic traffic;
+    struct bucket_client bucket;
 };
 
 enum edit_kind { EDIT_PUT, EDIT_REMOVE, EDIT_RENAME, EDIT_OTHER };
@@ -242,6 +246,11 @@ struct world {
     void *filter_context;
     struct event **held_back; /* by the filter */
     size_t held_back_n, held_back_capacity;
+    world_bucket_filter_fn *bucket_filter;
+    void *bucket_filter_context;
+    struct request *abandoned; /* held by that filter, and given up by their nodes */
+    size_t abandoned_n, abandoned_capacity;
+    uint64_t transfer_events;
     struct world_call **calls; /* by token - 1 */
     size_t calls_n, calls_capacity;
     struct oracle *oracle;
@@ -273,7 +282,8 @@ enum draw_kind {
     DRAW_SYNC,
     DRAW_POWER,
     DRAW_SETTLE,
-    DRAW_PUT
+    DRAW_PUT,
+    DRAW_BUCKET
 };
 /* A stream for what is drawn now about somebody (a node, or two) and something. */
 struct gossip_random draw_begin(const struct world *world, enum draw_kind kind, uint64_t who, uint64_t what);

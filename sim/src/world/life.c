@@ -109,6 +109,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     world_trace(world, "node %zu dies", at);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
+    transfer_abandon_all(world, at);
     storage_close(node);
     if (!lose_nothing)
         disk_lose_power(world, at);

@@ -175,6 +175,10 @@ static void carry_out(struct world *world, size_t at)
         event->draft = update->settles[i].draft;
         queue_push(&world->queue, event);
     }
+    for (size_t i = 0; i < update->orders_n; i++) {
+        transfer_start(world, at, update->orders[i]);
+        update->orders[i] = NULL;
+    }
     if (update->map_sync) {
         struct gossip_random random = draw_begin(world, DRAW_SYNC, at, 1);
         struct event *event = queue_event_new(
@@ -432,10 +436,19 @@ static void left(struct world *world, const struct event *event)
 void shell_event(struct world *world, const struct event *event)
 {
     static void (*const handlers[])(struct world * world, const struct event *event) = {
-        [EVENT_WAKE] = wake,         [EVENT_MESSAGE] = message, [EVENT_PIECE] = piece,
-        [EVENT_UPLOADED] = uploaded, [EVENT_SYNCED] = synced,   [EVENT_MAP_SYNCED] = map_synced,
-        [EVENT_SETTLE] = settle,     [EVENT_SETTLED] = settled, [EVENT_DAMAGED] = damaged,
-        [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,     [EVENT_FLUSH] = flush,
+        [EVENT_WAKE] = wake,
+        [EVENT_MESSAGE] = message,
+        [EVENT_PIECE] = piece,
+        [EVENT_UPLOADED] = uploaded,
+        [EVENT_SYNCED] = synced,
+        [EVENT_MAP_SYNCED] = map_synced,
+        [EVENT_SETTLE] = settle,
+        [EVENT_SETTLED] = settled,
+        [EVENT_DAMAGED] = damaged,
+        [EVENT_LEFT] = left,
+        [EVENT_RENEW] = renew,
+        [EVENT_FLUSH] = flush,
+        [EVENT_BUCKET] = transfer_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

@@ -93,6 +93,7 @@ static void make_node(struct world *world, size_t at)
     network_name(at, node->endpoint);
     node->principal.role = life_may_vote(world, at) ? GOSSIP_ROLE_VOTER : GOSSIP_ROLE_CACHE;
     node->principal.every_volume = true;
+    node->bucket.has_credentials = life_may_vote(world, at);
     clock_init(&node->clock, 1 + gossip_random_below(&random, CLOCK_START_MAX_MS));
     disk_new(world, at);
     world_disk_set(world, at, NULL);
@@ -114,6 +115,8 @@ struct world *world_new(const struct world_options *options)
     gossip_update_init(&world->update);
     if (gossip_directory_new(&world->directory) != 0)
         abort();
+    if (options->bucket != NULL)
+        server_attach(options->bucket, world);
     world->oracle = oracle_new(options->nodes);
     for (size_t i = 0; i < options->nodes; i++)
         make_node(world, i);
@@ -134,6 +137,9 @@ void world_destroy(struct world **ref)
     struct world *world = *ref;
     if (world == NULL)
         return;
+    transfer_close(world);
+    if (world->options.bucket != NULL)
+        server_detach(world->options.bucket, world);
     for (size_t i = 0; i < world->options.nodes; i++)
         life_close(&world->nodes[i]);
     free(world->nodes);
@@ -164,6 +170,13 @@ uint64_t world_steps(const struct world *world)
     return world->steps;
 }
 
+static void set_time(struct world *world, uint64_t now_ms)
+{
+    world->now_ms = now_ms;
+    if (world->options.bucket != NULL)
+        server_advance(world->options.bucket, world);
+}
+
 /* The next event no later than limit; false if there is none. */
 static bool run_one(struct world *world, uint64_t limit_ms)
 {
@@ -172,7 +185,7 @@ static bool run_one(struct world *world, uint64_t limit_ms)
     if (event == NULL)
         return false;
     assert(event->at_ms >= world->now_ms); /* time never goes back */
-    world->now_ms = event->at_ms;
+    set_time(world, event->at_ms);
     node = &world->nodes[event->node];
     if (node->peer != NULL && node->paused_until_ms > world->now_ms) {
         event->at_ms = node->paused_until_ms;
@@ -192,7 +205,7 @@ void world_run_for(struct world *world, uint64_t ms)
     while (run_one(world, until_ms))
         ;
     if (!world->failed)
-        world->now_ms = until_ms;
+        set_time(world, until_ms);
 }
 
 bool world_run_until(struct world *world, bool (*done)(void *context), void *context, uint64_t ms)
@@ -201,7 +214,7 @@ bool world_run_until(struct world *world, bool (*done)(void *context), void *con
     while (!done(context))
         if (!run_one(world, until_ms)) {
             if (!world->failed)
-                world->now_ms = until_ms;
+                set_time(world, until_ms);
             return !world->failed && done(context);
         }
     return !world->failed;

@@ -1,0 +1,509 @@
+/* A node's shell carries out the orders of gossip/bucket.h. Each order is a *transfer*, which has at most one event in
+ * the queue:
+ *
+ *   STARTING ──▸ SENDING ──▸ ARRIVING ──▸ RECEIVING ──▸ ENDING
+ *
+ * An order that fails, or needs no request, skips to ENDING. Bytes pass the node's link in segments, so that transfers
+ * share it with each other and with messages. */
+#include "bucket/inside.h"
+
+#include "replica/error.h"
+#include "replica/pack.h"
+#include "world/inside.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SEGMENT_BYTES ((uint64_t)64 * 1024)
+
+enum stage { STARTING, SENDING, ARRIVING, RECEIVING, ENDING };
+
+struct transfer {
+    struct transfer *next;
+    struct world *world;
+    size_t node;
+    struct gossip_bucket_order *order;
+    struct request request;
+    enum stage stage;
+    uint64_t serial; /* of its event; other events are void */
+    uint64_t due_ms;
+    struct gossip_random random;
+    enum world_bucket_verdict verdict;
+    bool is_held;
+    uint64_t passed; /* bytes of this stage */
+    struct replica_buffer data;
+    int code;
+    size_t extent; /* FETCH: the next piece to store */
+    uint32_t slot;
+};
+
+static const char *const NAMES[GOSSIP_BUCKET_OPERATIONS_N] = {"DIGEST",      "PUT",         "GET",    "FETCH",
+                                                              "HEAD",        "LIST",        "DELETE", "COPY",
+                                                              "PRESIGN_GET", "PRESIGN_PUT", "CANCEL"};
+
+static struct node *node_of(const struct transfer *transfer)
+{
+    return node_at(transfer->world, transfer->node);
+}
+
+static struct world_bucket *bucket_of(const struct transfer *transfer)
+{
+    return transfer->world->options.bucket;
+}
+
+static void plan(struct transfer *transfer, enum stage stage, uint64_t due_ms)
+{
+    struct event *event = queue_event_new(EVENT_BUCKET, due_ms, transfer->node, node_of(transfer)->life, 0);
+    if (stage != transfer->stage)
+        transfer->passed = 0;
+    transfer->stage = stage;
+    transfer->due_ms = due_ms;
+    event->batch = transfer->serial = ++transfer->world->transfer_events;
+    queue_push(&transfer->world->queue, event);
+}
+
+static void end_with(struct transfer *transfer, int code)
+{
+    const uint64_t wait_ms = code == REPLICA_E_UNAVAILABLE ? bucket_of(transfer)->options.give_up_ms : 0;
+    transfer->code = code;
+    plan(transfer, ENDING, transfer->world->now_ms + wait_ms);
+}
+
+static uint64_t after_latency(struct transfer *transfer)
+{
+    return transfer->world->now_ms + draw_delay(&transfer->random, &bucket_of(transfer)->options.latency);
+}
+
+static void destroy(struct transfer *transfer)
+{
+    gossip_bucket_order_destroy(&transfer->order);
+    server_close_request(&transfer->request);
+    replica_buffer_close(&transfer->data);
+    free(transfer);
+}
+
+/* Passes the next segment of `total` bytes, counts it, and plans the same stage again. False: all have passed. */
+static bool pass_segment(struct transfer *transfer, struct lane *lane, uint64_t total, uint64_t *counter)
+{
+    const uint64_t rate = bucket_of(transfer)->options.bytes_per_s, now_ms = transfer->world->now_ms;
+    const uint64_t fastest = rate > lane->bytes_per_s ? rate : lane->bytes_per_s;
+    /* A segment takes at least a millisecond, which must not limit a fast link. */
+    const uint64_t segment = fastest == 0 ? total : SEGMENT_BYTES + fastest / 250;
+    const uint64_t size = total - transfer->passed < segment ? total - transfer->passed : segment;
+    if (size == 0)
+        return false;
+    const uint64_t link_ms = link_lane_pass(lane, now_ms, size);
+    const uint64_t rate_ms = rate == 0 ? now_ms : now_ms + size * 1000 / rate;
+    transfer->passed += size;
+    *counter += size;
+    plan(transfer, transfer->stage, link_ms > rate_ms ? link_ms : rate_ms);
+    return true;
+}
+
+/* Starting */
+
+static int make_body(struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    struct node *node = node_of(transfer);
+    struct replica_buffer bytes;
+    replica_buffer_init(&bytes);
+    replica_buffer_append(&bytes, order->bytes.data, order->bytes.size);
+    const int rv = objects_append_pieces(node->disk.contents, order->extents, order->extents_n, &bytes);
+    if (rv != 0) {
+        replica_buffer_close(&bytes);
+        return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
+    }
+    for (size_t i = order->bytes.size; node->bucket.lies && i < bytes.size; i++)
+        bytes.data[i] ^= 1;
+    struct body *body = objects_body_new(&bytes, order->extents, order->extents_n);
+    if (bucket_of(transfer)->options.borrows_data) {
+        replica_buffer_close(&body->bytes);
+        replica_buffer_append(&body->bytes, order->bytes.data, order->bytes.size);
+    }
+    transfer->request.body = body;
+    return 0;
+}
+
+/* The range that spans the extents. It is empty if they are all holes. */
+static void span_extents(const struct gossip_bucket_order *order, struct request *request)
+{
+    request->offset = request->size = 0;
+    for (const struct replica_extent *extent = order->extents; extent < order->extents + order->extents_n;
+         extent++) {
+        if (extent->is_hole)
+            continue;
+        if (request->size == 0)
+            request->offset = extent->offset;
+        assert(extent->offset >= request->offset);
+        const uint64_t size = extent->offset + replica_extent_size(extent) - request->offset;
+        request->size = size > request->size ? size : request->size;
+    }
+}
+
+static int make_request(struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    struct request *request = &transfer->request;
+    const enum gossip_bucket_operation operation = order->operation;
+    *request = (struct request){.operation = operation,
+                                .address_size = strlen(order->bucket) + 1,
+                                .volume = order->volume,
+                                .offset = order->offset,
+                                .size = order->size,
+                                .expires_ms = UINT64_MAX};
+    snprintf(request->path, sizeof request->path, "%s/%s", order->bucket, order->key);
+    if (order->other_key[0] != '\0')
+        snprintf(request->other_path, sizeof request->other_path, "%s/%s",
+                 operation == GOSSIP_BUCKET_COPY ? order->other_bucket : order->bucket, order->other_key);
+    if (operation == GOSSIP_BUCKET_DELETE)
+        replica_buffer_append(&request->keys, order->bytes.data, order->bytes.size);
+    if (operation == GOSSIP_BUCKET_FETCH)
+        span_extents(order, request);
+    if (order->bytes.size > GOSSIP_BUCKET_BODY_MAX)
+        return REPLICA_E_TOOBIG;
+    return operation == GOSSIP_BUCKET_PUT || operation == GOSSIP_BUCKET_DIGEST ? make_body(transfer) : 0;
+}
+
+static int authorize(struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    const enum gossip_bucket_operation operation = order->operation;
+    if (operation == GOSSIP_BUCKET_DIGEST)
+        return 0;
+    if (operation == GOSSIP_BUCKET_PUT && order->has_digest &&
+        memcmp(order->digest, transfer->request.body->hash.bytes, REPLICA_HASH_SIZE) != 0)
+        return REPLICA_E_MISMATCH;
+    if (order->url.size == 0)
+        return node_of(transfer)->bucket.has_credentials ? 0 : REPLICA_E_DENIED;
+    if (operation != GOSSIP_BUCKET_PUT && operation != GOSSIP_BUCKET_GET && operation != GOSSIP_BUCKET_FETCH)
+        return REPLICA_E_DENIED;
+    return url_check(&order->url, &transfer->request) ? 0 : REPLICA_E_DENIED;
+}
+
+/* False: the order needs a request. */
+static bool answer_locally(struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE] = {0};
+    if (order->operation == GOSSIP_BUCKET_DIGEST) {
+        memcpy(digest, transfer->request.body->hash.bytes, REPLICA_HASH_SIZE);
+        replica_buffer_append(&transfer->data, digest, sizeof digest);
+        return true;
+    }
+    if (order->operation != GOSSIP_BUCKET_PRESIGN_GET && order->operation != GOSSIP_BUCKET_PRESIGN_PUT)
+        return false;
+    replica_pack_array(&transfer->data, 2);
+    url_sign(order, transfer->request.path, transfer->world->now_ms + order->valid_ms, &transfer->data);
+    replica_pack_uint(&transfer->data, order->valid_ms);
+    return true;
+}
+
+static int ask_filter(struct transfer *transfer)
+{
+    const struct world *world = transfer->world;
+    const int verdict = world->bucket_filter == NULL ? WORLD_BUCKET_PASS
+                                                     : world->bucket_filter(world->bucket_filter_context,
+                                                                            transfer->node, transfer->order);
+    if (verdict < 0)
+        return verdict;
+    transfer->verdict = (enum world_bucket_verdict)verdict;
+    return 0;
+}
+
+static bool is_reachable(const struct transfer *transfer)
+{
+    return !node_of(transfer)->bucket.is_cut_off && !bucket_of(transfer)->faults.is_down;
+}
+
+static void start(struct transfer *transfer)
+{
+    int rv = make_request(transfer);
+    if (rv == 0)
+        rv = ask_filter(transfer);
+    if (rv == 0)
+        rv = authorize(transfer);
+    if (rv != 0 || answer_locally(transfer)) {
+        if (transfer->verdict == WORLD_BUCKET_HOLD)
+            transfer->verdict = WORLD_BUCKET_HOLD_RESULT;
+        end_with(transfer, rv);
+    } else if (transfer->request.operation == GOSSIP_BUCKET_FETCH && transfer->request.size == 0) {
+        plan(transfer, RECEIVING, transfer->world->now_ms);
+    } else if (is_reachable(transfer)) {
+        plan(transfer, SENDING, transfer->world->now_ms);
+    } else {
+        end_with(transfer, REPLICA_E_UNAVAILABLE);
+    }
+}
+
+/* The request */
+
+static void send_body(struct transfer *transfer)
+{
+    struct node *node = node_of(transfer);
+    const struct body *body = transfer->request.body;
+    if (body == NULL || !pass_segment(transfer, &node->up, body->size, &node->bucket.traffic.sent_bytes))
+        plan(transfer, ARRIVING, after_latency(transfer));
+}
+
+static void repeat_later(struct transfer *transfer)
+{
+    struct world_bucket *bucket = bucket_of(transfer);
+    server_delay(bucket, &transfer->request,
+                 transfer->world->now_ms + draw_between(&transfer->random, 0, bucket->faults.late_ms));
+}
+
+static bool gets_object(const struct transfer *transfer)
+{
+    return transfer->request.operation == GOSSIP_BUCKET_GET ||
+           transfer->request.operation == GOSSIP_BUCKET_FETCH;
+}
+
+static void spoil_data(struct transfer *transfer)
+{
+    const struct world_bucket_faults *faults = &bucket_of(transfer)->faults;
+    struct replica_buffer *data = &transfer->data;
+    if (draw_chance(&transfer->random, faults->wrong_percent))
+        data->data[gossip_random_below(&transfer->random, data->size)] ^= 1;
+    if (draw_chance(&transfer->random, faults->cut_percent)) {
+        data->size = gossip_random_below(&transfer->random, data->size);
+        transfer->code = REPLICA_E_UNAVAILABLE;
+    }
+}
+
+static void arrive(struct transfer *transfer)
+{
+    struct world_bucket *bucket = bucket_of(transfer);
+    if (!is_reachable(transfer) || draw_chance(&transfer->random, bucket->faults.error_percent)) {
+        end_with(transfer, REPLICA_E_UNAVAILABLE);
+        return;
+    }
+    if (draw_chance(&transfer->random, bucket->faults.late_percent)) {
+        repeat_later(transfer);
+        end_with(transfer, REPLICA_E_UNAVAILABLE);
+        return;
+    }
+    transfer->code = server_execute(bucket, &transfer->request, &transfer->data);
+    if (draw_chance(&transfer->random, bucket->faults.double_percent))
+        repeat_later(transfer);
+    if (draw_chance(&transfer->random, bucket->faults.mute_percent)) {
+        end_with(transfer, REPLICA_E_UNAVAILABLE);
+        return;
+    }
+    const bool has_object = transfer->code == 0 && gets_object(transfer);
+    if (has_object && transfer->data.size > 0)
+        spoil_data(transfer);
+    plan(transfer, has_object ? RECEIVING : ENDING, after_latency(transfer));
+}
+
+/* The response */
+
+/* Returns false if the transfer may be gone, because its node has taken a step. */
+static bool store_piece(struct transfer *transfer, const struct replica_extent *part)
+{
+    static const uint8_t ZEROS[REPLICA_CHUNK_SIZE];
+    struct replica_contents *contents = node_of(transfer)->disk.contents;
+    const struct replica_piece piece = replica_extent_piece(part->content.length, part->first);
+    const size_t size = part->is_hole ? replica_merkle_chunk_size(part->content.length, piece.index)
+                                      : replica_extent_size(part);
+    const uint8_t *bytes =
+        part->is_hole ? ZEROS : transfer->data.data + (part->offset - transfer->request.offset);
+    struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_PIECE,
+                                     .source = GOSSIP_BUCKET_SOURCE,
+                                     .content = part->content,
+                                     .piece = piece,
+                                     .bytes = size};
+    int rv = 0;
+    if (replica_contents_has(contents, &part->content, piece))
+        return true;
+    if (replica_contents_state(contents, &part->content) == REPLICA_CONTENTS_ABSENT)
+        rv = replica_contents_begin(contents, &part->content);
+    if (rv == 0)
+        rv = replica_contents_write(contents, &part->content, piece, bytes, size);
+    if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_NOSPACE && transfer->code == 0)
+        transfer->code = rv == REPLICA_E_MISMATCH || rv == REPLICA_E_NOMEM ? rv : REPLICA_E_IO;
+    if (rv != 0)
+        return true;
+    plan(transfer, RECEIVING, transfer->world->now_ms);
+    shell_step(transfer->world, transfer->node, &step);
+    return false;
+}
+
+/* Stores the pieces that have arrived. The result is that of store_piece. */
+static bool store_pieces(struct transfer *transfer)
+{
+    while (transfer->extent < transfer->order->extents_n) {
+        const struct replica_extent *extent = &transfer->order->extents[transfer->extent];
+        const struct replica_extent part = replica_extent_part(extent, extent->first + transfer->slot, 1);
+        if (!part.is_hole &&
+            part.offset + replica_extent_size(&part) > transfer->request.offset + transfer->passed)
+            break;
+        if (++transfer->slot == extent->count) {
+            transfer->extent++;
+            transfer->slot = 0;
+        }
+        if (!store_piece(transfer, &part))
+            return false;
+    }
+    return true;
+}
+
+static void receive(struct transfer *transfer)
+{
+    struct node *node = node_of(transfer);
+    const bool fetches = transfer->request.operation == GOSSIP_BUCKET_FETCH;
+    if (fetches && !store_pieces(transfer))
+        return;
+    if (pass_segment(transfer, &node->down, transfer->data.size, &node->bucket.traffic.received_bytes))
+        return;
+    if (fetches && transfer->code == 0 && transfer->extent < transfer->order->extents_n)
+        transfer->code = REPLICA_E_MISMATCH;
+    if (fetches)
+        replica_buffer_close(&transfer->data);
+    end_with(transfer, transfer->code);
+}
+
+static void report(struct transfer *transfer)
+{
+    struct transfer **link = &node_of(transfer)->bucket.transfers;
+    const int code = transfer->code;
+    const struct gossip_bucket_result result = {.token = transfer->order->token,
+                                                .code = code,
+                                                .reason = code == 0 ? "" : replica_error_text(code),
+                                                .data = transfer->data.data,
+                                                .size = code == 0 ? transfer->data.size : 0};
+    struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_BUCKET, .result = &result};
+    while (*link != transfer)
+        link = &(*link)->next;
+    *link = transfer->next;
+    world_trace(transfer->world, "node %zu: %s %s: %s", transfer->node, NAMES[transfer->order->operation],
+                transfer->order->key, code == 0 ? "ok" : replica_error_symbol(code));
+    world_mix(transfer->world, result.token << 8 | (uint64_t)(code & 0xff));
+    shell_step(transfer->world, transfer->node, &step);
+    destroy(transfer);
+}
+
+/* Holding and giving up */
+
+static bool holds(struct transfer *transfer)
+{
+    const bool is_answered = transfer->stage == RECEIVING || transfer->stage == ENDING;
+    transfer->is_held = transfer->verdict == WORLD_BUCKET_HOLD
+                            ? transfer->stage == ARRIVING
+                            : transfer->verdict != WORLD_BUCKET_PASS && is_answered;
+    return transfer->is_held;
+}
+
+/* A request that has left its node cannot be taken back. */
+static void give_up(struct transfer *transfer)
+{
+    struct world *world = transfer->world;
+    if (transfer->stage != ARRIVING)
+        return;
+    if (transfer->verdict == WORLD_BUCKET_HOLD) {
+        world->abandoned = world_grow(world->abandoned, world->abandoned_n, &world->abandoned_capacity,
+                                      sizeof *world->abandoned);
+        world->abandoned[world->abandoned_n++] = transfer->request;
+        transfer->request = (struct request){0};
+    } else if (is_reachable(transfer) && draw_chance(&transfer->random, 50)) {
+        server_delay(bucket_of(transfer), &transfer->request, transfer->due_ms);
+    }
+}
+
+static void cancel(struct node *node, uint64_t token)
+{
+    for (struct transfer *transfer = node->bucket.transfers; transfer != NULL; transfer = transfer->next)
+        if (transfer->order->token == token) {
+            give_up(transfer);
+            transfer->verdict = WORLD_BUCKET_PASS;
+            transfer->is_held = false;
+            end_with(transfer, REPLICA_E_CANCELLED);
+        }
+}
+
+/* For the world */
+
+void transfer_start(struct world *world, size_t at, struct gossip_bucket_order *order)
+{
+    struct node *node = node_at(world, at);
+    if (world->options.bucket == NULL)
+        world_fail(world, "node %zu uses %s, but this world has no bucket", at, order->bucket);
+    node->bucket.traffic.requests[order->operation]++;
+    if (order->operation == GOSSIP_BUCKET_CANCEL)
+        cancel(node, order->token);
+    if (order->operation == GOSSIP_BUCKET_CANCEL || world->options.bucket == NULL) {
+        gossip_bucket_order_destroy(&order);
+        return;
+    }
+    struct transfer *transfer = calloc(1, sizeof *transfer);
+    if (transfer == NULL)
+        abort();
+    *transfer = (struct transfer){.next = node->bucket.transfers,
+                                  .world = world,
+                                  .node = at,
+                                  .order = order,
+                                  .random = draw_begin(world, DRAW_BUCKET, at, order->token)};
+    node->bucket.transfers = transfer;
+    plan(transfer, STARTING, world->now_ms + draw_between(&transfer->random, 0, 2));
+}
+
+void transfer_event(struct world *world, const struct event *event)
+{
+    static void (*const STAGES[])(struct transfer * transfer) = {[STARTING] = start,
+                                                                 [SENDING] = send_body,
+                                                                 [ARRIVING] = arrive,
+                                                                 [RECEIVING] = receive,
+                                                                 [ENDING] = report};
+    struct transfer *transfer = node_at(world, event->node)->bucket.transfers;
+    while (transfer != NULL && transfer->serial != event->batch)
+        transfer = transfer->next;
+    if (transfer != NULL && !holds(transfer))
+        STAGES[transfer->stage](transfer);
+}
+
+void transfer_abandon_all(struct world *world, size_t at)
+{
+    struct bucket_client *client = &node_at(world, at)->bucket;
+    while (client->transfers != NULL) {
+        struct transfer *transfer = client->transfers;
+        client->transfers = transfer->next;
+        give_up(transfer);
+        destroy(transfer);
+    }
+}
+
+void transfer_close(struct world *world)
+{
+    for (size_t at = 0; at < world->options.nodes; at++)
+        transfer_abandon_all(world, at);
+    for (size_t i = 0; i < world->abandoned_n; i++)
+        server_close_request(&world->abandoned[i]);
+    free(world->abandoned);
+}
+
+size_t transfer_count(const struct world *world, size_t node, bool only_held)
+{
+    size_t n = 0;
+    for (size_t at = 0; at < world->options.nodes; at++)
+        for (const struct transfer *transfer = world->nodes[at].bucket.transfers; transfer != NULL;
+             transfer = transfer->next)
+            n += (node == WORLD_NODE_NONE || node == at) && (transfer->is_held || !only_held);
+    return n;
+}
+
+void transfer_release_all(struct world *world)
+{
+    for (size_t i = 0; i < world->abandoned_n; i++) {
+        server_delay(world->options.bucket, &world->abandoned[i], world->now_ms);
+        server_close_request(&world->abandoned[i]);
+    }
+    world->abandoned_n = 0;
+    for (size_t at = 0; at < world->options.nodes; at++)
+        for (struct transfer *transfer = world->nodes[at].bucket.transfers; transfer != NULL;
+             transfer = transfer->next) {
+            if (transfer->is_held)
+                plan(transfer, transfer->stage, world->now_ms);
+            transfer->verdict = WORLD_BUCKET_PASS;
+            transfer->is_held = false;
+        }
+}

@@ -1,0 +1,168 @@
+/* What a driver of a world may do with its bucket. */
+#include "world/inside.h"
+
+#include <stdlib.h>
+
+/* The bucket and its objects */
+
+void world_bucket_options_default(struct world_bucket_options *options)
+{
+    *options = (struct world_bucket_options){
+        .latency = {.min_ms = 5, .max_ms = 25}, .give_up_ms = 1000, .page_keys = GOSSIP_BUCKET_BATCH_MAX};
+}
+
+struct world_bucket *world_bucket_new(const struct world_bucket_options *options)
+{
+    struct world_bucket *bucket = calloc(1, sizeof *bucket);
+    if (bucket == NULL)
+        abort();
+    bucket->options = *options;
+    return bucket;
+}
+
+void world_bucket_destroy(struct world_bucket **ref)
+{
+    struct world_bucket *bucket = *ref;
+    if (bucket == NULL)
+        return;
+    assert(bucket->worlds_n == 0);
+    for (size_t i = 0; i < bucket->objects_n; i++) {
+        free(bucket->objects[i].public.path);
+        objects_body_release(&bucket->objects[i].body);
+    }
+    for (size_t i = 0; i < bucket->late_n; i++)
+        server_close_request(&bucket->late[i]);
+    free(bucket->objects);
+    free(bucket->late);
+    free(bucket);
+    *ref = NULL;
+}
+
+struct world_bucket_faults *world_bucket_faults(struct world_bucket *bucket)
+{
+    return &bucket->faults;
+}
+
+const struct world_object *world_bucket_object(const struct world_bucket *bucket, const char *prefix,
+                                               size_t index)
+{
+    const size_t at = objects_seek(bucket, prefix) + index;
+    return objects_has_prefix(bucket, at, prefix) ? &bucket->objects[at].public : NULL;
+}
+
+size_t world_bucket_count(const struct world_bucket *bucket, const char *prefix)
+{
+    size_t n = 0;
+    for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
+        n++;
+    return n;
+}
+
+uint64_t world_bucket_bytes(const struct world_bucket *bucket, const char *prefix)
+{
+    uint64_t bytes = 0;
+    for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
+        bytes += bucket->objects[at].public.size;
+    return bytes;
+}
+
+bool world_bucket_read(struct world_bucket *bucket, const char *path, struct replica_buffer *ret_body)
+{
+    const struct object *object = objects_find(bucket, path);
+    replica_buffer_clear(ret_body);
+    if (object != NULL)
+        objects_read(bucket, object->body, 0, object->body->size, ret_body);
+    return object != NULL;
+}
+
+static void replace(struct world_bucket *bucket, const char *path, struct replica_buffer *bytes)
+{
+    struct body *body = objects_body_new(bytes, NULL, 0);
+    objects_put(bucket, path, body);
+    objects_body_release(&body);
+}
+
+void world_bucket_write(struct world_bucket *bucket, const char *path, const void *body, size_t n)
+{
+    struct replica_buffer bytes;
+    replica_buffer_init(&bytes);
+    replica_buffer_append(&bytes, body, n);
+    replace(bucket, path, &bytes);
+}
+
+bool world_bucket_flip(struct world_bucket *bucket, const char *path, uint64_t offset)
+{
+    struct replica_buffer bytes;
+    replica_buffer_init(&bytes);
+    if (!world_bucket_read(bucket, path, &bytes))
+        return false;
+    assert(offset < bytes.size);
+    bytes.data[offset] ^= 1;
+    replace(bucket, path, &bytes);
+    return true;
+}
+
+bool world_bucket_remove(struct world_bucket *bucket, const char *path)
+{
+    return objects_remove(bucket, path);
+}
+
+/* The nodes as its clients */
+
+static bool is_meant(size_t at, size_t node)
+{
+    return node == WORLD_NODE_NONE || node == at;
+}
+
+struct world_bucket_traffic world_bucket_traffic(const struct world *world, size_t node)
+{
+    struct world_bucket_traffic sum = {0};
+    for (size_t at = 0; at < world->options.nodes; at++) {
+        const struct world_bucket_traffic *traffic = &world->nodes[at].bucket.traffic;
+        if (!is_meant(at, node))
+            continue;
+        for (size_t i = 0; i < GOSSIP_BUCKET_OPERATIONS_N; i++)
+            sum.requests[i] += traffic->requests[i];
+        sum.sent_bytes += traffic->sent_bytes;
+        sum.received_bytes += traffic->received_bytes;
+    }
+    return sum;
+}
+
+size_t world_bucket_pending(const struct world *world, size_t node)
+{
+    return transfer_count(world, node, false);
+}
+
+size_t world_bucket_held(const struct world *world)
+{
+    return world->abandoned_n + transfer_count(world, WORLD_NODE_NONE, true);
+}
+
+void world_bucket_release(struct world *world)
+{
+    transfer_release_all(world);
+}
+
+void world_bucket_set_filter(struct world *world, world_bucket_filter_fn *filter, void *context)
+{
+    world->bucket_filter = filter;
+    world->bucket_filter_context = context;
+}
+
+void world_bucket_set_reachable(struct world *world, size_t node, bool is_reachable)
+{
+    for (size_t at = 0; at < world->options.nodes; at++)
+        if (is_meant(at, node))
+            world->nodes[at].bucket.is_cut_off = !is_reachable;
+}
+
+void world_bucket_set_credentials(struct world *world, size_t node, bool has_credentials)
+{
+    node_at(world, node)->bucket.has_credentials = has_credentials;
+}
+
+void world_bucket_set_liar(struct world *world, size_t node, bool lies)
+{
+    node_at(world, node)->bucket.lies = lies;
+}

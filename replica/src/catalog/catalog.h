@@ -7,6 +7,7 @@
 #define CATALOG_OBJECTS   REPLICA_CATALOG_HOME "/objects"
 #define CATALOG_LOCATIONS REPLICA_CATALOG_HOME "/locations"
 #define CATALOG_RETIRED   REPLICA_CATALOG_HOME "/retired"
+#define CATALOG_MARK      REPLICA_CATALOG_HOME "/mark"
 
 #define CATALOG_ROOT_BYTES     12 /* of a content's root in the name of a location; the value has the whole id */
 #define CATALOG_LOCATION_ITEMS 7
@@ -17,5 +18,12 @@
 /* Packs the location into the empty buffer `value`, and derives its path. Errors: NOMEM. */
 int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,
                            char ret_path[CATALOG_PATH_SIZE]);
+
+enum catalog_change {
+    CATALOG_CHANGE_ADDITION, /* of an object or a location */
+    CATALOG_CHANGE_MARK,
+    CATALOG_CHANGE_OTHER /* a retirement, a removal, or an op outside the catalog */
+};
+enum catalog_change catalog_change_of(const struct replica_op *op);
 
 #endif

@@ -116,5 +116,19 @@ int replica_catalog_edit_forget_retired(struct replica_op_list *list, const stru
 
 int replica_catalog_edit_mark(struct replica_op_list *list)
 {
-    return add_op(list, REPLICA_CATALOG_HOME "/mark", NULL);
+    return add_op(list, CATALOG_MARK, NULL);
+}
+
+enum catalog_change catalog_change_of(const struct replica_op *op)
+{
+    static const struct replica_path OBJECTS = {CATALOG_OBJECTS, sizeof CATALOG_OBJECTS - 1},
+                                     LOCATIONS = {CATALOG_LOCATIONS, sizeof CATALOG_LOCATIONS - 1};
+    if (op->target != REPLICA_TARGET_PATH)
+        return CATALOG_CHANGE_OTHER;
+    if (replica_bytes_compare(op->path.text, op->path.size, CATALOG_MARK, sizeof CATALOG_MARK - 1) == 0)
+        return CATALOG_CHANGE_MARK;
+    return !op->tombstone &&
+                   (replica_path_is_below(op->path, OBJECTS) || replica_path_is_below(op->path, LOCATIONS))
+               ? CATALOG_CHANGE_ADDITION
+               : CATALOG_CHANGE_OTHER;
 }

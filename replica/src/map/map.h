@@ -69,6 +69,15 @@ int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max
 void map_apply_count(struct replica_totals *totals, const struct replica_target_name *name,
                      const struct replica_stamp *stamp, const struct replica_entry *entry, bool add);
 
+/* Merges an op with the version that it follows (NULL: there is none), without reading. Returns the change in the number
+ * of live names in the op's directory, which the caller has to record. */
+int map_apply_over(const struct replica_map *map, const struct replica_apply *apply,
+                   const struct replica_op *op, const struct replica_version *before,
+                   struct replica_kv_batch *pending, struct replica_totals *totals);
+/* Records that a directory has n live names from seq on. */
+void map_apply_put_children(const struct replica_map *map, struct replica_path dir, uint64_t seq, uint64_t n,
+                            struct replica_kv_batch *pending);
+
 /* A version that is written refers to its content, if it has one … */
 void map_reference_put(const struct replica_map *map, const struct replica_apply *apply,
                        const struct replica_op *op, const struct replica_target_name *name,

@@ -236,20 +236,27 @@ struct counting {
     size_t *reads;
 };
 
+void map_apply_put_children(const struct replica_map *map, struct replica_path dir, uint64_t seq, uint64_t n,
+                            struct replica_kv_batch *pending)
+{
+    struct map_key key;
+    uint8_t value[8];
+    children_key(map, dir, seq, &key);
+    replica_u64_encode(n, value);
+    replica_kv_batch_put(pending, key.bytes, key.size, value, sizeof value);
+}
+
 /* What one delta changed in a directory becomes its new count. */
 static int write_children(void *context, struct replica_path dir, int64_t change)
 {
     const struct counting *counting = context;
-    struct map_key key;
-    uint8_t value[8];
     uint64_t n;
     int rv = replica_map_children(counting->map, dir, counting->apply->apply_seq - 1, &n);
     *counting->reads += 1;
     if (rv != 0)
         return rv;
-    children_key(counting->map, dir, counting->apply->apply_seq, &key);
-    replica_u64_encode(n + (uint64_t)change, value);
-    replica_kv_batch_put(counting->pending, key.bytes, key.size, value, sizeof value);
+    map_apply_put_children(counting->map, dir, counting->apply->apply_seq, n + (uint64_t)change,
+                           counting->pending);
     return counting->pending->failed ? REPLICA_E_NOMEM : 0;
 }
 
@@ -401,64 +408,74 @@ static int get_before(const struct replica_map *map, uint64_t apply_seq,
     return rv;
 }
 
+/* Whether an op leaves no trace in the map. */
+static bool is_without_effect(const struct replica_apply *apply, const struct replica_op *op,
+                              const struct replica_version *before, bool wins)
+{
+    const bool was_live = before != NULL && !before->tombstone;
+    if (before != NULL && REPLICA_MUTANT(DROP_WHAT_IS_THE_SAME) && is_same(before, op))
+        return true;
+    if (REPLICA_MUTANT(DROP_WHAT_CHANGES_NOTHING) && was_live && !op->tombstone &&
+        replica_entry_equal(&before->entry, &op->entry))
+        return true;
+    /* an image brings a version that was overwritten here, or was removed so long ago that the removal is
+     * forgotten */
+    return apply->image && !apply->replaces &&
+           (!wins || (!was_live && !op->tombstone && apply->stamp.hlc <= apply->floor));
+}
+
+int map_apply_over(const struct replica_map *map, const struct replica_apply *apply,
+                   const struct replica_op *op, const struct replica_version *before,
+                   struct replica_kv_batch *pending, struct replica_totals *totals)
+{
+    const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
+    const bool was_live = before != NULL && !before->tombstone;
+    const int order = before != NULL ? compare_versions(apply, op, before) : 1;
+    const bool wins = REPLICA_MUTANT(LAST_TO_ARRIVE_WINS) || order > 0;
+    struct replica_op kept = with_last_entry(op);
+    if (before != NULL && op->target == REPLICA_TARGET_OBJECT && !apply->replaces &&
+        !REPLICA_MUTANT(REMOVE_UNSEEN_NAMES))
+        keep_newest(map, apply, order > 0, before, &kept, pending);
+    if (order == 0 /* the same commit under another dot */ || is_without_effect(apply, op, before, wins))
+        return 0;
+    put_version(map, apply, &kept, &name, wins, pending);
+    map_reference_put(map, apply, &kept, &name, pending);
+    if (!apply->image && (!wins || (was_live && replica_stamp_compare(&op->base, &before->stamp) != 0)))
+        put_conflict(map, &apply->stamp.commit, &before->stamp.commit, &name, pending);
+    if (!wins) {
+        totals->history_bytes += op->tombstone || replica_tag_is_target(&name) ? 0 : op->entry.size;
+        return 0;
+    }
+    put_links(map, apply, op, &name, before, pending);
+    if (was_live) {
+        map_apply_count(totals, &name, &before->stamp, &before->entry, false);
+        if ((op->tombstone || !map_apply_keeps_bytes(&before->entry, &op->entry)) &&
+            !replica_tag_is_target(&name))
+            totals->history_bytes += before->entry.size;
+    }
+    if (!op->tombstone)
+        map_apply_count(totals, &name, &apply->stamp, &op->entry, true);
+    return op->target == REPLICA_TARGET_PATH && op->path.size > 0 ? !op->tombstone - was_live : 0;
+}
+
 int replica_map_apply(const struct replica_map *map, const struct replica_apply *apply,
                       const struct replica_op *op, struct replica_kv_batch *pending,
                       struct replica_totals *totals, struct replica_map_run *run, size_t *reads)
 {
-    struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
+    const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
     struct counting counting = {map, apply, pending, reads};
-    struct replica_op kept = with_last_entry(op);
     struct replica_version before;
-    bool existed, wins;
-    int rv, order;
+    int rv;
     assert(apply->apply_seq > 0);
     replica_version_init(&before);
     rv = get_before(map, apply->apply_seq, &name, run, &before);
     *reads += 2;
-    existed = rv == 0;
-    order = existed ? compare_versions(apply, op, &before) : 1;
-    if (rv == REPLICA_E_NOTFOUND)
-        rv = 0;
-    if (rv == 0 && existed && op->target == REPLICA_TARGET_OBJECT && !apply->replaces &&
-        !REPLICA_MUTANT(REMOVE_UNSEEN_NAMES))
-        keep_newest(map, apply, order > 0, &before, &kept, pending);
-    if (rv != 0 || order == 0 || (existed && REPLICA_MUTANT(DROP_WHAT_IS_THE_SAME) && is_same(&before, op)))
-        goto out; /* the same commit under another dot: no effect */
-    wins = REPLICA_MUTANT(LAST_TO_ARRIVE_WINS) || order > 0;
-    if (REPLICA_MUTANT(DROP_WHAT_CHANGES_NOTHING) && existed && !before.tombstone && !op->tombstone &&
-        replica_entry_equal(&before.entry, &op->entry))
-        goto out;
-    if (apply->image && !apply->replaces &&
-        (!wins || ((!existed || before.tombstone) && !op->tombstone && apply->stamp.hlc <= apply->floor)))
-        /* an image brings a version that was overwritten here, or was removed so long ago that the removal is
-         * forgotten */
-        goto out;
-    put_version(map, apply, &kept, &name, wins, pending);
-    map_reference_put(map, apply, &kept, &name, pending);
-    if (!apply->image &&
-        (!wins || (existed && !before.tombstone && replica_stamp_compare(&op->base, &before.stamp) != 0)))
-        put_conflict(map, &apply->stamp.commit, &before.stamp.commit, &name, pending);
-    if (wins) {
-        put_links(map, apply, op, &name, existed ? &before : NULL, pending);
-        if (existed && !before.tombstone) {
-            map_apply_count(totals, &name, &before.stamp, &before.entry, false);
-            if ((op->tombstone || !map_apply_keeps_bytes(&before.entry, &op->entry)) &&
-                !replica_tag_is_target(&name))
-                totals->history_bytes += before.entry.size;
-        }
-        if (!op->tombstone)
-            map_apply_count(totals, &name, &apply->stamp, &op->entry, true);
-        if (op->target == REPLICA_TARGET_PATH && op->path.size > 0)
-            rv = map_apply_run_add(run, op->path, !op->tombstone - (existed && !before.tombstone),
-                                   write_children, &counting);
-    } else if (!op->tombstone && !replica_tag_is_target(&name)) {
-        totals->history_bytes += op->entry.size;
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
+        const int change = map_apply_over(map, apply, op, rv == 0 ? &before : NULL, pending, totals);
+        rv = change == 0 ? 0 : map_apply_run_add(run, op->path, change, write_children, &counting);
     }
-    if (rv == 0 && pending->failed)
-        rv = REPLICA_E_NOMEM;
-out:
     replica_version_close(&before);
-    return rv;
+    return rv == 0 && pending->failed ? REPLICA_E_NOMEM : rv;
 }
 
 int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,

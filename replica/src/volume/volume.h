@@ -105,6 +105,9 @@ struct replica_volume {
 void replica_volume_mark_map(const struct replica_volume *volume, uint64_t applied_seq,
                              struct replica_kv_batch *map);
 void volume_history_write(const struct replica_volume *volume, struct replica_kv_batch *log);
+/* As replica_volume_history_note_time, for a place that the volume had reached at that time. */
+void volume_history_note_time_at(struct replica_volume *volume, uint64_t seq, uint64_t wall_ms,
+                                 uint64_t every_ms, struct replica_kv_batch *log);
 int volume_history_read(struct replica_volume *volume, const struct replica_buffer *value);
 /* From this place on, no sweep has touched the states. Their data may have been freed early. */
 uint64_t volume_sweep_reach(const struct replica_volume *volume);
@@ -147,6 +150,9 @@ int volume_ids_scan_close(struct volume_ids_scan *scan);
 int volume_places_load(struct replica_volume *volume);
 /* Moves the start after the sweep, a bounded piece per call: AGAIN until 0. The log may be cut only after 0. */
 int volume_places_advance(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log);
+/* Of an empty volume: its first place stands for all commits up to that stamp. */
+void volume_places_begin_with(struct replica_volume *volume, const struct replica_stamp *stamp,
+                              struct replica_kv_batch *log);
 /* False until volume_places_advance has dealt with places that have no summary. */
 bool volume_places_are_known(const struct replica_volume *volume);
 /* The delta at seq is leaving the log. delta is stripped of its ops. */

@@ -115,13 +115,10 @@ static void drop_times_ahead(struct replica_volume *volume, uint64_t wall_ms, ui
         volume->times_n--;
 }
 
-void replica_volume_history_note_time(struct replica_volume *volume, uint64_t wall_ms, uint64_t every_ms,
-                                      struct replica_kv_batch *log)
+void volume_history_note_time_at(struct replica_volume *volume, uint64_t seq, uint64_t wall_ms,
+                                 uint64_t every_ms, struct replica_kv_batch *log)
 {
-    const struct volume_time *last;
-    uint64_t seq = volume->state.applied_seq;
-    drop_times_ahead(volume, wall_ms, every_ms);
-    last = volume->times_n > 0 ? &volume->times[volume->times_n - 1] : NULL;
+    const struct volume_time *last = volume->times_n > 0 ? &volume->times[volume->times_n - 1] : NULL;
     if (seq == 0 || (last != NULL && (seq <= last->seq || wall_ms < last->wall_ms + every_ms)))
         return;
     if (volume->times_n == REPLICA_TIMES_MAX)
@@ -129,6 +126,13 @@ void replica_volume_history_note_time(struct replica_volume *volume, uint64_t wa
     assert(volume->times_n < REPLICA_TIMES_MAX);
     volume->times[volume->times_n++] = (struct volume_time){.seq = seq, .wall_ms = wall_ms};
     volume_history_write(volume, log);
+}
+
+void replica_volume_history_note_time(struct replica_volume *volume, uint64_t wall_ms, uint64_t every_ms,
+                                      struct replica_kv_batch *log)
+{
+    drop_times_ahead(volume, wall_ms, every_ms);
+    volume_history_note_time_at(volume, volume->state.applied_seq, wall_ms, every_ms, log);
 }
 
 uint64_t replica_volume_history_reached(const struct replica_volume *volume, uint64_t wall_ms)

@@ -66,6 +66,14 @@ static void save_start(const struct replica_volume *volume, struct replica_kv_ba
     replica_kv_batch_put(log, key.bytes, key.size, value, sizeof value);
 }
 
+void volume_places_begin_with(struct replica_volume *volume, const struct replica_stamp *stamp,
+                              struct replica_kv_batch *log)
+{
+    volume->places.start_seq = volume->places.known_seq = 1;
+    volume->places.start_stamp = *stamp;
+    save_start(volume, log);
+}
+
 bool volume_places_are_known(const struct replica_volume *volume)
 {
     return volume->places.known_seq >= volume->state.base_seq ||

@@ -10,8 +10,8 @@
  * visited afterwards in the order of the list, so that neighbouring files are fetched and stored together. */
 #include "replica/closure.h"
 
+#include "replica/catalog.h"
 #include "replica/error.h"
-#include "replica/tag.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -123,6 +123,17 @@ size_t replica_closure_missing(const struct replica_closure *closure, size_t max
     return n;
 }
 
+bool replica_closure_next_missing(const struct replica_closure *closure, size_t *slot,
+                                  struct replica_content_id *ret_content)
+{
+    while (*slot < closure->missing_capacity && closure->missing[*slot].length == SLOT_FREE)
+        ++*slot;
+    if (*slot >= closure->missing_capacity)
+        return false;
+    *ret_content = closure->missing[*slot];
+    return true;
+}
+
 static bool is_carried(const struct replica_delta *delta, const struct replica_content_id *content)
 {
     for (size_t i = 0; i < delta->carried_n; i++)
@@ -131,13 +142,32 @@ static bool is_carried(const struct replica_delta *delta, const struct replica_c
     return content->length == 0;
 }
 
+/* The op list has to be read, so it counts only by its bytes. */
+static int count_content(struct replica_closure *closure, const struct replica_content_id *content,
+                         bool is_here, void *context, bool *ret_counts)
+{
+    int rv;
+    *ret_counts = is_here;
+    if (closure->count == NULL || content->length == 0 || content == &closure->delta.ops_content ||
+        (!is_here && replica_closure_lacks(closure, content)))
+        return 0;
+    rv = closure->count(context, content, is_here, ret_counts);
+    closure->is_paused = rv == REPLICA_E_BUSY;
+    closure->paused_at = *content;
+    return rv;
+}
+
 static int check_content(struct replica_closure *closure, struct replica_contents *contents,
                          const struct replica_content_id *content, replica_closure_visit_fn visit,
                          void *context)
 {
-    bool missing = content->length > 0 && replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED;
-    bool fresh = missing && !replica_closure_lacks(closure, content);
-    int rv = fresh ? missing_add(closure, content) : 0;
+    const bool is_here =
+        content->length == 0 || replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED;
+    bool counts;
+    int rv = count_content(closure, content, is_here, context, &counts);
+    const bool fresh = rv == 0 && !counts && !replica_closure_lacks(closure, content);
+    if (fresh)
+        rv = missing_add(closure, content);
     closure->outside = closure->outside || !is_carried(&closure->delta, content);
     if (rv == 0)
         visit(context, content, fresh);
@@ -191,8 +221,8 @@ static void sort_window(struct replica_closure_window *window)
     window->phase = WINDOW_SORTED;
 }
 
-static void visit_present(struct replica_closure *closure, struct replica_contents *contents, size_t max,
-                          replica_closure_visit_fn visit, void *context)
+static int visit_present(struct replica_closure *closure, struct replica_contents *contents, size_t max,
+                         replica_closure_visit_fn visit, void *context)
 {
     struct replica_closure_window *window = closure->window;
     const size_t left = window->n - window->at, wanted = max < left ? max : left,
@@ -202,8 +232,13 @@ static void visit_present(struct replica_closure *closure, struct replica_conten
                             n, states);
     for (size_t i = 0; i < n; i++) {
         struct replica_content_id *content = window->sorted[window->at++];
+        bool counts;
+        int rv;
         if (states[i] < REPLICA_CONTENTS_FILLED)
             continue;
+        rv = count_content(closure, content, true, context, &counts);
+        if (rv != 0)
+            return rv;
         closure->outside = closure->outside || !is_carried(&closure->delta, content);
         visit(context, content, false);
         content->length = SLOT_FREE;
@@ -212,6 +247,7 @@ static void visit_present(struct replica_closure *closure, struct replica_conten
         window->phase = WINDOW_IN_ORDER;
         window->at = 0;
     }
+    return 0;
 }
 
 /* They are looked up again, because they may have arrived since. */
@@ -236,6 +272,17 @@ static int visit_others(struct replica_closure *closure, struct replica_contents
 
 /* Scanning */
 
+static void note_target(struct replica_closure *closure, const struct replica_op *op)
+{
+    const bool is_reserved =
+                   replica_tag_is_target(&(struct replica_target_name){op->target, op->path, op->object}),
+               is_catalog =
+                   is_reserved && op->target == REPLICA_TARGET_PATH && replica_catalog_has_path(op->path);
+    closure->touches_tags = closure->touches_tags || is_reserved;
+    closure->touches_catalog = closure->touches_catalog || is_catalog;
+    closure->touches_others = closure->touches_others || !is_catalog;
+}
+
 /* Reads up to max ops. Their contents go into the window if there is one, and are checked at once otherwise. */
 static int read_ops(struct replica_closure *closure, struct replica_contents *contents, size_t max,
                     replica_closure_visit_fn visit, void *context)
@@ -258,9 +305,7 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
             rv = check_content(closure, contents, &op.entry.blob.content, visit, context);
         if (rv != 0)
             return rv;
-        closure->touches_tags =
-            closure->touches_tags ||
-            replica_tag_is_target(&(struct replica_target_name){op.target, op.path, op.object});
+        note_target(closure, &op);
         closure->last = op;
         closure->ops_n++;
         closure->offset = reader.offset;
@@ -274,7 +319,7 @@ static int scan_window(struct replica_closure *closure, struct replica_contents 
     struct replica_closure_window *window = closure->window;
     int rv = 0;
     if (window->phase == WINDOW_SORTED) {
-        visit_present(closure, contents, max, visit, context);
+        rv = visit_present(closure, contents, max, visit, context);
     } else if (window->phase == WINDOW_IN_ORDER) {
         rv = visit_others(closure, contents, max, visit, context);
     } else {
@@ -292,7 +337,7 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
     const uint8_t *list;
     size_t n;
     int rv;
-    if (closure->scanned)
+    if (closure->scanned || closure->is_paused)
         return 0;
     assert(closure->list != NULL || closure->offset == 0); /* `last` points into it */
     if (closure->list == NULL && closure->delta.ops == NULL) {
@@ -310,7 +355,7 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
     rv = closure->window != NULL ? scan_window(closure, contents, max, visit, context)
                                  : read_ops(closure, contents, max, visit, context);
     if (rv != 0)
-        return rv;
+        return closure->is_paused ? 0 : rv;
     if (closure->offset < n || (closure->window != NULL && closure->window->n > 0))
         return REPLICA_E_AGAIN;
     if (closure->ops_n != closure->delta.op_count)
@@ -326,6 +371,7 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
 bool replica_closure_arrived(struct replica_closure *closure, const struct replica_content_id *content)
 {
     size_t slot, mask = closure->missing_capacity - 1;
+    closure->is_paused = closure->is_paused && !replica_content_id_equal(&closure->paused_at, content);
     if (closure->missing_n == 0)
         return false;
     slot = slot_of(closure, content);
@@ -350,7 +396,7 @@ void replica_closure_went(struct replica_closure *closure, const struct replica_
     close_window(closure);
     closure->offset = 0;
     closure->ops_n = 0;
-    closure->scanned = false;
+    closure->scanned = closure->is_paused = false;
     for (size_t i = 0; i < closure->missing_capacity; i++)
         closure->missing[i].length = SLOT_FREE;
     closure->missing_n = 0;
@@ -360,12 +406,12 @@ bool replica_closure_is_waiting(const struct replica_closure *closure)
 {
     /* The list of ops is looked at first: before that nothing else is known to be missing. */
     bool before = closure->delta.ops == NULL && closure->offset == 0;
-    return closure->missing_n > 0 && (closure->scanned || before);
+    return closure->is_paused || (closure->missing_n > 0 && (closure->scanned || before));
 }
 
 bool replica_closure_is_scanning(const struct replica_closure *closure)
 {
-    return !closure->scanned && closure->list != NULL;
+    return !closure->scanned && !closure->is_paused && closure->list != NULL;
 }
 
 bool replica_closure_is_filled(const struct replica_closure *closure)

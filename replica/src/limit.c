@@ -2,6 +2,7 @@
  * many, a second one reads each target, to learn what was there before. */
 #include "replica/limit.h"
 
+#include "catalog/catalog.h"
 #include "map/map.h"
 #include "replica/error.h"
 
@@ -67,6 +68,27 @@ static int check_op(struct checking *checking, const struct replica_op *op)
     return rv;
 }
 
+/* The entries of the catalog do not count towards the limit. */
+static int check_inodes(const struct replica_volume *volume, uint64_t added, uint64_t inodes_max,
+                        size_t *reads)
+{
+    static const char *const DIRECTORIES[] = {REPLICA_CATALOG_HOME, CATALOG_OBJECTS, CATALOG_LOCATIONS,
+                                              CATALOG_RETIRED};
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    for (size_t i = 0;
+         i < sizeof DIRECTORIES / sizeof DIRECTORIES[0] && state->totals.inodes + added > inodes_max; i++) {
+        uint64_t n;
+        const int rv = replica_map_children(replica_volume_map(volume),
+                                            (struct replica_path){DIRECTORIES[i], strlen(DIRECTORIES[i])},
+                                            state->applied_seq, &n);
+        ++*reads;
+        if (rv != 0)
+            return rv;
+        inodes_max += n;
+    }
+    return state->totals.inodes + added > inodes_max ? REPLICA_E_LIMIT : 0;
+}
+
 static int check_some(struct replica_limit_check *check, const struct replica_limits *limits,
                       const struct replica_volume *volume, const uint8_t *list, size_t n, size_t max,
                       size_t *reads)
@@ -89,9 +111,8 @@ static int check_some(struct replica_limit_check *check, const struct replica_li
     if (reader.offset < reader.size)
         return REPLICA_E_AGAIN;
     rv = map_apply_run_end(&check->run, check_children, &checking);
-    if (rv == 0 && limits->inodes_max > 0 && check->inodes > 0 &&
-        replica_volume_state(volume)->totals.inodes + (uint64_t)check->inodes > limits->inodes_max)
-        rv = REPLICA_E_LIMIT;
+    if (rv == 0 && limits->inodes_max > 0 && check->inodes > 0)
+        rv = check_inodes(volume, (uint64_t)check->inodes, limits->inodes_max, reads);
     return rv;
 }
 

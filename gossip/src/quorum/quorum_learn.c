@@ -42,6 +42,7 @@ struct learning {
     bool walking, walked;
     struct replica_content_id missing[LEARN_AT_ONCE];
     size_t missing_n;
+    uint64_t examined_seq;  /* applied_seq when the catalog was last searched for them */
     uint64_t next_ms;       /* when the rate allows the next content to be asked for */
     uint64_t bytes;         /* of the volume when it began … */
     uint64_t done;          /* … and how much of that was met here, or has arrived */
@@ -134,14 +135,19 @@ static int meet(void *context, const struct replica_content_id *content)
     struct learn_context *c = context;
     struct learning *learning = c->attached->voting->learning;
     uint64_t rate = c->quorum->options.learn_bytes_per_s;
+    bool counts = replica_contents_state(c->quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED;
     size_t at;
-    if (replica_contents_state(c->quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED ||
-        REPLICA_MUTANT(LEARN_WITHOUT_BYTES)) {
+    int rv = 0;
+    if (!counts && is_missing(learning, content, &at))
+        return 0;
+    if (quorum_cover_applies(c->quorum, c->attached))
+        rv = quorum_cover_count(c->quorum, c->attached, NULL, content, counts, c->update, &counts);
+    if (rv != 0)
+        return rv;
+    if (counts || REPLICA_MUTANT(LEARN_WITHOUT_BYTES)) {
         learning->done += content->length;
         return 0;
     }
-    if (is_missing(learning, content, &at))
-        return 0;
     if (learning->missing_n == LEARN_AT_ONCE || c->time.now_ms < learning->next_ms)
         return REPLICA_E_BUSY;
     learning->missing[learning->missing_n++] = *content;
@@ -150,6 +156,28 @@ static int meet(void *context, const struct replica_content_id *content)
         learning->next_ms = from_ms + content->length / (rate / 1000 + 1);
     }
     gossip_update_note(c->update, GOSSIP_NOTE_WANT, &c->attached->id, NULL, content);
+    return 0;
+}
+
+/* Contents that are being fetched may have been uploaded since. */
+static int drop_covered(struct learn_context *c)
+{
+    struct learning *learning = c->attached->voting->learning;
+    const uint64_t seq = replica_volume_state(c->attached->volume)->applied_seq;
+    if (learning->examined_seq == seq || !quorum_cover_applies(c->quorum, c->attached))
+        return 0;
+    learning->examined_seq = seq;
+    for (size_t i = learning->missing_n; i > 0; i--) {
+        const struct replica_content_id content = learning->missing[i - 1];
+        bool counts = false;
+        const int rv = quorum_cover_count(c->quorum, c->attached, NULL, &content, false, c->update, &counts);
+        if (rv != 0 && rv != REPLICA_E_BUSY)
+            return rv;
+        if (!counts)
+            continue;
+        learning->missing[i - 1] = learning->missing[--learning->missing_n];
+        gossip_update_note(c->update, GOSSIP_NOTE_UNWANT, &c->attached->id, NULL, &content);
+    }
     return 0;
 }
 
@@ -196,13 +224,14 @@ static int finish_learning(struct attached_volume *attached, uint64_t batch, str
 
 /* What is replaced soon need not be brought here: the walk begins once all is applied that was committed when
  * this began. */
-static bool begins(struct attached_volume *attached)
+static bool begins(const struct gossip_quorum *quorum, struct attached_volume *attached)
 {
     struct learning *learning = attached->voting->learning;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     assert(learning != NULL);
     if (!learning->walking && !image_is_coming(attached) &&
-        replica_vector_covers(&state->applied, &learning->after)) {
+        replica_vector_covers(&state->applied, &learning->after) &&
+        (!quorum_cover_applies(quorum, attached) || quorum_cover_is_trusted(quorum, attached))) {
         learning->walking = true;
         learning->upto = state->applied;
         learning->bytes = state->totals.bytes;
@@ -215,7 +244,8 @@ static int walk(struct learn_context *c)
     struct learning *learning = c->attached->voting->learning;
     int rv;
     assert(learning->walking);
-    rv = replica_map_walk(replica_volume_map(c->attached->volume), &learning->position, LEARN_TARGETS,
+    rv = replica_map_walk(replica_volume_map(c->attached->volume), &learning->position,
+                          quorum_cover_applies(c->quorum, c->attached) ? LEARN_TARGETS / 4 : LEARN_TARGETS,
                           &c->update->reads, meet, c);
     learning->walked = rv == 0;
     if (rv == REPLICA_E_AGAIN)
@@ -242,7 +272,7 @@ int quorum_learn(struct gossip_quorum *quorum, struct attached_volume *attached,
         rv = start_learning(attached);
     if (rv != 0)
         return rv;
-    if (!begins(attached)) {
+    if (!begins(quorum, attached)) {
         gossip_update_wake(update, time.now_ms + LEARN_ASLEEP_MS);
         return 0;
     }
@@ -250,18 +280,21 @@ int quorum_learn(struct gossip_quorum *quorum, struct attached_volume *attached,
         give_up(attached, update);
         return 0;
     }
-    if (!voting->learning->walked)
+    rv = drop_covered(&context);
+    if (rv == 0 && !voting->learning->walked)
         rv = walk(&context);
     return rv == 0 && voting->learning->walked && voting->learning->missing_n == 0
                ? finish_learning(attached, batch, update)
                : rv;
 }
 
-void quorum_learn_arrived(struct attached_voting *voting, const struct replica_content_id *content)
+bool quorum_learn_arrived(struct attached_voting *voting, const struct replica_content_id *content)
 {
     size_t at;
-    if (voting->learning != NULL && is_missing(voting->learning, content, &at))
-        voting->learning->missing[at] = voting->learning->missing[--voting->learning->missing_n];
+    if (voting->learning == NULL || !is_missing(voting->learning, content, &at))
+        return false;
+    voting->learning->missing[at] = voting->learning->missing[--voting->learning->missing_n];
+    return true;
 }
 
 void quorum_learn_piece_arrived(struct attached_voting *voting, const struct replica_content_id *content,

@@ -72,7 +72,7 @@ struct want_context {
     struct gossip_quorum *quorum;
     struct attached_volume *attached;
     struct replica_id commit, source, origin;
-    struct replica_content_id ops_content;
+    const struct replica_delta *delta;
     bool is_applied; /* The map references its contents, and nothing would remove a need record. */
     struct gossip_update *update;
 };
@@ -80,7 +80,7 @@ struct want_context {
 static void need_and_want(void *context, const struct replica_content_id *content, bool missing)
 {
     struct want_context *c = context;
-    const bool is_op_list = replica_content_id_equal(content, &c->ops_content);
+    const bool is_op_list = replica_content_id_equal(content, &c->delta->ops_content);
     if (content->length == 0)
         return;
     if (!c->is_applied && !REPLICA_MUTANT(KEEP_WITHOUT_NEEDS))
@@ -88,6 +88,13 @@ static void need_and_want(void *context, const struct replica_content_id *conten
     if (missing)
         gossip_update_note(c->update, GOSSIP_NOTE_WANT, is_op_list ? &c->attached->id : &c->origin,
                            &c->source, content);
+}
+
+static int count_covered(void *context, const struct replica_content_id *content, bool is_here,
+                         bool *ret_counts)
+{
+    const struct want_context *c = context;
+    return quorum_cover_count(c->quorum, c->attached, c->delta, content, is_here, c->update, ret_counts);
 }
 
 int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -100,7 +107,7 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
                                    .commit = closure->delta.commit,
                                    .source = *source,
                                    .origin = *origin,
-                                   .ops_content = closure->delta.ops_content,
+                                   .delta = &closure->delta,
                                    .is_applied = closure->delta.dot.seq > 0 &&
                                                  replica_vector_covers_dot(applied, &closure->delta.dot),
                                    .update = update};
@@ -108,7 +115,11 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
     int rv;
     if (closure->scanned || replica_closure_is_waiting(closure))
         return 0; /* costs nothing: many may wait */
-    rv = replica_closure_scan(closure, quorum->table->contents, SCAN_OPS_MAX, need_and_want, &context);
+    closure->count = quorum_cover_applies(quorum, attached) ? count_covered : NULL;
+    /* A lookup in the catalog takes several reads. */
+    rv = replica_closure_scan(closure, quorum->table->contents,
+                              closure->count != NULL ? SCAN_OPS_MAX / 4 : SCAN_OPS_MAX, need_and_want,
+                              &context);
     update->reads += 1 + (size_t)ops / 4;
     return rv;
 }
@@ -273,7 +284,8 @@ static int start_limit_check(const struct attached_volume *attached, const struc
                              struct prepare *prepare)
 {
     struct replica_limits limits = limits_of(volume);
-    if (!replica_limit_may_exceed(&limits, attached->volume, prepare->closure.delta.op_count))
+    if (prepare->closure.delta.tag.action == REPLICA_TAG_CATALOG ||
+        !replica_limit_may_exceed(&limits, attached->volume, prepare->closure.delta.op_count))
         return 0;
     prepare->limit = calloc(1, sizeof *prepare->limit);
     return prepare->limit == NULL ? REPLICA_E_NOMEM : 0;
@@ -312,6 +324,15 @@ static void answer_prepare(const struct attached_volume *attached, const struct 
                   update);
 }
 
+/* A node of an earlier release does not know that the name of the tags is reserved. */
+static bool touches_forbidden(const struct replica_closure *closure)
+{
+    const enum replica_tag_action action = closure->delta.tag.action;
+    if (action == REPLICA_TAG_CATALOG)
+        return closure->touches_others;
+    return closure->touches_catalog || (closure->touches_tags && action == REPLICA_TAG_NONE);
+}
+
 /* Scans on; answers the writer when the closure is here, or about once a second that it is not yet. */
 static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                            const struct gossip_volume *volume, struct prepare *prepare,
@@ -320,8 +341,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     int rv;
     assert(!prepare->done);
     rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
-    if (rv == 0 && prepare->closure.touches_tags && prepare->closure.delta.tag.action == REPLICA_TAG_NONE)
-        rv = REPLICA_E_READONLY; /* A node of an earlier release does not know that the name is reserved. */
+    if (rv == 0 && touches_forbidden(&prepare->closure))
+        rv = REPLICA_E_READONLY;
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
     if (rv == REPLICA_E_AGAIN) {
@@ -401,14 +422,17 @@ static int ingest_carried(struct gossip_quorum *quorum, const struct replica_del
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
                          const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
-                         const struct replica_id *origin, struct gossip_time time,
+                         const struct replica_id *origin, const struct gossip_quorum_event *event,
                          struct gossip_update *update)
 {
+    const struct gossip_time time = event->time;
     struct attached_voting *voting = attached->voting;
     struct prepare *prepare = find_prepare(voting, &delta->commit);
     int rv = 0;
     if (prepare == NULL) {
         rv = refusal(volume, delta);
+        if (rv == 0)
+            rv = quorum_cover_refusal(volume, delta, event->message.from, has_stamp, time);
         if (rv == 0 && !has_stamp)
             rv = quorum_tag_check(attached, delta, update);
         if (rv == 0)
@@ -521,7 +545,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     return rv != REPLICA_E_NOTFOUND
                ? rv
                : start_prepare(quorum, attached, volume, &delta, record, n, (enum commit_role)role, has_stamp,
-                               &origin, event->time, update);
+                               &origin, event, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

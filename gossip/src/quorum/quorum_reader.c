@@ -357,6 +357,7 @@ int quorum_reader_receive_held(struct gossip_quorum *quorum, const struct gossip
         audit_hear_fingerprint(quorum->replication, attached, from,
                                answer.has_fingerprint ? &answer.fingerprint : NULL, event->time.now_ms,
                                update);
+    quorum_cover_hear(attached, &volume->configuration, from, &answer.committed);
     quorum_audit_hear(attached, seat, answer.round, &answer.held, &answer.committed, update);
     return count_answer(quorum, volume, seat, &answer, event->time, update);
 }

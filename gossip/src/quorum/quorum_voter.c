@@ -182,13 +182,24 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     }
 }
 
-static void cross_off(struct attached_voting *voting, const struct replica_content_id *content)
+/* Returns whether the closure lacked the content as that of a file. */
+static bool cross_off_in(struct replica_closure *closure, const struct replica_content_id *content)
 {
+    return replica_closure_arrived(closure, content) &&
+           !replica_content_id_equal(content, &closure->delta.ops_content);
+}
+
+static void cross_off(const struct gossip_quorum *quorum, struct attached_volume *attached,
+                      const struct replica_content_id *content, struct gossip_update *update)
+{
+    struct attached_voting *voting = attached->voting;
+    bool counts = quorum_learn_arrived(voting, content);
     for (size_t i = 0; i < voting->prepares_n; i++)
-        replica_closure_arrived(&voting->prepares[i].closure, content);
+        counts = cross_off_in(&voting->prepares[i].closure, content) || counts;
     for (size_t i = 0; i < voting->aheads_n; i++)
-        replica_closure_arrived(&voting->aheads[i].closure, content);
-    quorum_learn_arrived(voting, content);
+        counts = cross_off_in(&voting->aheads[i].closure, content) || counts;
+    if (counts)
+        quorum_cover_arrived(quorum, attached, content, update);
 }
 
 static void count_piece(struct attached_voting *voting, const struct replica_content_id *content,
@@ -247,9 +258,10 @@ static int go_on(struct gossip_quorum *quorum, struct attached_volume *attached,
     /* Writers are told nothing while it checks for amnesia: it may have forgotten a later stamp than it would
      * tell them, and a commit could then be ordered before one that had returned when it began. */
     const bool silent = attached->voting->is_checking;
-    int rv = 0;
+    int rv;
     attached->voting->busy = false;
-    if (!silent)
+    rv = quorum_cover_continue(quorum, attached, volume, update);
+    if (rv == 0 && !silent)
         rv = quorum_prepare_continue(quorum, attached, volume, event->time, update);
     if (rv == 0)
         rv = quorum_proposals_release_some(quorum, attached, update);
@@ -292,7 +304,7 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
         quorum_amnesia_check(attached->voting);
         break;
     case GOSSIP_QUORUM_EVENT_HAVE:
-        cross_off(attached->voting, &event->content);
+        cross_off(quorum, attached, &event->content, update);
         break;
     case GOSSIP_QUORUM_EVENT_NO_SPACE:
         note_no_space(quorum, attached->voting, &event->content);

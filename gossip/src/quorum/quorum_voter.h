@@ -7,6 +7,7 @@
  *   quorum_amnesia.c   whether it still has what it had, after a start and when its seat begins to count
  *   quorum_report.c    what the control log's members are told
  *   quorum_hold.c      from stored to held; telling readers and coordinators
+ *   quorum_cover.c     contents that lie in the volume's bucket
  *
  * What a writer proposes goes through these states at a voter:
  *
@@ -28,7 +29,7 @@
 #ifndef GOSSIP_SRC_QUORUM_VOTER_H
 #define GOSSIP_SRC_QUORUM_VOTER_H
 
-#include "quorum/quorum.h"
+#include "quorum/quorum_cover.h"
 #include "replica/limit.h"
 
 /* A proposal whose closure is being brought here for a writer. */
@@ -36,6 +37,7 @@ struct prepare {
     struct replica_id commit, writer;
     struct replica_id origin; /* the volume from whose nodes missing file data is fetched */
     struct replica_closure closure;
+    struct cover_pass pass;
     uint64_t report_at_ms;
     uint64_t arrived;  /* bytes of it that came in since this prepare began: the writer's progress */
     uint64_t reported; /* … of which the writer was told last */
@@ -54,6 +56,7 @@ struct ahead {
      * complete */
     bool proposed;
     struct replica_closure closure;
+    struct cover_pass pass;
 };
 
 /* A writer that asked this coordinator to mint, and is told the outcome once a majority holds the dot. */
@@ -128,6 +131,8 @@ struct attached_voting {
     gossip_seat_set doubted;              /* named dots of ours that are not here; each causes one check */
     struct replica_vector said;           /* what this store had said that it holds, by its own marks */
     struct replica_vector others;         /* what the other seats held when they answered */
+
+    struct cover cover;
 
     struct gossip_report reported; /* last, to the control log's members */
     uint64_t report_at_ms;
@@ -225,8 +230,8 @@ int quorum_learn(struct gossip_quorum *quorum, struct attached_volume *attached,
  * image, or have left the log. */
 bool quorum_learn_is_needed(const struct attached_volume *attached);
 void quorum_learn_stop(struct attached_voting *voting);
-/* A content has arrived; or some bytes of it have. */
-void quorum_learn_arrived(struct attached_voting *voting, const struct replica_content_id *content);
+/* A content has arrived, and the result is whether it was missing; or some bytes of it have. */
+bool quorum_learn_arrived(struct attached_voting *voting, const struct replica_content_id *content);
 void quorum_learn_piece_arrived(struct attached_voting *voting, const struct replica_content_id *content,
                                 uint64_t bytes);
 /* About how many bytes this seat still lacks, for the control log's leader: it gives a change of voters up if

@@ -8,6 +8,11 @@
 
 #include "replica/volume.h"
 
+/* Decides whether the content of a file counts as present. is_here: the store has all its bytes. context is that of the scan.
+ * BUSY pauses the scan at this content, which must not be here. */
+typedef int replica_closure_count_fn(void *context, const struct replica_content_id *content, bool is_here,
+                                     bool *ret_counts);
+
 struct replica_closure {
     struct replica_buffer record; /* the delta or proposal */
     struct replica_delta delta;   /* points into record */
@@ -23,6 +28,13 @@ struct replica_closure {
     bool outside;                       /* something that it names does not travel in the record */
     struct replica_content_id *missing; /* hash set, open addressing; length UINT64_MAX: free */
     size_t missing_n, missing_capacity;
+    bool touches_catalog,
+        touches_others; /* An op that was read lies in the catalog (replica/catalog.h), or outside it. */
+    replica_closure_count_fn
+        *count; /* The caller may set it. NULL: exactly the contents that are here count. */
+    /* The scan does not go on until the caller clears this, or `paused_at` arrives. */
+    bool is_paused;
+    struct replica_content_id paused_at;
 };
 
 /* Copies the record. Errors: MALFORMED, NOMEM. */
@@ -43,13 +55,16 @@ bool replica_closure_lacks(const struct replica_closure *closure, const struct r
 /* The lowest of those that are known to be missing, in order; at most max. Returns how many. */
 size_t replica_closure_missing(const struct replica_closure *closure, size_t max,
                                struct replica_content_id *ret_missing);
+/* Finds the first missing content at or after *slot, and moves *slot there. False: there is none. */
+bool replica_closure_next_missing(const struct replica_closure *closure, size_t *slot,
+                                  struct replica_content_id *ret_content);
 /* content has been filled; true if it was missing (an op list: scan again). */
 bool replica_closure_arrived(struct replica_closure *closure, const struct replica_content_id *content);
 /* content, which may have been here when it was scanned, has gone: unless it is known to be missing, all is
  * scanned again. */
 void replica_closure_went(struct replica_closure *closure, const struct replica_content_id *content);
 bool replica_closure_is_filled(const struct replica_closure *closure);
-/* Nothing can be done before something arrives: the op list, or after the scan what it names. */
+/* Nothing can be done before something arrives: the op list, or after the scan what it names. Or the scan is paused. */
 bool replica_closure_is_waiting(const struct replica_closure *closure);
 
 /* The op list, borrowed until it is let go. A closure keeps it while it is scanned only, for one may have 64

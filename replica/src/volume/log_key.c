@@ -56,6 +56,21 @@ struct replica_log_key replica_log_key_commit(const struct replica_id *volume,
     return key;
 }
 
+struct replica_log_key replica_log_key_seeded(const struct replica_id *volume)
+{
+    return key_start(volume, 'B');
+}
+
+struct replica_log_key replica_log_key_backlog(const struct replica_id *volume,
+                                               const struct replica_content_id *content)
+{
+    struct replica_log_key key = key_start(volume, 'b');
+    uint8_t bytes[REPLICA_CONTENT_ID_SIZE];
+    replica_content_id_encode(content, bytes);
+    key_append(&key, bytes, sizeof bytes);
+    return key;
+}
+
 struct replica_log_key replica_log_key_order(const struct replica_id *volume, uint64_t apply_seq)
 {
     struct replica_log_key key = key_start(volume, 'a');

@@ -1,6 +1,8 @@
 /* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_register.h"
+#include "bucket/bucket_upload.h"
 #include "peer/peer.h"
 
 #include <assert.h>
@@ -9,6 +11,8 @@
 #define MINUTE_MS (60 * 1000)
 
 static const struct bucket_part *const PARTS[] = {
+    &bucket_upload_part,
+    &bucket_register_part,
     NULL,
 };
 

@@ -5,6 +5,7 @@
  *   ANSWER   volume, call id, code, payload (with a code: the reason) */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_register.h"
 #include "peer/peer.h"
 
 #include <assert.h>
@@ -27,6 +28,9 @@ static const struct method {
     bucket_method_fn *run;
 } METHODS[BUCKET_METHODS_N] = {
     [0] = {HAS_SEAT, NULL},
+    [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
+    [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
+    [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},
 };
 
 struct asking {

@@ -1,7 +1,11 @@
 /* Uploads: the one way in which data gets into a bucket, for writers, the archiver, repacking and repairs.
  *
  * An upload packs slots of contents into objects, puts them, and has a voter commit their locations. A voter's locations
- * are verified; those of any other node are its claims. */
+ * are verified; those of any other node are its claims.
+ *
+ *   bucket_upload.c           the uploads of a volume, and how many objects they have in flight
+ *   bucket_upload_pack.c      which slots go into which object
+ *   bucket_upload_transfer.c  one object, from fetching its pieces to its registration */
 #ifndef GOSSIP_SRC_BUCKET_UPLOAD_H
 #define GOSSIP_SRC_BUCKET_UPLOAD_H
 
@@ -20,5 +24,35 @@ int bucket_upload_start(struct gossip_bucket *bucket, struct bucket_volume *volu
                         const struct bucket_span *spans, size_t n, bucket_done_fn *done, void *context);
 /* The callback is not invoked. Does nothing if there is no such upload. */
 void bucket_upload_cancel(struct gossip_bucket *bucket, struct bucket_volume *volume, const void *context);
+
+/* The general form of an upload. A zeroed struct is an empty plan. */
+struct bucket_plan {
+    struct bucket_span *spans;
+    size_t spans_n, spans_capacity;
+    /* Without an origin, these are new locations in objects that the volume has. Otherwise they are locations of the
+     * origin, whose objects are copied. The slots of those that a voter refuses are uploaded instead. */
+    struct replica_location *reused;
+    size_t reused_n, reused_capacity;
+    struct replica_id origin; /* the volume from which missing pieces are fetched; zero: this one */
+    /* The upload ends before this node has applied its locations. */
+    bool is_hasty;
+};
+/* Each adds to a plan. A span is merged with the previous one if it continues that. Errors: NOMEM. */
+int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span);
+int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location);
+void bucket_upload_close_plan(struct bucket_plan *plan);
+/* Takes the plan, and leaves it empty. The answer's data is a struct replica_vector, which covers the commits of the
+ * locations. Errors: NOMEM. */
+int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume, struct bucket_plan *plan,
+                      bucket_done_fn *done, void *context);
+
+struct bucket_upload_progress {
+    uint64_t bytes, total;
+    bool is_moving; /* Data is being transferred, and a transfer that stalls ends with an error of its own. */
+};
+/* Zeros if there is no such upload. */
+struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume *volume, const void *context);
+
+extern const struct bucket_part bucket_upload_part;
 
 #endif

@@ -1,10 +1,9 @@
 /* The calls that pass through to a back end, with the checks that all share. */
 #include "replica/contents.h"
 
-#include "replica/merkle.h"
-
 #include "contents/contents_tree.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 

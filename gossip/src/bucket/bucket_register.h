@@ -1,0 +1,58 @@
+/* A voter's side of uploads: it issues object ids, and commits the catalog entries of what others have uploaded.
+ *
+ *   bucket_register.c        the methods WRITE_URL, REGISTER and COPY, and their checks
+ *   bucket_register_batch.c  the queue of checked registrations, and the commits that it is turned into
+ *
+ * docs/protocol-buckets.md has the messages. */
+#ifndef GOSSIP_SRC_BUCKET_REGISTER_H
+#define GOSSIP_SRC_BUCKET_REGISTER_H
+
+#include "bucket/bucket.h"
+
+/* Locations in one REGISTER of existing objects. Each costs up to three reads, and all are checked in one step. */
+#define BUCKET_REGISTER_INHERITED_MAX 256
+/* Locations in one COPY, which must fit into a message. */
+#define BUCKET_REGISTER_COPIED_MAX 3072
+
+/* The first item of a REGISTER. */
+enum bucket_register_kind { BUCKET_REGISTER_NEW, BUCKET_REGISTER_INHERITED };
+
+/* An object id, and the nonce that proves to any voter for which writer and size it was issued. */
+struct bucket_ticket {
+    struct replica_id object, nonce;
+};
+struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const struct replica_id *writer,
+                                           uint64_t size, uint64_t index_size);
+/* DELETED or READONLY, with a constant reason, if nothing may be added to the volume's bucket; otherwise 0. */
+int bucket_register_refusal(const struct gossip_volume *entry, const char **ret_reason);
+
+bucket_method_fn bucket_register_write_url, bucket_register_receive, bucket_register_copy;
+extern const struct bucket_part bucket_register_part;
+
+/* Between the two files */
+
+/* A request that this voter works on. */
+struct registration {
+    struct registration *next;
+    struct bucket_volume *volume;
+    struct bucket_caller caller;
+    enum { REGISTRATION_CHECKING, REGISTRATION_READY, REGISTRATION_COMMITTING } stage;
+    struct bucket_ticket ticket;
+    struct replica_object object; /* A zero id: the locations lie in objects that the catalog has. */
+    /* COPY: the source. The locations before `confirmed` have been compared with its catalog. */
+    struct replica_id origin, origin_object;
+    size_t confirmed;
+    size_t locations_n;
+    struct replica_location locations[];
+};
+
+/* Adds one in stage CHECKING, with space for n locations. If the queue is full or there is no memory, the caller is
+ * told BUSY, and the result is NULL. */
+struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                               const struct bucket_caller *caller, size_t n);
+void bucket_register_batch_remove(struct registration *registration);
+/* Answers the caller, and removes the registration. */
+void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registration *registration, int code,
+                                const char *reason);
+
+#endif

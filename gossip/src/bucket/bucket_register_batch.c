@@ -1,0 +1,334 @@
+/* The registrations that a voter works on, and the catalog commits that it makes of them.
+ *
+ * One commit is in flight at a time, and takes all registrations that have become ready meanwhile. They are compared with
+ * the catalog in the step that begins the commit, so that an entry which exists is not written again. */
+#include "bucket/bucket_register.h"
+
+#include "peer/peer.h"
+
+#include <stdlib.h>
+
+#define QUEUED_MAX (1 << 18) /* locations of all registrations of a volume: about 32 MB */
+#define BATCH_MAX  4096      /* locations after which a commit takes no further registration */
+/* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
+#define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
+
+struct bucket_registrar {
+    struct registration *first, **end; /* in the order of their arrival */
+    size_t queued;                     /* their locations */
+    bool is_committing;
+};
+
+/* What one commit adds. */
+struct batch {
+    struct replica_op_list list;
+    struct replica_location *locations;
+    size_t n, capacity;
+};
+
+/* The queue */
+
+struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                               const struct bucket_caller *caller, size_t n)
+{
+    struct registration *registration = NULL;
+    if (volume->registrar == NULL && (volume->registrar = calloc(1, sizeof *volume->registrar)) != NULL)
+        volume->registrar->end = &volume->registrar->first;
+    if (volume->registrar != NULL && volume->registrar->queued + n <= QUEUED_MAX)
+        registration = calloc(1, sizeof *registration + n * sizeof *registration->locations);
+    if (registration == NULL) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "the voter has too many uploads to register");
+        return NULL;
+    }
+    registration->volume = volume;
+    registration->caller = *caller;
+    registration->locations_n = n;
+    *volume->registrar->end = registration;
+    volume->registrar->end = &registration->next;
+    volume->registrar->queued += n;
+    return registration;
+}
+
+void bucket_register_batch_remove(struct registration *registration)
+{
+    struct bucket_registrar *registrar = registration->volume->registrar;
+    struct registration **at = &registrar->first;
+    while (*at != registration)
+        at = &(*at)->next;
+    *at = registration->next;
+    if (*at == NULL)
+        registrar->end = at;
+    registrar->queued -= registration->locations_n;
+    free(registration);
+}
+
+void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registration *registration, int code,
+                                const char *reason)
+{
+    bucket_remote_fail(bucket, &registration->caller, code, reason);
+    bucket_register_batch_remove(registration);
+}
+
+/* Answers all registrations of the commit that has ended. dot: NULL if there was nothing to commit. */
+static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, int code,
+                      const char *reason, const struct replica_dot *dot)
+{
+    struct replica_vector vector = replica_volume_state(bucket_replica(bucket, volume))->applied;
+    struct replica_buffer payload;
+    if (dot != NULL && replica_vector_raise(&vector, &dot->actor, dot->seq) != 0) {
+        code = REPLICA_E_BUSY;
+        reason = "the volume's voters are changing";
+    }
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 1);
+    replica_vector_pack(&payload, &vector);
+    for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
+        next = at->next;
+        if (at->stage != REGISTRATION_COMMITTING)
+            continue;
+        if (code == 0)
+            bucket_remote_answer(bucket, &at->caller, &payload);
+        else
+            bucket_remote_fail(bucket, &at->caller, code, reason);
+        bucket_register_batch_remove(at);
+    }
+    replica_buffer_close(&payload);
+    volume->registrar->is_committing = false;
+}
+
+static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    const struct registration *first = context;
+    char text[GOSSIP_TOKEN_TEXT_MAX] = "";
+    struct replica_pack_reader reader;
+    struct gossip_token token;
+    const char *packed;
+    size_t n;
+    if (answer->code != 0) {
+        end_batch(bucket, first->volume, answer->code, answer->reason, NULL);
+        return 0;
+    }
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &n);
+    if (replica_pack_read_str(&reader, sizeof text - 1, &packed, &n) == 0)
+        memcpy(text, packed, n);
+    if (gossip_token_parse(text, &token) != 0)
+        return REPLICA_E_CORRUPT;
+    end_batch(bucket, first->volume, 0, "", &token.dot);
+    return 0;
+}
+
+/* Checks. Each returns STALE or INVALID for a registration that has to be refused. */
+
+/* The collector retires an unregistered object once it is older than grace_ms. */
+static bool is_young(const struct gossip_bucket *bucket, const struct replica_id *object)
+{
+    const uint64_t issued_ms = replica_catalog_object_ms(object), now_ms = bucket->time.wall_ms;
+    return issued_ms <= now_ms + AGE_MARGIN_MS &&
+           now_ms < issued_ms + bucket->options.url_ms + AGE_MARGIN_MS &&
+           now_ms < issued_ms + bucket->options.grace_ms;
+}
+
+/* Further error: NOTFOUND. */
+static int find_object(struct gossip_bucket *bucket, struct replica_volume *replica,
+                       const struct replica_id *id, struct replica_object *ret_object)
+{
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    struct replica_stamp retirement;
+    const int rv = replica_catalog_retirement(replica_volume_map(replica), seq, id, &retirement);
+    bucket->update->reads += 2;
+    if (rv != 0)
+        return rv;
+    if (!replica_stamp_is_zero(&retirement))
+        return REPLICA_E_STALE;
+    return replica_catalog_object(replica_volume_map(replica), seq, id, ret_object);
+}
+
+static int has_location(struct gossip_bucket *bucket, struct replica_volume *replica,
+                        const struct replica_location *location, bool *ret_has)
+{
+    bucket->update->reads++;
+    return replica_catalog_has_location(replica_volume_map(replica),
+                                        replica_volume_state(replica)->applied_seq, location, ret_has);
+}
+
+static bool lies_in(const struct replica_extent *extent, const struct replica_object *object)
+{
+    return extent->is_hole || (extent->offset >= object->index_size &&
+                               extent->offset + replica_extent_size(extent) <= object->size);
+}
+
+static int add_location(struct batch *batch, const struct replica_location *location)
+{
+    if (replica_grow(&batch->locations, batch->n, &batch->capacity, sizeof *location) != 0)
+        return REPLICA_E_NOMEM;
+    batch->locations[batch->n++] = *location;
+    return 0;
+}
+
+/* An object and its locations are committed together, so a repeated request has nothing left to add. */
+static int take_new(struct gossip_bucket *bucket, const struct registration *registration,
+                    struct batch *batch)
+{
+    const struct replica_object *object = &registration->object;
+    struct replica_object known;
+    int rv = find_object(bucket, bucket_replica(bucket, registration->volume), &object->id, &known);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    if (!is_young(bucket, &object->id))
+        return REPLICA_E_STALE;
+    for (const struct registration *other = registration->volume->registrar->first; other != registration;
+         other = other->next)
+        if (other->stage == REGISTRATION_COMMITTING && replica_id_equal(&other->object.id, &object->id))
+            return 0;
+    rv = 0;
+    for (size_t i = 0; i < registration->locations_n && rv == 0; i++)
+        rv = lies_in(&registration->locations[i].extent, object)
+                 ? add_location(batch, &registration->locations[i])
+                 : REPLICA_E_INVALID;
+    return rv != 0 ? rv : replica_catalog_edit_add_object(&batch->list, object);
+}
+
+static int take_inherited(struct gossip_bucket *bucket, const struct registration *registration,
+                          struct batch *batch)
+{
+    struct replica_volume *replica = bucket_replica(bucket, registration->volume);
+    int rv = 0;
+    for (size_t i = 0; i < registration->locations_n && rv == 0; i++) {
+        const struct replica_location *location = &registration->locations[i];
+        struct replica_object object;
+        bool exists = false;
+        rv = find_object(bucket, replica, &location->object, &object);
+        if (rv == 0)
+            rv = lies_in(&location->extent, &object) ? has_location(bucket, replica, location, &exists)
+                                                     : REPLICA_E_INVALID;
+        if (rv == 0 && !exists)
+            rv = add_location(batch, location);
+    }
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+}
+
+/* The copy of a location that is verified in the origin is verified, too. AGAIN until 0. */
+static int confirm_copies(struct gossip_bucket *bucket, struct registration *registration)
+{
+    struct replica_volume *origin = gossip_peer_volume(bucket->peer, &registration->origin);
+    for (; origin != NULL && registration->confirmed < registration->locations_n; registration->confirmed++) {
+        struct replica_location *copy = &registration->locations[registration->confirmed];
+        const struct replica_location source = {.extent = copy->extent,
+                                                .object = registration->origin_object};
+        bool is_verified = false;
+        const int rv = bucket->update->reads >= GOSSIP_STEP_READS_MAX
+                           ? REPLICA_E_AGAIN
+                           : has_location(bucket, origin, &source, &is_verified);
+        if (rv != 0)
+            return rv;
+        if (is_verified)
+            copy->claimant = source.claimant;
+    }
+    return 0;
+}
+
+static int take(struct gossip_bucket *bucket, struct registration *registration, struct batch *batch)
+{
+    const size_t n_before = batch->n;
+    int rv = confirm_copies(bucket, registration);
+    if (rv == 0)
+        rv = replica_id_is_zero(&registration->object.id) ? take_inherited(bucket, registration, batch)
+                                                          : take_new(bucket, registration, batch);
+    if (rv == 0)
+        registration->stage = REGISTRATION_COMMITTING;
+    if (rv != REPLICA_E_STALE && rv != REPLICA_E_INVALID)
+        return rv;
+    batch->n = n_before;
+    bucket_register_batch_fail(
+        bucket, registration, rv,
+        rv == REPLICA_E_INVALID
+            ? "a location lies outside of its object"
+            : "an object was retired, or its upload took too long; check that the voters' "
+              "clocks agree");
+    return 0;
+}
+
+/* Commits */
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_locations(const void *left, const void *right)
+{
+    const struct replica_location *a = left, *b = right;
+    const int orders[] = {replica_content_id_compare(&a->extent.content, &b->extent.content),
+                          compare_numbers(a->extent.first, b->extent.first),
+                          compare_numbers(a->extent.count, b->extent.count),
+                          compare_numbers(a->extent.is_hole, b->extent.is_hole),
+                          compare_numbers(a->extent.offset, b->extent.offset),
+                          replica_id_compare(&a->object, &b->object),
+                          replica_id_compare(&a->claimant, &b->claimant)};
+    for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++)
+        if (orders[i] != 0)
+            return orders[i];
+    return 0;
+}
+
+/* A list must not have a target twice, and requests may repeat a location. */
+static int list_locations(struct batch *batch)
+{
+    int rv = 0;
+    if (batch->n > 1)
+        qsort(batch->locations, batch->n, sizeof *batch->locations, compare_locations);
+    for (size_t i = 0; i < batch->n && rv == 0; i++)
+        if (i == 0 || compare_locations(&batch->locations[i - 1], &batch->locations[i]) != 0)
+            rv = replica_catalog_edit_add_location(&batch->list, &batch->locations[i]);
+    return rv;
+}
+
+static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
+{
+    int rv = 0;
+    for (struct registration *at = registrar->first, *next; at != NULL && rv == 0; at = next) {
+        next = at->next;
+        if (at->stage == REGISTRATION_READY)
+            rv = batch->n >= BATCH_MAX || bucket->update->reads >= GOSSIP_STEP_READS_MAX
+                     ? REPLICA_E_AGAIN
+                     : take(bucket, at, batch);
+    }
+    if (rv == REPLICA_E_AGAIN)
+        bucket->update->again = true;
+    return rv != 0 && rv != REPLICA_E_AGAIN ? rv : list_locations(batch);
+}
+
+static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct batch batch = {.n = 0};
+    struct registration *first;
+    int rv;
+    if (volume->registrar == NULL || volume->registrar->is_committing)
+        return 0;
+    rv = fill_batch(bucket, volume->registrar, &batch);
+    free(batch.locations);
+    for (first = volume->registrar->first; first != NULL && first->stage != REGISTRATION_COMMITTING;)
+        first = first->next;
+    if (rv == 0 && batch.list.op_count > 0) {
+        volume->registrar->is_committing = true;
+        return bucket_call_commit(bucket, &volume->id, &batch.list, on_committed, first);
+    }
+    if (rv == 0 && first != NULL)
+        end_batch(bucket, volume, 0, "", NULL);
+    replica_op_list_close(&batch.list);
+    return rv;
+}
+
+static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    while (volume->registrar != NULL && volume->registrar->first != NULL) {
+        bucket_call_forget(bucket, volume->registrar->first);
+        bucket_register_batch_fail(bucket, volume->registrar->first, REPLICA_E_DELETED,
+                                   "the volume was deleted");
+    }
+    free(volume->registrar);
+    volume->registrar = NULL;
+}
+
+const struct bucket_part bucket_register_part = {.tick = tick, .close = close_volume};

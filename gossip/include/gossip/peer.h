@@ -95,7 +95,8 @@ enum gossip_peer_request_kind {
     /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
      * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */
     GOSSIP_PEER_FOLLOW,
-    GOSSIP_PEER_BUCKET, /* volume, bucket: gossip/bucket.h */
+    GOSSIP_PEER_TAKE_OVER, /* dry_run: gossip/takeover.h */
+    GOSSIP_PEER_BUCKET,    /* volume, bucket: gossip/bucket.h */
 };
 
 struct gossip_peer_request {
@@ -127,7 +128,7 @@ struct gossip_peer_request {
     bool is_warm; /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
     bool is_write; /* MAKE_SPACE */
-    bool dry_run;  /* RELEASE: only counts */
+    bool dry_run;  /* RELEASE, TAKE_OVER: only reports */
     const struct replica_content_id
         *offered; /* OFFER, RELEASE (at most GOSSIP_RELEASE_MAX): borrowed for the step */
     size_t offered_n;

@@ -189,7 +189,7 @@ static int route(struct gossip_control *control, const struct gossip_message *me
     default:
         break;
     }
-    if (control_open(message, 0, &input) != 0 || message->type == 0 || message->type > CONTROL_RETURNED)
+    if (control_open(message, 0, &input) != 0 || message->type == 0 || message->type > CONTROL_ERA)
         return REPLICA_E_MALFORMED;
     if (!of_this_cluster(control, message))
         return control->visible ? REPLICA_E_DENIED : 0; /* others may know our cluster before we do */
@@ -201,6 +201,8 @@ static int route(struct gossip_control *control, const struct gossip_message *me
         return control_request_message(control, message, update);
     case CONTROL_LEAVE:
         return control_leave_message(control, message);
+    case CONTROL_ERA:
+        return control_takeover_message(control, message, update);
     case CONTROL_REPORT:
         return control_change_message(control, message, update);
     case CONTROL_FETCH:
@@ -228,6 +230,7 @@ static void do_due(struct gossip_control *control, struct gossip_update *update)
     control_members_timer(control, update);
     control_drive_timer(control, update);
     control_leave_timer(control, update);
+    control_takeover_timer(control, update);
     control_copy_timer(control, update);
     control_begin_describe(control);
 }

@@ -24,6 +24,7 @@
  *   control_verdict.c    verdicts, and the outcomes that copies receive
  *   control_watch.c      who has been here, or gone, for how long
  *   control_leave.c      a node that leaves for good
+ *   control_takeover.c   one surviving voter takes the cluster over
  *   control_request.c    proposals on their way to the leader, and their outcomes on the way back
  *   control_check.c      what must hold between any two steps
  *
@@ -78,6 +79,7 @@ enum control_message {
     CONTROL_REGISTRY,
     CONTROL_RETURN,
     CONTROL_RETURNED,
+    CONTROL_ERA,
 };
 
 /* The log */
@@ -304,6 +306,7 @@ struct gossip_control {
     struct control_course *courses[CONTROL_COURSES_MAX];
     size_t courses_n;
     uint64_t drive_ms; /* when to look at them next */
+    uint64_t era_ms;   /* when to tell of a takeover next */
 };
 
 /* Messages: an array of the cluster's id, then `fields`, then whatever a newer version adds. */
@@ -360,6 +363,24 @@ void control_members_change(struct gossip_control *control, struct gossip_update
 bool control_members_is_lost(const struct gossip_control *control); /* it has not heard a leader for long */
 void control_members_learn(struct gossip_control *control, const struct gossip_configuration *members,
                            struct gossip_update *update);
+/* Takes on committed members, and drops the log if this node has one. */
+void control_members_adopt(struct gossip_control *control, const struct gossip_configuration *members,
+                           struct gossip_update *update);
+
+/* control_takeover.c */
+bool control_takeover_has_majority(const struct gossip_control *control,
+                                   const struct gossip_configuration *configuration);
+/* Whether the store has a seat in any volume. */
+bool control_takeover_is_seated(const struct gossip_control *control, const struct replica_id *store);
+/* A takeover calls these three in this order, in one step. kept: the commits that survive. promised: an hlc at or
+ * below which this store mints nothing. */
+void control_takeover_apply_log(struct gossip_control *control, struct gossip_update *update);
+void control_takeover_volume(struct gossip_control *control, const struct replica_id *id,
+                             const struct replica_vector *kept, uint64_t promised);
+void control_takeover_log(struct gossip_control *control, struct gossip_update *update);
+void control_takeover_timer(struct gossip_control *control, struct gossip_update *update);
+int control_takeover_message(struct gossip_control *control, const struct gossip_message *message,
+                             struct gossip_update *update);
 
 /* control_begin.c */
 int control_begin_load(struct gossip_control *control);

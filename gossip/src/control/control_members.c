@@ -255,6 +255,12 @@ void control_members_learn(struct gossip_control *control, const struct gossip_c
     if (gossip_configuration_compare(members, &control->members) <= 0 ||
         (control->keeps_log && hears_leader(control, LOST_ELECTIONS)))
         return;
+    control_members_adopt(control, members, update);
+}
+
+void control_members_adopt(struct gossip_control *control, const struct gossip_configuration *members,
+                           struct gossip_update *update)
+{
     control->registry.members = *members;
     memset(&control->audit.dissent, 0, sizeof control->audit.dissent); /* it was of other seats */
     if (control->keeps_log)

@@ -270,6 +270,10 @@ void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
 int peer_heal(struct gossip_peer *peer, const struct replica_content_id *content,
               struct gossip_update *update);
 
+/* takeover.c */
+int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                  struct gossip_update *update);
+
 /* pins.c */
 int peer_pins_load(struct gossip_peer *peer);
 void peer_pins_close(struct gossip_peer *peer);

@@ -324,6 +324,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_FOLLOW:
         return subscription_follow(&peer->replication, &event->request->volume, event->request->token,
                                    update);
+    case GOSSIP_PEER_TAKE_OVER:
+        return peer_takeover(peer, event, update);
     case GOSSIP_PEER_BUCKET:
         return bucket_request(peer->bucket, event->request);
     case GOSSIP_PEER_READINESS:

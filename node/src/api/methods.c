@@ -14,6 +14,7 @@ static const struct api_method METHODS[] = {
     {"cluster.status", api_cluster_status, NODE_RIGHT_NONE, false, API_READS},
     {"cluster.ready", api_cluster_ready, NODE_RIGHT_ALL, false, API_READS},
     {"cluster.transfers", api_cluster_transfers, NODE_RIGHT_READ, false, API_READS},
+    {"cluster.recover", api_cluster_recover, NODE_RIGHT_ALL, false, API_CHANGES},
     {"cluster.leave", api_cluster_leave, NODE_RIGHT_ALL, false, API_CHANGES},
     {"dashboard.link", api_dashboard_link, NODE_RIGHT_NONE, false, API_READS},
     {"volume.create", api_volume_create, NODE_RIGHT_NONE, false, API_GROWS},

@@ -16,6 +16,7 @@ const char *api_cluster_member_state_name(enum gossip_member_state state);
 void api_cluster_transfers(struct api_call *call);
 
 /* volume_voters.c */
+void api_cluster_recover(struct api_call *call);
 void api_cluster_leave(struct api_call *call);
 void api_volume_voters(struct api_call *call);
 

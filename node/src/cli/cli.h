@@ -168,6 +168,7 @@ int cli_verb_volume_fsck(struct cli *cli);
 int cli_verb_volume_gc(struct cli *cli);
 int cli_verb_cluster_init(struct cli *cli);
 int cli_verb_cluster_leave(struct cli *cli);
+int cli_verb_cluster_recover(struct cli *cli);
 int cli_verb_cluster_members(struct cli *cli);
 int cli_verb_cluster_status(struct cli *cli);
 int cli_verb_cluster_transfers(struct cli *cli);

@@ -80,6 +80,11 @@ static const struct cli_option VOLUME_LIST[] = {
     {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
 static const struct cli_option VOLUME_VOTERS[] = {
     {0, "set", CLI_TEXT, "NODE,...", "make these nodes the voters; their number must be odd"}, END};
+static const struct cli_option CLUSTER_RECOVER[] = {
+    {'n', "dry-run", CLI_FLAG, NULL, "only show what may be lost"},
+    {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
+    END,
+};
 static const struct cli_option GC[] = {
     {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"},
     {0, "history", CLI_TEXT, "NAME", "instead, free the history of this volume on all its voters"},
@@ -305,6 +310,11 @@ const struct cli_verb CLI_VERBS[] = {
      "Use this command to remove a node permanently; a node that is merely stopped remains a voter. The\n"
      "command reports what it is waiting for.",
      NULL, 0, 0, cli_verb_cluster_leave},
+    {"cluster recover", "", "make this node the only voter, after the others were lost for good",
+     "Run this command on one surviving voter, the one with the newest commits. It shows what may be lost "
+     "and\n"
+     "asks for confirmation. Former voters that return lose their votes, and the commits that only they had.",
+     CLUSTER_RECOVER, 0, 0, cli_verb_cluster_recover},
     {"dashboard", "[VOLUME]", "open the dashboard in a browser, or print a link to it",
      "The node must have been started with --http. Anyone who has the link can see what you can see. The\n"
      "link is valid until it expires or the node stops.",

@@ -145,6 +145,11 @@ void replica_volume_stored(const struct replica_volume *volume, struct replica_v
  * *ret_n: how many. */
 int replica_volume_order(struct replica_volume *volume, size_t max, struct replica_kv_batch *log,
                          size_t *ret_n);
+/* Whether a delta is partly applied. */
+bool replica_volume_is_applying(const struct replica_volume *volume);
+/* Takes back the places of the deltas that are not applied, so that a takeover can discard them. None may be partly
+ * applied. */
+void replica_volume_order_undo(struct replica_volume *volume, struct replica_kv_batch *log);
 /* Places up to ordered_seq are durable: their deltas may be applied. */
 void replica_volume_order_synced(struct replica_volume *volume, uint64_t ordered_seq);
 /* Applies the next ordered, durable delta, or a bounded piece of it. *reads grows. *ret_wanted: an op list

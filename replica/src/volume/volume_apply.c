@@ -142,6 +142,11 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
     return job_finish(volume, log, map);
 }
 
+bool replica_volume_is_applying(const struct replica_volume *volume)
+{
+    return volume->job.active || volume->image_seq != 0;
+}
+
 int replica_volume_apply(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log,
                          struct replica_kv_batch *map, struct replica_content_id *ret_wanted)
 {

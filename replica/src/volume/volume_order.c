@@ -75,6 +75,20 @@ int replica_volume_order(struct replica_volume *volume, size_t max, struct repli
     return 0;
 }
 
+void replica_volume_order_undo(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    struct replica_volume_state *state = &volume->state;
+    assert(!volume->job.active);
+    for (; state->ordered_seq > state->applied_seq; state->ordered_seq--) {
+        const struct replica_log_key key = replica_log_key_order(&state->id, state->ordered_seq);
+        replica_kv_batch_delete(log, key.bytes, key.size);
+    }
+    state->ordered = state->applied;
+    if (volume->order_synced > state->ordered_seq)
+        volume->order_synced = state->ordered_seq;
+    replica_volume_write_head(volume, log);
+}
+
 void replica_volume_order_synced(struct replica_volume *volume, uint64_t ordered_seq)
 {
     if (REPLICA_MUTANT(APPLY_BEFORE_ORDER_SYNCED))

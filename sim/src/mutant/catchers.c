@@ -63,6 +63,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_HEAR_LEADERS_ONLY] = "test_control_raft/who_does_not_hear_the_leader",
     [REPLICA_MUTANT_VOTE_AS_REMEMBERED] = "test_control_raft/who_may_have_forgotten_asks_first",
     [REPLICA_MUTANT_LEAVE_JOINT_AT_ONCE] = "test_control_members/old_and_new_agree",
+    [REPLICA_MUTANT_TAKE_OVER_IN_SILENCE] =
+        "test_world_takeover/former_voters_that_return_together_follow_the_survivor",
     [REPLICA_MUTANT_SEAT_WITHOUT_LOG] = "test_world_safeguards/who_does_not_get_the_log_gets_no_seat",
     [REPLICA_MUTANT_RETURN_WITHOUT_OTHERS] = "test_world_change/what_nobody_remembers_is_waited_for",
     [REPLICA_MUTANT_SEAT_WITHOUT_MEMORY] = "test_world_change/who_forgot_its_seat_votes_no_more",

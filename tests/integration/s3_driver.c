@@ -68,7 +68,8 @@ static struct s3_bucket *bucket_named(const char *name)
 /* "size" bytes of "file" from "at" on; with "memory", as a mapping. */
 static struct http_data open_data(const json_t *spec)
 {
-    struct http_data data = {HTTP_DATA_FILE, NULL, -1, number_of(spec, "at"), number_of(spec, "size")};
+    struct http_data data = {
+        .kind = HTTP_DATA_FILE, .fd = -1, .offset = number_of(spec, "at"), .size = number_of(spec, "size")};
     if (text_of(spec, "file") == NULL)
         return (struct http_data){0};
     data.fd = open(text_of(spec, "file"), O_RDWR | O_CREAT | O_CLOEXEC, 0600);

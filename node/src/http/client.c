@@ -111,6 +111,7 @@ static void release_delayed(void *context)
         if (request->internal.retry_at_ms <= now_ms) {
             TAILQ_REMOVE(&client->delayed, request, internal.link);
             request->attempts++;
+            request->traffic.retries++;
             client->counters.retries++;
             start_attempt(client, request);
         } else if (request->internal.retry_at_ms < next_ms) {
@@ -133,6 +134,11 @@ static bool delay_retry(struct http_client *client, struct http_request *request
     request->internal.retry_at_ms =
         node_now_ms() + after_s * 1000 +
         randombytes_uniform(limit_ms < BACKOFF_MS_MAX ? (uint32_t)limit_ms : BACKOFF_MS_MAX);
+    if (request->attempts == 1)
+        request->internal.trouble_ms = request->internal.outcome.progress_ms;
+    if (client->options.retry_ms != 0 &&
+        request->internal.retry_at_ms >= request->internal.trouble_ms + client->options.retry_ms)
+        return false;
     request->internal.state = HTTP_DELAYED;
     TAILQ_INSERT_TAIL(&client->delayed, request, internal.link);
     node_loop_timer_set(client->timer, 0);
@@ -185,6 +191,7 @@ static void attempt_ended(void *context)
     assert(request->internal.state == HTTP_RUNNING);
     client->lane_loads[request->internal.lane]--;
     count_attempt(&client->counters, request);
+    count_attempt(&request->traffic, request);
     if (atomic_load(&request->internal.is_cancelled))
         free(outcome->redirect);
     else if (outcome->redirect != NULL)
@@ -204,6 +211,7 @@ void http_client_submit(struct http_client *client, struct http_request *request
     assert(request->internal.state == HTTP_IDLE);
     request->internal = (struct http_internal){.client = client, .state = HTTP_QUEUED};
     request->attempts = 1;
+    request->traffic = (struct http_counters){0};
     client->requests_n++;
     TAILQ_INSERT_TAIL(&client->queued, request, internal.link);
     start_queued(client);
@@ -257,6 +265,11 @@ static int start_client(struct http_client *client)
     for (unsigned i = 0; rv == 0 && i < client->options.threads; i++)
         rv = http_lane_new(client->loop, &client->options, &client->lanes[i]);
     return rv;
+}
+
+void http_client_preload(void)
+{
+    (void)http_libcurl_load();
 }
 
 int http_client_new(struct node_loop *loop, const struct http_options *options,

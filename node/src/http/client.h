@@ -35,6 +35,7 @@ struct http_options {
     uint32_t stall_ms;    /* an attempt fails after this long without a byte in either direction (30 s) */
     uint32_t attempt_ms;  /* an attempt fails after this long in any case (no limit) */
     uint32_t backoff_ms;  /* the first retry waits a random time up to this (200); it doubles up to 20 s */
+    uint32_t retry_ms;    /* no retry starts later than this after a request's first trouble (no limit) */
     bool ignores_proxies;
 };
 
@@ -50,6 +51,15 @@ enum http_failure {
 
 struct http_header {
     const char *name, *value;
+};
+
+/* Totals of the attempts that have ended. Bytes are those of bodies. */
+struct http_counters {
+    uint64_t requests; /* attempts, including retries and redirects */
+    uint64_t retries;
+    uint64_t errors; /* attempts without a response, or with a status from 400 on */
+    uint64_t connections;
+    uint64_t bytes_sent, bytes_received;
 };
 
 struct http_client;
@@ -71,6 +81,7 @@ struct http_request {
     /* Redirects of a GET or HEAD to follow; with 0, the redirect is the response. Once a redirect leaves the origin,
      * none of `headers` is sent. A redirect from https to http fails. */
     unsigned redirects_max;
+    bool is_slow; /* The server works on it for long, so it may be silent for at least 30 s. */
 
     /* Optional, on the loop before each attempt: may set the fields above, to sign them. False: out of memory. */
     bool (*prepare)(struct http_request *request);
@@ -87,6 +98,7 @@ struct http_request {
     int local_errno;
     struct http_response response;
     unsigned attempts;
+    struct http_counters traffic; /* of this request alone */
 
     struct http_internal {
         struct http_client *client;
@@ -95,29 +107,22 @@ struct http_request {
         struct node_post post;
         atomic_bool is_cancelled;
         unsigned lane, redirects;
-        uint64_t retry_at_ms;
-        char *location;   /* the URL after redirects */
-        bool left_origin; /* through one of them */
+        uint64_t retry_at_ms, trouble_ms; /* trouble_ms: when its first failed attempt last made progress */
+        char *location;                   /* the URL after redirects */
+        bool left_origin;                 /* through one of them */
         /* Written by the lane while RUNNING. */
         struct http_request *next_in_lane;
         struct http_transfer *transfer;
         struct http_outcome {
             bool is_transient;
             char *redirect;
-            uint64_t bytes_sent, bytes_received, connections;
+            uint64_t bytes_sent, bytes_received, connections, progress_ms;
         } outcome;
     } internal;
 };
 
-/* Totals of the attempts that have ended. Bytes are those of bodies. */
-struct http_counters {
-    uint64_t requests; /* attempts, including retries and redirects */
-    uint64_t retries;
-    uint64_t errors; /* attempts without a response, or with a status from 400 on */
-    uint64_t connections;
-    uint64_t bytes_sent, bytes_received;
-};
-
+/* Loads libcurl, so that http_client_new need not. Any thread. */
+void http_client_preload(void);
 /* The first call in a process loads libcurl, which takes some milliseconds.
  * Errors, with a sentence in ret_message: IO (libcurl is missing), NOMEM. */
 int http_client_new(struct node_loop *loop, const struct http_options *options,

@@ -8,6 +8,8 @@
 int http_data_read(const struct http_data *data, uint64_t at, void *ret_bytes, size_t n)
 {
     assert(at + n <= data->size);
+    if (data->kind == HTTP_DATA_STREAM)
+        return data->read(data->context, at, ret_bytes, n);
     if (data->kind == HTTP_DATA_MEMORY && n > 0) {
         memcpy(ret_bytes, (const char *)data->memory + at, n);
         return 0;
@@ -27,6 +29,8 @@ int http_data_read(const struct http_data *data, uint64_t at, void *ret_bytes, s
 int http_data_write(const struct http_data *data, uint64_t at, const void *bytes, size_t n)
 {
     assert(at + n <= data->size);
+    if (data->kind == HTTP_DATA_STREAM)
+        return data->write(data->context, at, bytes, n);
     if (data->kind == HTTP_DATA_MEMORY && n > 0) {
         memcpy((char *)data->memory + at, bytes, n);
         return 0;

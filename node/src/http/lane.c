@@ -45,9 +45,10 @@ static bool start_added(struct http_lane *lane)
     return !stop;
 }
 
-static void return_ended(struct http_lane *lane)
+/* now_ms precedes the last round of transfers, so the time that one of them spent on a slow disk is not held against
+ * the servers of the others. */
+static void return_ended(struct http_lane *lane, uint64_t now_ms)
 {
-    const uint64_t now_ms = node_now_ms();
     const CURLMsg *message;
     int left;
     while ((message = http_libcurl.multi_info_read(lane->multi, &left)) != NULL)
@@ -68,9 +69,10 @@ static void *run_lane(void *context)
 {
     struct http_lane *lane = context;
     while (start_added(lane)) {
+        const uint64_t now_ms = node_now_ms();
         int running_n;
         http_libcurl.multi_perform(lane->multi, &running_n);
-        return_ended(lane);
+        return_ended(lane, now_ms);
         http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running != NULL ? BUSY_POLL_MS : IDLE_POLL_MS,
                                 NULL);
     }

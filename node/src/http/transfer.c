@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +15,9 @@
 #define BODY_MAX_DEFAULT (1024 * 1024)
 #define ERROR_BODY_MAX   (64 * 1024)   /* the rest of an error page is not read */
 #define BUFFER_SIZE      (256L * 1024) /* for large bodies; libcurl's 16 KiB cost too many system calls */
+/* The kernel would queue several MiB, and on a slow link an upload would seem stalled while they drain. */
+#define UNSENT_MAX    (128 * 1024)
+#define SLOW_STALL_MS 30000
 
 struct http_transfer {
     struct http_request *request;
@@ -22,6 +27,7 @@ struct http_transfer {
     struct curl_slist *headers;
     uint64_t started_ms, progress_ms;
     uint64_t source_at;
+    curl_off_t uploaded; /* to the socket, at the last check */
     uint64_t range_size; /* what a 206 has announced, or 0 */
     bool has_result;
     CURLcode result;
@@ -148,6 +154,7 @@ static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
 {
     (void)context;
     (void)purpose;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int));
     return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
 
@@ -200,6 +207,10 @@ static bool set_connection(struct http_transfer *transfer)
             return false;
         (void)SET(CAPATH, (char *)NULL); /* not every TLS library has one */
     }
+#if LIBCURL_VERSION_NUM >= 0x075700
+    (void)SET(QUICK_EXIT,
+              1L); /* Otherwise ending an attempt waits for a name server that does not respond. */
+#endif
     /* HTTP/2 would put all requests on one connection, and servers limit the rate of each. */
     return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
            SET(PROXY, options->ignores_proxies ? "" : proxy) && SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
@@ -327,24 +338,37 @@ void http_transfer_set_result(CURL *easy, CURLcode result)
     transfer->result = result;
 }
 
+static void note_upload_progress(struct http_transfer *transfer, uint64_t now_ms)
+{
+    curl_off_t uploaded = 0;
+    http_libcurl.easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &uploaded);
+    if (uploaded != transfer->uploaded && transfer->progress_ms < now_ms)
+        transfer->progress_ms = now_ms;
+    transfer->uploaded = uploaded;
+}
+
 bool http_transfer_end_if_due(struct http_request *request, CURLM *multi, uint64_t now_ms)
 {
     struct http_transfer *transfer = request->internal.transfer;
     const struct http_options *options = transfer->options;
+    const uint32_t stall_ms =
+        request->is_slow && options->stall_ms < SLOW_STALL_MS ? SLOW_STALL_MS : options->stall_ms;
     long connections = 0;
+    note_upload_progress(transfer, now_ms);
     if (atomic_load(&request->internal.is_cancelled))
         fail_attempt(request, HTTP_CANCELLED, "the request was cancelled");
     else if (transfer->has_result)
         judge_result(transfer);
-    else if (now_ms >= transfer->progress_ms + options->stall_ms)
+    else if (now_ms >= transfer->progress_ms + stall_ms)
         fail_attempt(request, HTTP_NETWORK, "%s did not respond for %g s", transfer->url.authority,
-                     options->stall_ms / 1000.0);
+                     stall_ms / 1000.0);
     else if (options->attempt_ms != 0 && now_ms >= transfer->started_ms + options->attempt_ms)
         fail_attempt(request, HTTP_NETWORK, "%s did not respond within %g s", transfer->url.authority,
                      options->attempt_ms / 1000.0);
     else
         return false;
     http_libcurl.easy_getinfo(transfer->easy, CURLINFO_NUM_CONNECTS, &connections);
+    request->internal.outcome.progress_ms = transfer->progress_ms;
     request->internal.outcome.connections = (uint64_t)connections;
     http_libcurl.multi_remove_handle(multi, transfer->easy);
     free_transfer(transfer);

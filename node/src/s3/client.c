@@ -69,6 +69,8 @@ static bool prepare_attempt(struct http_request *http)
     struct s3_request *request = http->context;
     struct s3_client *client = request->internal.client;
     const struct s3_credentials *credentials = NULL;
+    if (request->before_attempt != NULL)
+        request->before_attempt(request);
     if (needs_credentials(request)) {
         (void)s3_provider_is_ready(client->provider); /* a long queue also keeps them renewed */
         credentials = s3_provider_credentials(client->provider);
@@ -94,7 +96,8 @@ static bool apply_remedy(struct s3_request *request)
         strcpy(request->bucket->region, internal->answer.region);
         return internal->changed_region = true;
     }
-    if (request->operation == S3_HEAD && (status == 400 || status == 403) && !internal->is_head_by_get)
+    if (request->operation == S3_HEAD && (status == 400 || status == 403 || status == 404) &&
+        !internal->is_head_by_get)
         return internal->is_head_by_get = true;
     /* The source may have newer ones: a rotated file, or a session that ended before its stated time. */
     if ((cause == S3_E_EXPIRED || cause == S3_E_WRONG_CREDENTIALS) && needs_credentials(request) &&
@@ -105,9 +108,20 @@ static bool apply_remedy(struct s3_request *request)
     return false;
 }
 
+static void add_traffic(struct http_counters *sum, const struct http_counters *more)
+{
+    sum->requests += more->requests;
+    sum->retries += more->retries;
+    sum->errors += more->errors;
+    sum->connections += more->connections;
+    sum->bytes_sent += more->bytes_sent;
+    sum->bytes_received += more->bytes_received;
+}
+
 static void sending_done(struct http_request *http)
 {
     struct s3_request *request = http->context;
+    add_traffic(&request->traffic, &http->traffic);
     if (http->failure == HTTP_OK && request->error.cause != S3_OK && apply_remedy(request)) {
         authorize_request(request);
         return;
@@ -194,6 +208,7 @@ void s3_client_submit(struct s3_client *client, struct s3_request *request)
     request->internal =
         (struct s3_internal){.client = client, .job = {.run = run_hashing, .done = hashing_done}};
     request->result = (struct s3_result){0};
+    request->traffic = (struct http_counters){0};
     s3_error_set(&request->error, S3_OK, "%s", "");
     client->requests_n++;
     if (s3_request_init(request) != 0) {

@@ -72,6 +72,8 @@ struct s3_request {
     unsigned page_size;
     uint32_t valid_s;
 
+    /* Optional, on the loop before each attempt. It may change offset and data.size, to resume a download. */
+    void (*before_attempt)(struct s3_request *request);
     /* On the loop, exactly once, and never from within submit or cancel. It may free the request. */
     void (*done)(struct s3_request *request);
     void *context;
@@ -79,6 +81,7 @@ struct s3_request {
     /* A PUT, COPY or DELETE that failed or was cancelled may still have taken effect, or do so later. */
     struct s3_error error;
     struct s3_result result; /* on success; s3_client_close_request frees it */
+    struct http_counters traffic;
 
     struct s3_internal {
         struct s3_client *client;

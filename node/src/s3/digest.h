@@ -13,6 +13,13 @@ struct s3_digest {
     uint8_t md5[16];
 };
 
+/* For a body that comes in parts. Cause of each: LOCAL. */
+struct s3_digest_state;
+int s3_digest_new(struct s3_digest_state **ret_state, struct s3_error *ret_error);
+int s3_digest_add(struct s3_digest_state *state, const void *bytes, size_t n, struct s3_error *ret_error);
+int s3_digest_finish(struct s3_digest_state *state, struct s3_digest *ret_digest, struct s3_error *ret_error);
+void s3_digest_destroy(struct s3_digest_state **state); /* *state may be NULL */
+
 /* Reads all of data once. Another thread ends it early by setting *stop. Causes: LOCAL, CANCELLED. */
 int s3_digest_compute(const struct http_data *data, const atomic_bool *stop, struct s3_digest *ret_digest,
                       struct s3_error *ret_error);

@@ -211,6 +211,7 @@ static void set_bodies(struct s3_request *request)
     http->method = internal->is_head_by_get ? "GET" : METHODS[request->operation];
     http->source = s3_request_body(request);
     http->body_max = XML_SIZE_MAX;
+    http->is_slow = request->operation == S3_COPY || request->operation == S3_DELETE_BATCH;
     if (request->operation == S3_COPY) { /* a PUT needs "Content-Length: 0" */
         http->source.kind = HTTP_DATA_MEMORY;
     } else if (request->operation == S3_GET) {

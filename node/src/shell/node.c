@@ -6,6 +6,7 @@
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
+#include "shell/node_orders.h"
 #include "store/identity.h"
 
 #include <assert.h>
@@ -363,6 +364,7 @@ static void sync_last(struct node *node)
 static void end_threads(struct node *node)
 {
     assert(node->ending); /* so that what they still post steps the peer no more */
+    node_orders_close(node);
     if (node->transport != NULL)
         node_transport_destroy(&node->transport);
     if (node->movers != NULL)

@@ -7,6 +7,7 @@
  *   node_alarm.c     what an operator is to know before callers complain
  *   node_arrivals.c  pieces of contents that arrive
  *   node_uploads.c   pieces of contents that leave
+ *   node_orders.c    orders to buckets
  *   node_settle.c    drafts become contents
  *   node_derived.c   … and those whose unchanged chunks are on other nodes only
  *   node_map.c       syncs of the map
@@ -288,6 +289,7 @@ struct node {
     atomic_uint_fast64_t arrivals_dropped;
     sem_t mover_slots; /* any thread */
     struct node_uploads uploads;
+    struct node_bucket_orders *orders; /* NULL until the first order to a bucket */
     struct node_limit upload_limit, download_limit;
     bool map_syncing, map_sync_again; /* again: asked for while one was under way */
     bool compacting;

@@ -12,6 +12,7 @@
 
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
+#include "shell/node_orders.h"
 
 #include <assert.h>
 
@@ -189,6 +190,7 @@ static void carry_out_orders(struct node *node)
         node_uploads_begin(node, &update->uploads[i]);
     for (size_t i = 0; i < update->settles_n; i++)
         node_settle(node, &update->settles[i]);
+    node_orders_take(node);
     if (update->map_sync)
         node_map_sync(node);
 }

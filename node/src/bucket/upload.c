@@ -1,0 +1,230 @@
+/* DIGEST and PUT.
+ *
+ *   hold the pieces ──▸ hash the body, unless the order has its digest ──▸ send it ──▸ release the pieces
+ *
+ * Hashing verifies each piece against its content id. Sending reads the pieces again without hashing them: the request
+ * carries the digest, so the server refuses a body that was damaged on the disk or in transit since then.
+ *
+ * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
+ * continues, and sending starts over. */
+#include "bucket/body.h"
+#include "bucket/task.h"
+
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+_Static_assert(sizeof(struct s3_digest) == GOSSIP_BUCKET_DIGEST_SIZE, "an order carries a whole digest");
+
+struct bucket_upload {
+    struct node_bucket_body body;
+    struct s3_digest_state *hashing;
+    struct s3_digest digest;
+    uint64_t at;            /* how far the current stage has read */
+    int code;               /* of its last read */
+    uint64_t fetched_end;   /* A stage fetches only for positions from here on, so it cannot loop. */
+    struct base_wait *wait; /* while a chunk is being fetched */
+};
+
+/* It outlives a task that is cancelled, because the fetch cannot be. */
+struct base_wait {
+    struct node_bucket_task *task;
+};
+
+static struct bucket_upload *upload_of_job(struct node_job *job)
+{
+    return ((struct node_bucket_task *)job)->state;
+}
+
+/* The end */
+
+static void release_pieces(struct node_job *job)
+{
+    struct bucket_upload *upload = upload_of_job(job);
+    node_bucket_body_close(&upload->body);
+    s3_digest_destroy(&upload->hashing);
+    free(upload);
+}
+
+static void end_upload(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0)
+        node_bucket_task_fail_locally(task, upload->code);
+    node_bucket_task_run(task, task->orders->host.movers, release_pieces, node_bucket_task_end);
+}
+
+/* Missing chunks of derived contents */
+
+static void stop_waiting(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    upload->wait->task = NULL;
+    upload->wait = NULL;
+    task->interrupt = NULL;
+}
+
+static void interrupt_wait(struct node_bucket_task *task)
+{
+    stop_waiting(task);
+    end_upload(task);
+}
+
+static void base_fetched(void *context, int code)
+{
+    struct base_wait *wait = context;
+    struct node_bucket_task *task = wait->task;
+    if (task != NULL) {
+        stop_waiting(task);
+        (code == 0 ? task->next : end_upload)(task);
+    }
+    free(wait);
+}
+
+/* A read has failed. The upload ends, unless the missing chunk can be fetched. */
+static void fetch_base_or_end(struct node_bucket_task *task, node_bucket_step_fn *again)
+{
+    const struct node_bucket_orders_host *host = &task->orders->host;
+    struct bucket_upload *upload = task->state;
+    const bool may_fetch = upload->code == REPLICA_E_ABSENT && upload->at >= upload->fetched_end &&
+                           !atomic_load(&task->is_cancelled);
+    struct base_wait *wait = may_fetch ? malloc(sizeof *wait) : NULL;
+    if (wait == NULL || !host->fetch_base(host->context, &upload->body.missing, base_fetched, wait)) {
+        free(wait);
+        end_upload(task);
+        return;
+    }
+    wait->task = task;
+    upload->wait = wait;
+    upload->fetched_end = upload->at + 1;
+    task->next = again;
+    task->interrupt = interrupt_wait;
+}
+
+/* Sending */
+
+static int read_body(void *context, uint64_t at, void *ret_bytes, size_t n)
+{
+    struct bucket_upload *upload = context;
+    for (upload->at = at; upload->at < at + n;) {
+        const size_t done = (size_t)(upload->at - at);
+        const uint8_t *bytes;
+        size_t size;
+        upload->code = node_bucket_body_read(&upload->body, upload->at, false, &bytes, &size);
+        if (upload->code != 0)
+            return EIO;
+        size = size < n - done ? size : n - done;
+        memcpy((uint8_t *)ret_bytes + done, bytes, size);
+        upload->at += size;
+    }
+    return 0;
+}
+
+static void send_body(struct node_bucket_task *task);
+
+static void body_sent(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0) {
+        fetch_base_or_end(task, send_body);
+    } else {
+        (void)node_bucket_task_check(task);
+        end_upload(task);
+    }
+}
+
+static void send_body(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    struct s3_request *request = node_bucket_task_request(task, S3_PUT);
+    upload->code = 0;
+    request->digest = &upload->digest;
+    request->data = (struct http_data){
+        .kind = HTTP_DATA_STREAM, .read = read_body, .context = upload, .size = upload->body.size};
+    node_bucket_task_send(task, body_sent);
+}
+
+/* Hashing */
+
+static void run_body_hashing(struct node_job *job)
+{
+    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    struct bucket_upload *upload = task->state;
+    struct s3_error error = {0};
+    upload->code = 0;
+    if (upload->hashing == NULL)
+        (void)s3_digest_new(&upload->hashing, &error);
+    while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->body.size) {
+        const uint8_t *bytes;
+        size_t n;
+        upload->code = atomic_load(&task->is_cancelled)
+                           ? REPLICA_E_CANCELLED
+                           : node_bucket_body_read(&upload->body, upload->at, true, &bytes, &n);
+        if (upload->code == 0 && s3_digest_add(upload->hashing, bytes, n, &error) == 0)
+            upload->at += n;
+    }
+    if (error.cause == S3_OK && upload->code == 0)
+        (void)s3_digest_finish(upload->hashing, &upload->digest, &error);
+    node_bucket_task_take_error(task, &error);
+    node_bucket_body_rest(&upload->body);
+}
+
+static void hash_body(struct node_bucket_task *task);
+
+static void body_hashed(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    if (upload->code != 0) {
+        fetch_base_or_end(task, hash_body);
+    } else if (task->code == 0 && task->order->operation == GOSSIP_BUCKET_PUT) {
+        upload->fetched_end = 0;
+        send_body(task);
+    } else {
+        (void)replica_buffer_append(&task->data, &upload->digest, sizeof upload->digest);
+        end_upload(task);
+    }
+}
+
+/* A small body, such as a recovery point, does not queue behind large ones. */
+static void hash_body(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    struct node_bucket_orders *orders = task->orders;
+    node_bucket_task_run(task,
+                         upload->body.size <= REPLICA_CHUNK_SIZE ? orders->host.movers : orders->hashers,
+                         run_body_hashing, body_hashed);
+}
+
+/* The start */
+
+static void hold_pieces(struct node_job *job)
+{
+    struct bucket_upload *upload = upload_of_job(job);
+    upload->code = node_bucket_body_hold(&upload->body);
+}
+
+static void pieces_held(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0)
+        end_upload(task);
+    else if (task->order->operation == GOSSIP_BUCKET_PUT && task->order->has_digest)
+        send_body(task);
+    else
+        hash_body(task);
+}
+
+void node_bucket_upload_begin(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state = calloc(1, sizeof *upload);
+    if (upload == NULL) {
+        node_bucket_task_fail_locally(task, REPLICA_E_NOMEM);
+        node_bucket_task_end(task);
+        return;
+    }
+    node_bucket_body_init(&upload->body, task->orders->host.contents, task->order);
+    memcpy(&upload->digest, task->order->digest, sizeof upload->digest);
+    node_bucket_task_run(task, task->orders->host.movers, hold_pieces, pieces_held);
+}

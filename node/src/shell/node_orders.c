@@ -1,0 +1,54 @@
+#include "shell/node_orders.h"
+
+#include "bucket/orders.h"
+#include "shell/node_internal.h"
+
+static void report_event(void *context, struct gossip_peer_event *event, bool needs_sync)
+{
+    struct node *node = context;
+    node->contents_dirty |= needs_sync;
+    node_step(node, event);
+}
+
+static bool fetch_base(void *context, const struct gossip_upload *missing,
+                       void (*done)(void *done_context, int code), void *done_context)
+{
+    return node_derived_fetch(context, missing, done, done_context);
+}
+
+static int create_orders(struct node *node)
+{
+    const struct node_bucket_orders_host host = {.loop = node->loop,
+                                                 .contents = node->store->contents,
+                                                 .movers = node->movers,
+                                                 .context = node,
+                                                 .report = report_event,
+                                                 .fetch_base = fetch_base};
+    return node_bucket_orders_new(&host, &node->orders);
+}
+
+void node_orders_take(struct node *node)
+{
+    struct gossip_update *update = &node->update;
+    int rv = update->orders_n > 0 && node->orders == NULL ? create_orders(node) : 0;
+    for (size_t i = 0; rv == 0 && i < update->orders_n; i++) {
+        rv = node_bucket_orders_begin(node->orders, update->orders[i]);
+        update->orders[i] = NULL;
+    }
+    if (rv != 0) /* The peer would wait for ever for the result. */
+        node_step_stop(node, rv);
+    else if (node->failed != 0 && node->orders != NULL)
+        node_bucket_orders_cancel_all(node->orders);
+}
+
+void node_orders_close(struct node *node)
+{
+    node_bucket_orders_destroy(&node->orders);
+}
+
+const struct node_bucket_counters *node_orders_counters(const struct node *node,
+                                                        const struct replica_id *volume)
+{
+    return node_bucket_ledger_find(node->orders != NULL ? node_bucket_orders_ledger(node->orders) : NULL,
+                                   volume);
+}

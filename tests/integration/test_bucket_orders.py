@@ -1,0 +1,257 @@
+"""Each order that the core can give a node's shell (gossip/bucket.h), between real stores of contents and real servers."""
+import hashlib
+import json
+import os
+import subprocess
+import sys
+import unittest
+
+import buckets
+import msgpack
+import remora
+from http_servers import Mock, Proxy
+
+MIB = 1 << 20
+DRIVER = os.path.join(os.path.dirname(buckets.DRIVER), "orders_driver")
+DIGEST, PUT, GET, FETCH, HEAD, LIST, DELETE, COPY, PRESIGN_GET, PRESIGN_PUT = range(10)
+INDEX = b"an index"
+
+
+class Shell:
+    """A store of contents and the part that carries out orders, in orders_driver.c. It runs within a `with` block."""
+
+    def __init__(self, directory, env, bucket, capacity=0):
+        self.bucket, self.pieces, self.counters = bucket, [], {}
+        self.process = subprocess.Popen([DRIVER, directory, str(capacity)], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        log = self.process.communicate()[1]
+        assert self.process.returncode == 0 and buckets.SECRET not in log and "X-Amz-" not in log, log
+
+    def ask(self, **command):
+        print(json.dumps(command), file=self.process.stdin, flush=True)
+        return json.loads(self.process.stdout.readline() or self.process.stderr.read())
+
+    def read(self, content):
+        answer = self.ask(read=content)
+        return bytes.fromhex(answer["data"]) if answer["code"] == "OK" else None
+
+    def pack(self, datas):
+        """Stores the contents, and returns their extents in an object that starts with INDEX, and its size."""
+        extents, offset = [], len(INDEX)
+        for data in datas:
+            chunks = -(-len(data) // MIB)
+            extents.append([self.ask(ingest=data.hex())["content"], 0, chunks + (chunks > 1), False, offset])
+            offset += len(data) + (32 * chunks if chunks > 1 else 0)
+        return extents, offset
+
+    def all(self, orders, code="OK", **options):
+        answer = self.ask(orders=[{"bucket": self.bucket, **order} for order in orders], **options)
+        self.pieces, self.counters = answer["pieces"], answer["counters"]
+        for result in answer["results"]:
+            assert result["code"] == code, result
+            assert buckets.SECRET not in result["reason"] and "X-Amz-" not in result["reason"], result
+            assert code == "OK" or "s3://" in result["reason"], result
+        return [bytes.fromhex(result["data"]) if code == "OK" else result["reason"] for result in answer["results"]]
+
+    def __call__(self, operation, key="", code="OK", **fields):
+        """The result's data, or the reason of a failure."""
+        fields = {name: value.hex() if isinstance(value, bytes) else value for name, value in fields.items()}
+        return self.all([{"operation": operation, "key": key, **fields}], code)[0]
+
+
+class WithShells:
+    def setUp(self):
+        self.at = self.enterContext(remora.scratch())
+        self.prefix = self.id().split(".")[-1][:40] + "/a b"
+
+    def start(self, name, env, bucket="bucket", **options):
+        return self.enterContext(Shell(f"{self.at}/{name}", env, f"s3://{bucket}/{self.prefix}", **options))
+
+
+class AnyServer(WithShells):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(cls.SERVER())
+
+    def setUp(self):
+        super().setUp()
+        self.proxy = self.enterContext(Proxy(self.server.url))
+        self.env = self.server.environment(self.proxy.url)
+        self.voter = self.start("voter", self.env)
+
+    def stored(self, key):
+        return self.server.s3.get_object(Bucket="bucket", Key=f"{self.prefix}/{key}")["Body"].read()
+
+    def store(self, key, data):
+        self.server.s3.put_object(Bucket="bucket", Key=f"{self.prefix}/{key}", Body=data)
+
+    def upload(self, datas):
+        extents = self.voter.pack(datas)[0]
+        self.voter(PUT, "data/1", bytes=INDEX, extents=extents)
+        return extents
+
+    def test_nodes_without_credentials_write_and_read_through_presigned_urls(self):
+        metadata = self.enterContext(Mock(lambda request: (404, {}, b"")))
+        keyless = self.server.environment(AWS_ACCESS_KEY_ID=None, AWS_SECRET_ACCESS_KEY=None, AWS_EC2_METADATA_DISABLED=None, AWS_EC2_METADATA_SERVICE_ENDPOINT=metadata.url)
+        writer, reader = self.start("writer", keyless), self.start("reader", keyless)
+        signer = self.start("signer", self.server.environment(AWS_REGION="wrong-1") if self.SERVER is buckets.Minio else self.env)
+        datas = [os.urandom(2 * MIB + 5), *(os.urandom(n) for n in range(1, 300)), os.urandom(MIB)]
+        extents, size = writer.pack(datas)
+        digest = writer(DIGEST, bytes=INDEX, extents=extents)
+        url, valid_ms = msgpack.unpackb(signer(PRESIGN_PUT, "data/1", size=size, digest=digest, valid_ms=600_000))
+        self.assertIn(valid_ms, range(1, 600_001))
+        writer(PUT, "data/1", url=url, bytes=INDEX, extents=extents, digest=digest)
+        body = self.stored("data/1")
+        self.assertEqual(digest, hashlib.sha256(body).digest() + hashlib.md5(body).digest())
+        self.assertEqual(msgpack.unpackb(signer(HEAD, "data/1")), size)
+        url = msgpack.unpackb(signer(PRESIGN_GET, "data/1", valid_ms=600_000))[0]
+        reader(FETCH, "data/1", url=url, extents=extents)
+        self.assertEqual(sum(following + 1 for *_, following in reader.pieces), sum(extent[2] for extent in extents))
+        self.assertTrue([reader.read(extent[0]) for extent in extents] == datas)
+        self.assertEqual((reader.counters["requests"], reader.counters["received"], writer.counters["sent"]), (1, size - len(INDEX), size))
+        self.assertEqual(reader(GET, "data/1", url=url, offset=3, size=5), b"index")
+        self.assertEqual(metadata.requests, [])
+
+    def test_objects_are_read_listed_copied_and_deleted(self):
+        self.voter.all([{"operation": PUT, "key": f"p/{i}", "bytes": (b"x" * i).hex()} for i in range(4)])
+        self.store("p/" + "long" * 40, b"of another program")
+        self.store("q", b"0123456789")
+        self.assertEqual([self.voter(GET, "q"), self.voter(GET, "q", offset=8, size=9), self.voter(GET, "q", offset=20, size=1), self.voter(GET, "p/0")], [b"0123456789", b"89", b"", b""])
+        self.voter(COPY, "p/4", other_bucket=self.voter.bucket + "/p", other_key="3")
+        more, entries = msgpack.unpackb(self.voter(LIST, "p/", other_key="p/1"))
+        self.assertEqual((more, [entry[:2] for entry in entries]), (False, [["p/2", 2], ["p/3", 3], ["p/4", 3]]))
+        for keys in ([], ["p/0"], ["p/1", "p/2", "absent"]):
+            self.voter(DELETE, bytes=msgpack.packb(keys))
+        self.assertEqual([entry[0] for entry in msgpack.unpackb(self.voter(LIST))[1]], ["p/3", "p/4", "q"])
+        for operation in (GET, HEAD):
+            self.voter(operation, "p/0", "NOTFOUND")
+        self.assertEqual(self.voter.counters["errors"], 0)
+        self.voter(COPY, "p/5", "NOTFOUND", other_bucket=self.voter.bucket, other_key="p/0")
+
+    def test_a_missing_bucket_is_not_a_missing_object(self):
+        for operation in (GET, HEAD, PUT, PRESIGN_GET):
+            self.assertIn("the bucket does not exist", self.voter(operation, "key", "IO", bucket="s3://absent/p"))
+
+    def test_an_upload_that_is_damaged_in_transit_is_refused_and_repeated(self):
+        data = os.urandom(MIB)
+        extents, size = self.voter.pack([data])
+        digest = self.voter(DIGEST, bytes=INDEX, extents=extents)
+        for key in ("signed", "presigned"):
+            url = {"url": msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=size, digest=digest, valid_ms=600_000))[0]} if key == "presigned" else {}
+            self.proxy.inject("PUT", "wrong_request", "cut_request")
+            self.voter(PUT, key, bytes=INDEX, extents=extents, digest=digest, **url)
+            self.assertTrue(self.stored(key) == INDEX + data)
+        self.assertEqual(sum(request.method == "PUT" for request in self.proxy.requests), 6)
+
+    def test_a_cut_download_resumes_and_wrong_bytes_are_requested_again(self):
+        datas = [os.urandom(100_000) for _ in range(9)]
+        extents = self.upload(datas)
+        reader = self.start("reader", self.env)
+        self.proxy.inject("GET", "cut_response", "503", "wrong_response")
+        reader(FETCH, "data/1", extents=extents)
+        self.assertTrue([reader.read(extent[0]) for extent in extents] == datas)
+        self.assertEqual(len(reader.pieces), len(datas))
+        starts = [int(request.headers["Range"][6:].split("-")[0]) for request in self.proxy.requests if request.method == "GET"]
+        self.assertEqual(starts, [extents[0][4], *[extents[4][4]] * 3])
+
+    def test_a_changed_object_yields_its_sound_pieces_only(self):
+        datas = [os.urandom(1000) for _ in range(3)]
+        extents = self.upload(datas)
+        for name, body, sound, words in (("changed", INDEX + datas[0] + bytes(1000) + datas[2], [0, 2], "wrong bytes"), ("cut", INDEX + datas[0] + datas[1][:-1], [0], "shorter"), ("empty", b"", [], "shorter")):
+            self.store("data/1", body)
+            reader = self.start(name, self.env)
+            self.assertIn(words, reader(FETCH, "data/1", "MISMATCH", extents=extents))
+            self.assertEqual([reader.read(extent[0]) for extent in extents], [data if i in sound else None for i, data in enumerate(datas)])
+        self.assertIn("does not exist", reader(FETCH, "data/2", "NOTFOUND", extents=extents))
+        self.assertEqual((reader.counters["errors"], reader.counters["is_failing"]), (2, True))
+
+
+class Minio(AnyServer, unittest.TestCase):
+    SERVER = buckets.Minio
+
+    def test_a_fetch_skips_gaps_and_what_it_cannot_or_need_not_store(self):
+        datas = [os.urandom(MIB + 1), os.urandom(10), os.urandom(10), os.urandom(MIB), os.urandom(10)]
+        large, present, _, too_large, small = self.upload(datas)
+        zeros = [self.voter.pack([bytes(100_000)])[0][0][0], 0, 1, True, 0]
+        reader = self.start("reader", self.env, capacity=MIB // 2)
+        reader.pack([datas[1]])
+        reader(FETCH, "data/1", extents=[zeros, [large[0], 2, 1, False, large[4] + 64 + MIB], present, too_large, small, small])
+        self.assertEqual([piece[0] for piece in reader.pieces], [small[0], zeros[0]])
+        self.assertEqual((reader.read(small[0]), reader.read(zeros[0])), (datas[4], bytes(100_000)))
+
+    def test_data_that_the_store_lacks_is_not_uploaded(self):
+        extents = self.voter.pack([os.urandom(10)])[0]
+        other = self.start("other", self.env)
+        other(DIGEST, "data/1", "ABSENT", extents=extents)
+        for digest in (b"", self.voter(DIGEST, extents=extents)):
+            other(PUT, "data/1", "ABSENT", extents=extents, digest=digest)
+        self.assertEqual(other.counters["errors"], 0)
+        other(HEAD, "data/1", "NOTFOUND")
+
+
+class Mocks(WithShells, unittest.TestCase):
+    def against(self, respond, **variables):
+        self.mock = self.enterContext(Mock(respond))
+        return self.start("shell", buckets.environment(self.mock.url, **variables))
+
+    def test_orders_to_a_silent_server_end_when_they_are_cancelled_or_the_node_stops(self):
+        shell = self.against(lambda request: None)
+        extents = shell.pack([os.urandom(10)])[0]
+        orders = [{"operation": operation, "bucket": shell.bucket, "key": "key", "extents": extents} for operation in (DIGEST, PUT, GET, FETCH, HEAD, LIST, PRESIGN_GET, PRESIGN_GET)]
+        shell.all(orders, "CANCELLED", cancel=True)  # before the client has started
+        shell(DIGEST, extents=extents)
+        shell.all(orders, "CANCELLED", cancel=True)
+        self.assertEqual(shell.counters["errors"], 0)
+        shell.ask(orders=orders, abandon=True)
+
+    @remora.full("it waits for a timeout")
+    def test_a_silent_server_is_given_up_after_one_timeout(self):
+        shell = self.against(lambda request: None)
+        reasons = shell.all([{"operation": operation, "key": "key"} for operation in (PUT, GET, PRESIGN_GET, PRESIGN_GET)], "UNAVAILABLE")
+        self.assertTrue(all("did not respond for 10 s" in reason for reason in reasons), reasons)
+        self.assertEqual(len(self.mock.requests), 3)
+
+    def test_a_server_that_asks_for_a_long_pause_is_unavailable_at_once(self):
+        shell = self.against(lambda request: (503, {"Retry-After": 20}, b""))
+        self.assertIn("overloaded", shell(PUT, "key", "UNAVAILABLE"))
+        self.assertEqual(len(self.mock.requests), 1)
+
+    def test_an_empty_page_of_a_listing_is_skipped(self):
+        first = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"
+        last = f"<IsTruncated>false</IsTruncated><Contents><Key>{self.prefix}/k</Key><Size>1</Size><LastModified>1970-01-01T00:00:01Z</LastModified></Contents>"
+        shell = self.against(lambda request: (200, {}, f"<ListBucketResult>{last if 'token=t' in request.target else first}</ListBucketResult>".encode()))
+        self.assertEqual(msgpack.unpackb(shell(LIST)), [False, [["k", 1, 1000]]])
+
+    def test_a_server_without_batches_deletes_one_object_at_a_time(self):
+        shell = self.against(lambda request: (501, {}, b"<Error><Code>NotImplemented</Code></Error>") if request.method == "POST" else (204, {}, b""))
+        shell(DELETE, bytes=msgpack.packb(["a", "b"]))
+        self.assertEqual([request.method + request.target[-1] for request in self.mock.requests], ["POST=", "DELETEa", "DELETEb"])
+
+    def test_an_oversized_object_is_refused(self):
+        self.against(lambda request: (200, {}, bytes(16 * MIB + 1)))(GET, "key", "TOOBIG")
+
+    def test_a_bad_setting_fails_the_order_and_names_the_setting(self):
+        self.assertIn("AWS_REGION", self.against(lambda request: None, AWS_REGION="no region")(GET, "key", "IO"))
+
+
+@remora.full("another server")
+class SeaweedFs(AnyServer, unittest.TestCase):
+    SERVER = buckets.SeaweedFs
+
+
+@remora.full("another server")
+class Garage(AnyServer, unittest.TestCase):
+    SERVER = buckets.Garage
+
+
+if __name__ == "__main__":
+    try:
+        buckets.program("minio")
+    except unittest.SkipTest as reason:
+        print(f"skipped: {reason}")
+        sys.exit(77)
+    unittest.main(verbosity=2)

@@ -82,6 +82,8 @@ struct gossip_bucket_result {
 enum gossip_bucket_request_kind {
     /* volume: collects its garbage now → [objects retired, objects deleted, bytes deleted, bytes repacked] */
     GOSSIP_BUCKET_COLLECT,
+    /* address, and the volume unless it is new → nothing, if its voters can use the address. REFUSED: the prefix is in use. */
+    GOSSIP_BUCKET_PROBE,
     /* volume → gossip/bucket_status.h */
     GOSSIP_BUCKET_STATUS,
     /* volume → nothing, once a recovery point has every commit that had returned before. The timeout limits the archiver's
@@ -95,6 +97,7 @@ enum gossip_bucket_request_kind {
 /* Of a GOSSIP_PEER_BUCKET request, which has the token, the volume and the timeout. A failure is answered with [reason]. */
 struct gossip_bucket_request {
     enum gossip_bucket_request_kind kind;
+    const char *address; /* s3://BUCKET/PREFIX */
 };
 
 #endif

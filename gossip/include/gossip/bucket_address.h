@@ -22,8 +22,12 @@ bool gossip_bucket_address_overlaps(const char *a, const char *b);
  * the next step. NULL: there is none. */
 const struct gossip_volume *gossip_bucket_address_owner(const struct gossip_control *control,
                                                         const char *address);
+/* Says that a prefix is in use by that owner. */
+void gossip_bucket_address_explain_owner(const struct gossip_volume *owner, char *ret_reason, size_t size);
 /* An address makes voters use their credentials on it and hand out its data. Only an operator of the cluster may
  * therefore choose one: a principal that may vote and is not limited to certain volumes. */
 bool gossip_bucket_address_may_choose(const struct gossip_principal *principal);
+#define GOSSIP_BUCKET_ADDRESS_DENIED                                                                         \
+    "this node's credential may not give a volume a bucket; use a node that has the cluster key"
 
 #endif

@@ -1,6 +1,7 @@
 /* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_probe.h"
 #include "bucket/bucket_register.h"
 #include "bucket/bucket_upload.h"
 #include "peer/peer.h"
@@ -13,6 +14,7 @@
 static const struct bucket_part *const PARTS[] = {
     &bucket_upload_part,
     &bucket_register_part,
+    &bucket_probe_part,
     NULL,
 };
 
@@ -210,6 +212,8 @@ static int forward_to_archiver(struct gossip_bucket *bucket, const struct gossip
 int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
 {
     switch (request->bucket->kind) {
+    case GOSSIP_BUCKET_PROBE:
+        return bucket_probe_request(bucket, request);
     case GOSSIP_BUCKET_COLLECT:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_COLLECT, NULL);
     case GOSSIP_BUCKET_STATUS:

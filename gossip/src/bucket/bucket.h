@@ -49,6 +49,7 @@ struct gossip_bucket {
     size_t calls_n, calls_capacity;
     uint64_t next_token;
     struct bucket_remote *remote;
+    struct bucket_probe *probes;
     struct bucket_recoveries *recoveries;
 };
 
@@ -144,7 +145,7 @@ enum bucket_method {
 };
 
 struct bucket_question {
-    struct replica_id volume;
+    struct replica_id volume; /* zero for a method that concerns no volume; `to` is then any storage node */
     struct replica_id
         to; /* a seat, which may be this node. Zero: any voter, and another one if that is silent */
     enum bucket_method method;

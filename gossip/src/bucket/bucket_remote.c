@@ -5,7 +5,9 @@
  *   ANSWER   volume, call id, code, payload (with a code: the reason) */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_probe.h"
 #include "bucket/bucket_register.h"
+#include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
 #include <assert.h>
@@ -21,7 +23,8 @@ enum { MESSAGE_ASK = 1, MESSAGE_ANSWER };
 #define SILENCE_MS      10000
 #define WORKING_MAX     16384 /* requests in progress at a voter; further ones are told AGAIN */
 
-enum permission { MAY_READ, MAY_WRITE, HAS_SEAT };
+/* A method that needs IS_OPERATOR concerns no volume. */
+enum permission { MAY_READ, MAY_WRITE, HAS_SEAT, IS_OPERATOR };
 
 static const struct method {
     enum permission permission;
@@ -31,6 +34,7 @@ static const struct method {
     [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
     [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},
+    [BUCKET_METHOD_PROBE] = {IS_OPERATOR, bucket_probe_serve},
 };
 
 struct asking {
@@ -182,6 +186,16 @@ int bucket_remote_tick(struct gossip_bucket *bucket)
 }
 
 /* The asker may have switched voters, and takes the answer of any seat. */
+static bool may_answer(const struct gossip_bucket *bucket, const struct asking *asking,
+                       const struct gossip_principal *from)
+{
+    if (!asking->may_switch && !replica_id_equal(&from->store, &asking->to))
+        return false;
+    return replica_id_is_zero(&asking->volume)
+               ? from->role == GOSSIP_ROLE_VOTER
+               : gossip_control_from_seat(bucket->peer->control, &asking->volume, from);
+}
+
 static int receive_answer(struct gossip_bucket *bucket, const struct gossip_principal *from,
                           const struct bucket_caller *caller, int64_t code, const uint8_t *payload, size_t n)
 {
@@ -195,8 +209,7 @@ static int receive_answer(struct gossip_bucket *bucket, const struct gossip_prin
         at++;
     if (remote == NULL || at == remote->asking_n)
         return 0;
-    if (!gossip_control_from_seat(bucket->peer->control, &remote->asking[at].volume, from) ||
-        (!remote->asking[at].may_switch && !replica_id_equal(&from->store, &remote->asking[at].to)))
+    if (!may_answer(bucket, &remote->asking[at], from))
         return REPLICA_E_DENIED;
     remote->asking[at].to = from->store;
     remote->asking[at].heard_ms = bucket->time.now_ms;
@@ -273,9 +286,13 @@ void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller
     end_working(bucket->remote, caller);
 }
 
-static bool is_allowed(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
+static bool is_allowed(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
                        const struct gossip_principal *from, enum permission permission)
 {
+    const struct gossip_volume *entry;
+    if (permission == IS_OPERATOR)
+        return gossip_bucket_address_may_choose(from);
+    entry = bucket_entry(bucket, volume);
     return permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
                                   : gossip_principal_may(from, entry->name, permission == MAY_WRITE);
 }
@@ -288,7 +305,8 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
     struct bucket_remote *remote = open_remote(bucket);
     struct replica_pack_reader reader;
     int rv = 0;
-    if (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self))
+    if (method->permission != IS_OPERATOR &&
+        (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self)))
         return 0;
     if (remote == NULL ||
         replica_grow(&remote->working, remote->working_n, &remote->working_capacity, sizeof *caller) != 0)
@@ -302,7 +320,7 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
     if (method->run == NULL)
         bucket_remote_fail(bucket, caller, REPLICA_E_VERSION,
                            "the voter does not know this request; upgrade it");
-    else if (!is_allowed(bucket, bucket_entry(bucket, volume), from, method->permission))
+    else if (!is_allowed(bucket, volume, from, method->permission))
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "this node's credential does not allow that for the volume");
     else

@@ -66,6 +66,15 @@ const struct gossip_volume *gossip_bucket_address_owner(const struct gossip_cont
     return NULL;
 }
 
+void gossip_bucket_address_explain_owner(const struct gossip_volume *owner, char *ret_reason, size_t size)
+{
+    snprintf(ret_reason, size,
+             "the prefix is in use: volume %s keeps its data in %s; choose a prefix that neither lies in "
+             "that one nor "
+             "contains it",
+             owner->name, owner->bucket.address);
+}
+
 bool gossip_bucket_address_may_choose(const struct gossip_principal *principal)
 {
     return principal->role == GOSSIP_ROLE_VOTER && principal->every_volume;
@@ -96,11 +105,7 @@ bool control_bucket_explain(const struct control_proposal *proposal, const struc
                  "the prefix of the deleted volume now belongs to volume %s (%s)", obstacle->name,
                  obstacle->bucket.address);
     else if (!is_same && proposal->settings.bucket.address[0] != '\0')
-        snprintf(
-            ret_reason, CONTROL_BUCKET_REASON_MAX,
-            "the prefix is in use: volume %s keeps its data in %s; choose a prefix that is neither inside "
-            "that one nor contains it",
-            obstacle->name, obstacle->bucket.address);
+        gossip_bucket_address_explain_owner(obstacle, ret_reason, CONTROL_BUCKET_REASON_MAX);
     else
         return false;
     return true;

@@ -265,10 +265,7 @@ static int control(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return 0;
     }
     if (request.settings.bucket.address[0] != '\0' && !gossip_bucket_address_may_choose(&peer->principal)) {
-        quorum_answer_code(update, request.token, REPLICA_E_DENIED,
-                           "this node's credential may not give a volume a bucket; use a node that has the "
-                           "cluster key",
-                           false);
+        quorum_answer_code(update, request.token, REPLICA_E_DENIED, GOSSIP_BUCKET_ADDRESS_DENIED, false);
         return 0;
     }
     return gossip_control_step(peer->control, &e, update);

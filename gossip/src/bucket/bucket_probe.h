@@ -1,0 +1,20 @@
+/* Checks an address before a volume gets it. The asking node needs no credentials of the bucket: it asks every node that
+ * votes for the volume, or that may come to vote for a new one.
+ *
+ *   PROBE   address → [code, reason]
+ *
+ * Each of them lists the prefix, which must be empty, and writes, reads and deletes a small object. The verdict is part of
+ * the payload, so that a bucket that does not answer differs from a voter that does not. */
+#ifndef GOSSIP_SRC_BUCKET_PROBE_H
+#define GOSSIP_SRC_BUCKET_PROBE_H
+
+#include "bucket/bucket.h"
+
+extern const struct bucket_part bucket_probe_part;
+
+/* GOSSIP_BUCKET_PROBE */
+int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
+/* BUCKET_METHOD_PROBE. volume is NULL. */
+bucket_method_fn bucket_probe_serve;
+
+#endif

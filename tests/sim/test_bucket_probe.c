@@ -1,0 +1,141 @@
+/* The check of an address before a volume gets it. */
+#include "bucket_support.h"
+
+#include <stdio.h>
+
+#define ADDRESS "s3://test/new"
+#define CACHE   3
+
+struct probing {
+    struct test_bucket test;
+    char reason[1024];
+};
+
+static const struct gossip_principal OPERATOR = {.role = GOSSIP_ROLE_VOTER, .every_volume = true};
+
+static void begin(struct probing *probing)
+{
+    struct world_bucket_options bucket_options;
+    struct world_options options;
+    world_bucket_options_default(&bucket_options);
+    bucket_options.page_keys = 2;
+    world_options_default(&options);
+    options.seed = 1;
+    options.nodes = 4;
+    options.bucket = world_bucket_new(&bucket_options);
+    test_bucket_begin(&probing->test, &options);
+    world_node_crash(probing->test.three.world, CACHE, true);
+    world_set_principal(probing->test.three.world, CACHE, &OPERATOR);
+    world_node_boot(probing->test.three.world, CACHE);
+    world_run_for(probing->test.three.world, 5000 /* ms */);
+}
+
+static int probe(struct probing *probing, const char *address)
+{
+    const struct gossip_bucket_request request = {.kind = GOSSIP_BUCKET_PROBE, .address = address};
+    struct world *world = probing->test.three.world;
+    struct world_call *call = world_call_request(
+        world, CACHE, &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &request});
+    const int rv = world_call_wait(world, call);
+    struct replica_pack_reader reader;
+    const char *text = "";
+    size_t n;
+    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
+    replica_pack_read_array(&reader, 1, &n);
+    replica_pack_read_str(&reader, sizeof probing->reason, &text, &n);
+    snprintf(probing->reason, sizeof probing->reason, "%.*s", reader.failed ? 0 : (int)n,
+             reader.failed ? "" : text);
+    return rv;
+}
+
+/* A cache without credentials has every voter try the bucket, and nothing is left behind. */
+static void all_voters_try_the_bucket(void **state)
+{
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    assert_int_equal(probe(&probing, ADDRESS), 0);
+    assert_int_equal(world_bucket_count(probing.test.bucket, ADDRESS), 0);
+    for (size_t voter = 0; voter < 3; voter++) {
+        world_bucket_set_credentials(probing.test.three.world, voter, false);
+        assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_DENIED);
+        assert_non_null(strstr(probing.reason, "storage node"));
+        world_bucket_set_credentials(probing.test.three.world, voter, true);
+    }
+    test_bucket_end(&probing.test);
+}
+
+/* The objects of other probes do not count, however many pages they fill. */
+static void a_prefix_must_be_unused(void **state)
+{
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    for (int i = 0; i < 5; i++) {
+        char path[WORLD_BUCKET_PATH_SIZE];
+        snprintf(path, sizeof path, ADDRESS "/.remora-check-%d", i);
+        world_bucket_write(probing.test.bucket, path, "x", 1);
+    }
+    world_bucket_write(probing.test.bucket, ADDRESS "er/file", "x", 1);
+    assert_int_equal(probe(&probing, ADDRESS), 0);
+    world_bucket_write(probing.test.bucket, ADDRESS "/file", "x", 1);
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_REFUSED);
+    assert_non_null(strstr(probing.reason, "volume recover"));
+    assert_int_equal(probe(&probing, TEST_BUCKET "/below"), REPLICA_E_REFUSED);
+    assert_non_null(strstr(probing.reason, "volume models"));
+    assert_int_equal(probe(&probing, ADDRESS "/"), REPLICA_E_INVALID);
+    test_bucket_end(&probing.test);
+}
+
+static void a_faulty_bucket_fails(void **state)
+{
+    struct world_bucket_faults *faults;
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    faults = world_bucket_faults(probing.test.bucket);
+    *faults = (struct world_bucket_faults){.is_down = true};
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_UNAVAILABLE);
+    *faults = (struct world_bucket_faults){.is_full = true};
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_NOSPACE);
+    *faults = (struct world_bucket_faults){.wrong_percent = 100};
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_MISMATCH);
+    *faults = (struct world_bucket_faults){.is_down = false};
+    test_bucket_end(&probing.test);
+}
+
+static void an_offline_voter_is_left_out(void **state)
+{
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    world_node_crash(probing.test.three.world, 1, true);
+    assert_int_equal(probe(&probing, ADDRESS), 0);
+    world_node_crash(probing.test.three.world, 0, true);
+    world_node_crash(probing.test.three.world, 2, true);
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_UNAVAILABLE);
+    test_bucket_end(&probing.test);
+}
+
+/* The voters check the credential themselves, whatever the asking node believes that it has. */
+static void only_an_operator_may_probe(void **state)
+{
+    const struct gossip_principal cache = {.role = GOSSIP_ROLE_CACHE, .every_volume = true};
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    world_set_principal(probing.test.three.world, CACHE, &cache);
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_DENIED);
+    assert_non_null(strstr(probing.reason, "storage node"));
+    test_bucket_end(&probing.test);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(all_voters_try_the_bucket),  cmocka_unit_test(a_prefix_must_be_unused),
+        cmocka_unit_test(a_faulty_bucket_fails),      cmocka_unit_test(an_offline_voter_is_left_out),
+        cmocka_unit_test(only_an_operator_may_probe),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -27,5 +27,8 @@ struct gossip_peer;
  * voter that archives the volume, or that did so until the volume was fenced. */
 bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct replica_id *volume,
                                struct gossip_bucket_status *ret_status);
+/* Between steps: the node has begun to shut down, and GOSSIP_BUCKET_STOP will follow its last commits. Other voters that stop
+ * meanwhile wait for it. */
+void gossip_peer_bucket_begin_stop(struct gossip_peer *peer);
 
 #endif

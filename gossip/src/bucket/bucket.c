@@ -1,6 +1,7 @@
 /* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_register.h"
 #include "bucket/bucket_upload.h"
@@ -12,10 +13,8 @@
 #define MINUTE_MS (60 * 1000)
 
 static const struct bucket_part *const PARTS[] = {
-    &bucket_upload_part,
-    &bucket_register_part,
-    &bucket_probe_part,
-    NULL,
+    &bucket_owner_part, &bucket_upload_part, &bucket_register_part,
+    &bucket_probe_part, &bucket_job_part,    NULL,
 };
 
 void gossip_bucket_options_default(struct gossip_bucket_options *options)
@@ -202,7 +201,7 @@ static int forward_to_archiver(struct gossip_bucket *bucket, const struct gossip
     }
     return bucket_remote_forward(bucket,
                                  &(struct bucket_question){.volume = entry->id,
-                                                           .to = bucket_choose_archiver(bucket, entry),
+                                                           .to_archiver = true,
                                                            .method = method,
                                                            .payload = payload,
                                                            .silence_ms = request->timeout_ms},

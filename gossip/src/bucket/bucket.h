@@ -51,6 +51,8 @@ struct gossip_bucket {
     struct bucket_remote *remote;
     struct bucket_probe *probes;
     struct bucket_recoveries *recoveries;
+    struct bucket_job *jobs; /* a list: bucket_job.h */
+    bool is_stopping;        /* The node is shutting down. */
 };
 
 /* A part of the module. Any function may be NULL. An error is IO, CORRUPT or NOMEM, and stops the node. */
@@ -141,13 +143,15 @@ enum bucket_method {
     BUCKET_METHOD_COLLECT,
     BUCKET_METHOD_AUDIT,
     BUCKET_METHOD_PROBE,
+    BUCKET_METHOD_STOP_STATE,
     BUCKET_METHODS_N
 };
 
 struct bucket_question {
     struct replica_id volume; /* zero for a method that concerns no volume; `to` is then any storage node */
     struct replica_id
-        to; /* a seat, which may be this node. Zero: any voter, and another one if that is silent */
+        to;           /* a seat, which may be this node. Zero: any voter, and another one if that is silent */
+    bool to_archiver; /* instead of `to`: whichever voter seems to be the archiver at each repetition */
     enum bucket_method method;
     const struct replica_buffer *payload; /* copied; may be NULL */
     uint32_t silence_ms;                  /* UNAVAILABLE after so long without a sign of life; 0: 10 s */

@@ -1,11 +1,57 @@
-/* Jobs: chains of calls that serve one caller, and that the caller can cancel as a whole. */
+/* Jobs: chains of calls that serve one caller, and that the caller can cancel as a whole.
+ *
+ * A job is a struct that begins with struct bucket_job. It is the context of its own calls and of the jobs that it starts,
+ * so they end with it. Each *step* starts one call and names the next step. If the call fails, the job ends with that
+ * answer instead. The error of all functions is NOMEM, or that of a callback. */
 #ifndef GOSSIP_SRC_BUCKET_JOB_H
 #define GOSSIP_SRC_BUCKET_JOB_H
 
 #include "bucket/bucket.h"
+#include "bucket/bucket_key.h"
 
+/* An object that a LIST has returned. */
+struct bucket_listed {
+    struct bucket_key key;
+    uint64_t size, modified_ms;
+};
+typedef void bucket_job_visit_fn(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed);
+
+struct bucket_job {
+    struct gossip_volume entry; /* as it was when the job began */
+    bucket_done_fn *done;       /* may be NULL */
+    void *context;
+    void (*close)(struct gossip_bucket *bucket, void *job); /* frees what the job owns; may be NULL */
+    /* Private: */
+    struct bucket_job *previous, *next;
+    bucket_done_fn *step;
+    bucket_job_visit_fn *visit;
+    enum bucket_key_kind listed_kind;
+    struct bucket_key_text listed_after;
+};
+
+/* A zeroed job of `size` bytes, which the module owns until it ends. NULL: there is no memory. */
+void *bucket_job_new(struct gossip_bucket *bucket, size_t size, const struct gossip_volume *entry,
+                     bucket_done_fn *done, void *context);
 /* Cancels all jobs that have this context. Their callbacks are not invoked. It may be called while the peer is being
  * destroyed. */
 void bucket_job_cancel(struct gossip_bucket *bucket, const void *context);
+extern const struct bucket_part bucket_job_part;
+
+/* These invoke the job's callback, and free the job. The first two also serve as steps. */
+int bucket_job_finish(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer);
+int bucket_job_succeed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused);
+__attribute__((format(printf, 4, 5))) int bucket_job_fail(struct gossip_bucket *bucket, void *job, int code,
+                                                          const char *format, ...);
+
+/* The callback for any call that has the job as its context, after whose success `step` follows. */
+bucket_done_fn *bucket_job_then(struct bucket_job *job, bucket_done_fn *step);
+/* Takes the bytes, and leaves the buffer empty. */
+int bucket_job_put(struct gossip_bucket *bucket, struct bucket_job *job, const struct bucket_key *key,
+                   struct replica_buffer *bytes, bucket_done_fn *step);
+int bucket_job_get(struct gossip_bucket *bucket, struct bucket_job *job, const struct bucket_key *key,
+                   bucket_done_fn *done);
+/* Visits the directory of a kind of keys in order, page by page, and skips foreign keys. after may be NULL. */
+int bucket_job_list(struct gossip_bucket *bucket, struct bucket_job *job, enum bucket_key_kind kind,
+                    const struct bucket_key *after, bucket_job_visit_fn *visit, bucket_done_fn *step);
 
 #endif

@@ -72,3 +72,15 @@ bool bucket_key_parse(const char *text, size_t n, struct bucket_key *ret_key)
             return true;
     return false;
 }
+
+bool bucket_key_is_newer_point(const struct bucket_key *a, const struct bucket_key *b)
+{
+    if (a->epoch != b->epoch)
+        return a->epoch > b->epoch;
+    return a->value != b->value ? a->value > b->value : replica_id_compare(&a->id, &b->id) > 0;
+}
+
+bool bucket_key_has_newer_base(const struct bucket_key *a, const struct bucket_key *b)
+{
+    return a->epoch != b->epoch ? a->epoch > b->epoch : a->time > b->time;
+}

@@ -30,4 +30,9 @@ bool bucket_key_parse(const char *text, size_t n, struct bucket_key *ret_key);
 /* The prefix under which keys of that kind are listed. */
 const char *bucket_key_directory(enum bucket_key_kind kind);
 
+/* Whether recovery prefers point a to point b: by epoch, and then by stamp. That is not the order of their keys. */
+bool bucket_key_is_newer_point(const struct bucket_key *a, const struct bucket_key *b);
+/* Whether the point or part a belongs to a later base than b does. */
+bool bucket_key_has_newer_base(const struct bucket_key *a, const struct bucket_key *b);
+
 #endif

@@ -11,7 +11,9 @@
 
 #include "bucket/bucket_job.h"
 
-/* bucket_owner_read.c, bucket_owner_claim.c */
+#define BUCKET_OWNER_SIGN_PERIODS 3 /* of owner_ms for which a sign of life is valid, so that two may fail */
+
+/* bucket_owner_read.c, bucket_owner_claim.c, bucket_owner_sign.c */
 
 struct bucket_ownership {
     uint64_t epoch;          /* the highest that was claimed; 0: the prefix has no claim */
@@ -30,13 +32,30 @@ int bucket_owner_read(struct gossip_bucket *bucket, const struct gossip_volume *
 int bucket_owner_claim(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
                        void *context);
 
+/* The same without the sign and the announcements. For a volume that has won its epoch, this is one LIST. */
+int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                            bucket_done_fn *done, void *context);
+
+/* Writes a sign of life for the entry's epoch, or withdraws all earlier ones. */
+int bucket_owner_sign(struct gossip_bucket *bucket, const struct gossip_volume *entry, bool is_alive,
+                      bucket_done_fn *done, void *context);
+
 /* bucket_owner.c */
+
+extern const struct bucket_part bucket_owner_part;
+
+/* Why the volume is fenced, or else why the last sign of life failed; "" if neither is so. Borrowed for the step. */
+const char *bucket_owner_error(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
+/* Whether the volume has no sign of life to write or withdraw: it is fenced, or its signs have expired since its deletion. */
+bool bucket_owner_is_silent(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
+/* Whether the registry says so, or this voter has seen that the prefix is lost. */
+bool bucket_owner_is_fenced(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
 
 /* Whether this voter has seen that the volume has won its epoch, and has seen no later one. It is true on an archiver
  * soon after it has become one. This is no licence to delete. */
 bool bucket_owner_is_confirmed(const struct bucket_volume *volume);
 
-/* Lists the claims. The answer is 0 if the volume still owns its prefix. It is READONLY if it does not; the volume is then
+/* Lists the claims, and claims the epoch if no voter has yet. The answer is 0 if the volume still owns its prefix. It is READONLY if it does not; the volume is then
  * being fenced. */
 int bucket_owner_check(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
                        void *context);

@@ -25,4 +25,17 @@ int bucket_point_find(struct gossip_bucket *bucket, const struct gossip_volume *
 int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
                       void *context);
 
+extern const struct bucket_part bucket_points_part;
+bucket_method_fn bucket_point_flush;
+
+/* bucket_point_status.c */
+
+bucket_method_fn bucket_point_status;
+
+/* bucket_point_stop.c */
+
+/* Carries out GOSSIP_BUCKET_STOP. */
+int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
+bucket_method_fn bucket_point_stop_state;
+
 #endif

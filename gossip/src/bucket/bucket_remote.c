@@ -39,7 +39,7 @@ static const struct method {
 
 struct asking {
     struct replica_id volume, call, to;
-    bool may_switch;
+    bool may_switch, to_archiver;
     struct replica_buffer message;
     uint32_t silence_ms;
     uint64_t repeat_at_ms, heard_ms, switched_ms;
@@ -102,7 +102,9 @@ static void send_ask(struct gossip_bucket *bucket, struct asking *asking, uint32
     const uint64_t now_ms = bucket->time.now_ms;
     const bool is_silent =
         now_ms >= asking->heard_ms + SWITCH_MS && now_ms >= asking->switched_ms + SWITCH_MS;
-    if (entry != NULL && asking->may_switch && (is_silent || replica_id_is_zero(&asking->to))) {
+    if (entry != NULL && asking->to_archiver) {
+        asking->to = bucket_choose_archiver(bucket, entry);
+    } else if (entry != NULL && asking->may_switch && (is_silent || replica_id_is_zero(&asking->to))) {
         asking->to = choose_voter(bucket, entry, &asking->to);
         asking->switched_ms = now_ms;
     }
@@ -125,6 +127,7 @@ static int start_asking(struct gossip_bucket *bucket, const struct bucket_questi
     asking.volume = question->volume;
     asking.to = question->to;
     asking.may_switch = replica_id_is_zero(&question->to);
+    asking.to_archiver = question->to_archiver;
     asking.silence_ms = question->silence_ms > 0 ? question->silence_ms : SILENCE_MS;
     asking.heard_ms = bucket->time.now_ms;
     gossip_random_id(&bucket->random, &asking.call);

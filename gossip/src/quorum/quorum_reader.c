@@ -450,17 +450,18 @@ static int request(struct gossip_quorum *quorum, const struct gossip_quorum_even
     struct attached_volume *attached;
     struct reload *reload;
     int rv;
-    if (!open && view == NULL) {
+    if (!open && view == NULL && !(event->stays && replica_id_is_zero(&event->view))) {
         quorum_answer_code(update, event->token, REPLICA_E_NOTFOUND, "no such view", false);
         return 0;
     }
-    if (!open && replica_view_info(view)->options.flags & REPLICA_VIEW_FIXED) {
+    if (view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_FIXED) {
         quorum_answer_code(update, event->token, REPLICA_E_REFUSED,
                            "a rescued copy never changes, so it cannot be reloaded", false);
         return 0;
     }
-    entry = gossip_control_volume(quorum->control,
-                                  open ? &event->options->volume : &replica_view_info(view)->options.volume);
+    entry = gossip_control_volume(quorum->control, open           ? &event->options->volume
+                                                   : view != NULL ? &replica_view_info(view)->options.volume
+                                                                  : &event->volume);
     if (entry == NULL || (entry->deleted && event->mode != GOSSIP_RELOAD_LOCAL)) {
         quorum_answer_code(update, event->token, entry == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_DELETED,
                            entry == NULL ? "no such volume"

@@ -273,7 +273,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(!reload->open);
-    if (view == NULL) {
+    if (view == NULL && !replica_id_is_zero(&reload->view)) { /* The module bucket reloads without a view. */
         quorum_reader_end_fail(quorum, reload, REPLICA_E_NOTFOUND, "the view was closed", update);
         return 0;
     }

@@ -68,7 +68,7 @@ static int sweep_some(struct gossip_replication *replication, struct attached_vo
     const uint64_t limit = replica_hlc_from_ms(retention_of(replication, attached).history_ms);
     struct attached_trim *trim = &attached->trim;
     int rv;
-    if (event->time.now_ms >= trim->giving_until_ms &&
+    if (event->time.now_ms >= trim->giving_until_ms && !trim->is_archiving &&
         replica_volume_sweep_begin(attached->volume, past_seq < views_seq ? past_seq : views_seq, past_seq,
                                    &update->log))
         trim->sweep_batch = event->batch;

@@ -1,0 +1,199 @@
+#include "bucket/bucket_job.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PAGE_ITEMS   2
+#define OBJECT_ITEMS 3
+
+void *bucket_job_new(struct gossip_bucket *bucket, size_t size, const struct gossip_volume *entry,
+                     bucket_done_fn *done, void *context)
+{
+    struct bucket_job *job = calloc(1, size);
+    assert(size >= sizeof *job);
+    if (job == NULL)
+        return NULL;
+    job->entry = *entry;
+    job->done = done;
+    job->context = context;
+    job->next = bucket->jobs;
+    if (job->next != NULL)
+        job->next->previous = job;
+    bucket->jobs = job;
+    return job;
+}
+
+static void unlink_job(struct gossip_bucket *bucket, const struct bucket_job *job)
+{
+    if (job->next != NULL)
+        job->next->previous = job->previous;
+    if (job->previous != NULL)
+        job->previous->next = job->next;
+    else
+        bucket->jobs = job->next;
+}
+
+static struct bucket_job *find_job(const struct gossip_bucket *bucket, const void *context)
+{
+    struct bucket_job *job = bucket->jobs;
+    while (job != NULL && job->context != context)
+        job = job->next;
+    return job;
+}
+
+static void free_job(struct gossip_bucket *bucket, struct bucket_job *job)
+{
+    bucket_call_forget(bucket, job);
+    if (job->close != NULL)
+        job->close(bucket, job);
+    free(job);
+}
+
+/* A job is freed after the jobs that it has started. */
+void bucket_job_cancel(struct gossip_bucket *bucket, const void *context)
+{
+    for (struct bucket_job *job = find_job(bucket, context); job != NULL; job = find_job(bucket, context)) {
+        for (struct bucket_job *child = find_job(bucket, job); child != NULL; child = find_job(bucket, job))
+            job = child;
+        unlink_job(bucket, job);
+        free_job(bucket, job);
+    }
+}
+
+static void close_jobs(struct gossip_bucket *bucket)
+{
+    while (bucket->jobs != NULL)
+        bucket_job_cancel(bucket, bucket->jobs->context);
+}
+
+const struct bucket_part bucket_job_part = {.close_node = close_jobs};
+
+int bucket_job_finish(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct bucket_job *self = job;
+    int rv;
+    unlink_job(bucket, self);
+    bucket_job_cancel(bucket, self);
+    rv = self->done == NULL ? 0 : self->done(bucket, self->context, answer);
+    free_job(bucket, self);
+    return rv;
+}
+
+int bucket_job_succeed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
+{
+    (void)unused;
+    return bucket_job_finish(bucket, job, &(struct bucket_answer){.reason = ""});
+}
+
+int bucket_job_fail(struct gossip_bucket *bucket, void *job, int code, const char *format, ...)
+{
+    char reason[BUCKET_REASON_MAX];
+    va_list arguments;
+    assert(code < 0);
+    va_start(arguments, format);
+    vsnprintf(reason, sizeof reason, format, arguments);
+    va_end(arguments);
+    return bucket_job_finish(bucket, job, &(struct bucket_answer){.code = code, .reason = reason});
+}
+
+/* Calls */
+
+static int take_step(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    const struct bucket_job *job = context;
+    return answer->code != 0 ? bucket_job_finish(bucket, context, answer)
+                             : job->step(bucket, context, answer);
+}
+
+bucket_done_fn *bucket_job_then(struct bucket_job *job, bucket_done_fn *step)
+{
+    job->step = step;
+    return take_step;
+}
+
+int bucket_job_put(struct gossip_bucket *bucket, struct bucket_job *job, const struct bucket_key *key,
+                   struct replica_buffer *bytes, bucket_done_fn *step)
+{
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_PUT, &job->entry, bucket_key_format(key).text);
+    if (order == NULL) {
+        replica_buffer_close(bytes);
+        return REPLICA_E_NOMEM;
+    }
+    order->bytes = *bytes;
+    replica_buffer_init(bytes);
+    return bucket_call_shell(bucket, order, bucket_job_then(job, step), job);
+}
+
+int bucket_job_get(struct gossip_bucket *bucket, struct bucket_job *job, const struct bucket_key *key,
+                   bucket_done_fn *done)
+{
+    return bucket_call_shell(
+        bucket, bucket_call_new_order(GOSSIP_BUCKET_GET, &job->entry, bucket_key_format(key).text), done,
+        job);
+}
+
+/* Listings */
+
+static bucket_done_fn on_page;
+
+static int list_page(struct gossip_bucket *bucket, struct bucket_job *job)
+{
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_LIST, &job->entry, bucket_key_directory(job->listed_kind));
+    if (order != NULL)
+        memcpy(order->other_key, job->listed_after.text, sizeof order->other_key);
+    return bucket_call_shell(bucket, order, on_page, job);
+}
+
+static void visit_object(struct gossip_bucket *bucket, struct bucket_job *job,
+                         struct replica_pack_reader *reader)
+{
+    const char *directory = bucket_key_directory(job->listed_kind), *key;
+    struct bucket_listed listed;
+    size_t items, n;
+    replica_pack_read_array(reader, OBJECT_ITEMS, &items);
+    replica_pack_read_str(reader, SIZE_MAX, &key, &n);
+    replica_pack_read_uint(reader, UINT64_MAX, &listed.size);
+    replica_pack_read_uint(reader, UINT64_MAX, &listed.modified_ms);
+    if (reader->failed)
+        return;
+    snprintf(job->listed_after.text, sizeof job->listed_after.text, "%.*s", (int)n, key);
+    if (bucket_key_parse(key, n, &listed.key) &&
+        strcmp(bucket_key_directory(listed.key.kind), directory) == 0)
+        job->visit(bucket, job, &listed);
+}
+
+static int on_page(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_job *job = context;
+    const struct bucket_key_text before = job->listed_after;
+    struct replica_pack_reader reader;
+    size_t items, n;
+    bool has_more;
+    if (answer->code != 0)
+        return bucket_job_finish(bucket, job, answer);
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, PAGE_ITEMS, &items);
+    replica_pack_read_bool(&reader, &has_more);
+    replica_pack_read_array(&reader, answer->size, &n);
+    for (size_t i = 0; i < n && !reader.failed; i++)
+        visit_object(bucket, job, &reader);
+    if (reader.failed || (has_more && strcmp(job->listed_after.text, before.text) <= 0))
+        return bucket_job_fail(bucket, job, REPLICA_E_IO,
+                               "the listing of %s/%s is malformed or does not advance; check the server",
+                               job->entry.bucket.address, bucket_key_directory(job->listed_kind));
+    return has_more ? list_page(bucket, job) : job->step(bucket, job, answer);
+}
+
+int bucket_job_list(struct gossip_bucket *bucket, struct bucket_job *job, enum bucket_key_kind kind,
+                    const struct bucket_key *after, bucket_job_visit_fn *visit, bucket_done_fn *step)
+{
+    job->listed_kind = kind;
+    job->listed_after = after == NULL ? (struct bucket_key_text){""} : bucket_key_format(after);
+    job->visit = visit;
+    job->step = step;
+    return list_page(bucket, job);
+}

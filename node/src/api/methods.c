@@ -24,6 +24,7 @@ static const struct api_method METHODS[] = {
     {"volume.check", api_volume_check, NODE_RIGHT_READ, false, API_READS},
     {"volume.voters", api_volume_voters, NODE_RIGHT_READ, false, API_READS},
     {"volume.set", api_volume_set, NODE_RIGHT_ALL, false, API_CHANGES},
+    {"volume.bucket", api_volume_bucket, NODE_RIGHT_READ, false, API_READS},
     {"volume.free_history", api_volume_free_history, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.rename", api_volume_rename, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.delete", api_volume_delete, NODE_RIGHT_ALL, false, API_CHANGES},

@@ -54,6 +54,9 @@ void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_vo
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);
 void api_volume_set(struct api_call *call);
 
+/* volume_bucket_status.c */
+void api_volume_bucket(struct api_call *call);
+
 /* volume_history.c */
 void api_volume_history_log(struct api_call *call);
 void api_volume_history(struct api_call *call);

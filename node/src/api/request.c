@@ -1,6 +1,7 @@
 /* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
  * goes on in `done`, unless it was answered or its client has gone meanwhile. */
 #include "api/api_internal.h"
+#include "gossip/bucket.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -103,9 +104,11 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
         return;
     if (request->kind == GOSSIP_PEER_RELOAD || request->kind == GOSSIP_PEER_VIEW_EDIT)
         call->changed_view = request->view;
-    item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
-                       request->kind == GOSSIP_PEER_FETCH ||
-                       (request->kind == GOSSIP_PEER_PIN && request->held);
+    item->cancelable =
+        request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
+        request->kind == GOSSIP_PEER_FETCH ||
+        (request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH) ||
+        (request->kind == GOSSIP_PEER_PIN && request->held);
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
 }

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define PROBE_REASON_MAX 1024
+
 struct naming {
     char name[GOSSIP_VOLUME_NAME_MAX + 2],
         new_name[GOSSIP_VOLUME_NAME_MAX + 2]; /* one longer than legal, to be refused by its text */
@@ -142,32 +144,128 @@ static void change(struct api_call *call, struct gossip_peer_request *request)
     api_request(call, request, on_changed, NULL);
 }
 
-void api_volume_create(struct api_call *call)
-{
-    struct gossip_peer_request request = {.control = {.kind = GOSSIP_CONTROL_CREATE}};
+/* Creating
+ *
+ * With a bucket:  look the name up ─▶ probe ─▶ create
+ *                                       └─ fails ─▶ look the name up again
+ * An existing volume needs no probe. The second look-up finds a volume that another caller has created meanwhile, and
+ * whose objects have made the probe fail. */
+
+struct creating {
+    struct naming naming; /* first, because on_changed takes the state for it */
+    struct gossip_peer_request request;
     struct api_bucket_choice bucket;
-    uint64_t version = 0, voters = 0;
-    if (new_naming(call) == NULL || api_params_get_uint(call, "version", false, 2, &version) != 0 ||
-        api_params_get_uint(call, "voters", false, GOSSIP_VOTERS_MAX, &voters) != 0 ||
-        api_params_get_bool(call, "if_missing", &request.control.if_missing) != 0 ||
-        api_volume_settings_read_new(call, &request.control) != 0)
+    int probe_code;
+    char probe_reason[PROBE_REASON_MAX];
+};
+
+static void on_created(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct creating *creating = call->state;
+    const struct gossip_volume *volume =
+        gossip_control_volume_by_name(control_of(call), creating->naming.name);
+    if (code == 0 && volume != NULL && creating->bucket.is_explicit &&
+        strcmp(volume->bucket.address, creating->bucket.address) != 0)
+        api_call_fail(call, REPLICA_E_REFUSED, "a volume \"%s\" exists already, and has %s%s", volume->name,
+                      volume->bucket.address[0] == '\0'
+                          ? "no bucket; `remora volume bucket NAME URL` gives it one"
+                          : "another bucket: ",
+                      volume->bucket.address);
+    else
+        on_changed(call, context, code, result, n);
+}
+
+static void on_looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
+
+static void look_up(struct api_call *call)
+{
+    const struct creating *creating = call->state;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_CONTROL,
+        .control = {.kind = GOSSIP_CONTROL_LOOKUP, .name = creating->naming.name}};
+    api_request(call, &request, on_looked_up, NULL);
+}
+
+static void on_probed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct creating *creating = call->state;
+    (void)context;
+    if (code == 0) {
+        api_request(call, &creating->request, on_created, NULL);
         return;
+    }
+    creating->probe_code = code;
+    node_request_reason(code, result, n, creating->probe_reason, sizeof creating->probe_reason);
+    look_up(call);
+}
+
+static void on_looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct creating *creating = call->state;
+    const struct gossip_volume *volume =
+        gossip_control_volume_by_name(control_of(call), creating->naming.name);
+    const uint32_t version = creating->naming.version;
+    if (code == 0 && volume != NULL && !creating->request.control.if_missing)
+        on_created(call, context, REPLICA_E_EXISTS, NULL, 0);
+    else if (code == 0 && volume != NULL)
+        on_created(call, context, version == 0 || version == volume->version ? 0 : REPLICA_E_REFUSED, NULL,
+                   0);
+    else if (creating->probe_code != 0)
+        api_call_fail(call, creating->probe_code, "volume %s was not created: %s", creating->naming.name,
+                      creating->probe_reason);
+    else if (code == 0 || code == REPLICA_E_NOTFOUND)
+        api_volume_bucket_probe(call, NULL, &creating->bucket, on_probed);
+    else if (code == REPLICA_E_INDETERMINATE)
+        api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                      "the cluster's log did not answer in time; nothing was changed");
+    else
+        on_changed(call, context, code, result, n);
+}
+
+/* Returns 0, or answers the call. */
+static int read_creation(struct api_call *call, struct creating *creating)
+{
+    struct gossip_control_request *request = &creating->request.control;
+    char *name = creating->naming.name;
+    uint64_t version = 0, voters = 0;
+    if (api_params_get_name(call, "name", true, name, sizeof creating->naming.name) != 0 ||
+        api_params_get_uint(call, "version", false, 2, &version) != 0 ||
+        api_params_get_uint(call, "voters", false, GOSSIP_VOTERS_MAX, &voters) != 0 ||
+        api_params_get_bool(call, "if_missing", &request->if_missing) != 0 ||
+        api_volume_settings_read_new(call, request) != 0)
+        return REPLICA_E_INVALID;
     if (voters != 0 && voters % 2 == 0) {
         api_call_fail(call, REPLICA_E_INVALID,
                       "%s: `voters` must be odd, because a majority is needed: 1, 3, 5, 7 or 9",
                       call->method->name);
-        return;
+        return REPLICA_E_INVALID;
     }
-    if (api_need(call, ((const struct naming *)call->state)->name, NODE_RIGHT_WRITE) != 0)
-        return;
-    if (api_volume_bucket_choose(call, ((const struct naming *)call->state)->name, NULL, &bucket) != 0 ||
-        (bucket.is_explicit && api_volume_bucket_need_operator(call) != 0))
-        return;
-    memcpy(request.control.settings.bucket.address, bucket.address, sizeof bucket.address);
-    ((struct naming *)call->state)->version = request.control.version = (uint32_t)version;
-    request.control.voters_wanted = (uint32_t)voters;
-    change(call, &request);
+    if (api_need(call, name, NODE_RIGHT_WRITE) != 0 ||
+        api_volume_bucket_choose(call, name, NULL, &creating->bucket) != 0)
+        return REPLICA_E_INVALID;
+    request->kind = GOSSIP_CONTROL_CREATE;
+    request->name = name;
+    request->version = creating->naming.version = (uint32_t)version;
+    request->voters_wanted = (uint32_t)voters;
+    memcpy(request->settings.bucket.address, creating->bucket.address, sizeof creating->bucket.address);
+    return 0;
 }
+
+void api_volume_create(struct api_call *call)
+{
+    struct creating *creating = api_call_new_state(call, sizeof *creating, free);
+    if (creating == NULL || read_creation(call, creating) != 0)
+        return;
+    creating->request.kind = GOSSIP_PEER_CONTROL;
+    if (creating->bucket.address[0] == '\0')
+        api_request(call, &creating->request, on_created, NULL);
+    else if (gossip_volume_name_valid(creating->naming.name, strlen(creating->naming.name)))
+        look_up(call);
+    else
+        api_volume_fail_name(call, creating->naming.name);
+}
+
+/* Other changes */
 
 void api_volume_rename(struct api_call *call)
 {
@@ -271,7 +369,7 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
     return kept;
 }
 
-#define INFO_FIELDS 11
+#define INFO_FIELDS 12
 
 static uint64_t count_directories(const struct replica_volume *replica)
 {
@@ -280,7 +378,8 @@ static uint64_t count_directories(const struct replica_volume *replica)
     return others > of_tags ? others - of_tags : 0;
 }
 
-static void reply_info(struct api_call *call, int code)
+/* status: the answer of the archiver, of status_n bytes; empty if there is none. */
+static void reply_info(struct api_call *call, int code, const uint8_t *status, size_t status_n)
 {
     static const struct replica_volume_state UNKNOWN;
     const struct gossip_volume *volume = gossip_control_volume(control_of(call), api_volume_refresh_of(call));
@@ -316,6 +415,8 @@ static void reply_info(struct api_call *call, int code)
     api_pack_key(&reply, "state_hash");
     replica_pack_bin(&reply, state->totals.state_hash, REPLICA_HASH_SIZE);
     api_pack_bool(&reply, "kept", is_kept(call, volume));
+    api_pack_key(&reply, "bucket_status");
+    api_volume_bucket_pack_status(call, volume, status, status_n, &reply);
     api_pack_key(&reply, "warnings");
     replica_pack_array(&reply, n);
     for (size_t i = 0; i < n; i++)
@@ -323,9 +424,24 @@ static void reply_info(struct api_call *call, int code)
     api_call_reply(call, &reply);
 }
 
+static void on_bucket_status(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    (void)context;
+    reply_info(call, 0, result, code == 0 ? n : 0);
+}
+
+static void ask_bucket_for_info(struct api_call *call, int code)
+{
+    const struct gossip_volume *volume = gossip_control_volume(control_of(call), api_volume_refresh_of(call));
+    if (code == 0 && volume != NULL && volume->bucket.address[0] != '\0')
+        api_volume_bucket_ask_status(call, &volume->id, on_bucket_status);
+    else
+        reply_info(call, code, NULL, 0);
+}
+
 static void ask_horizon_for_info(struct api_call *call, int code)
 {
-    api_volume_refresh_then_horizon(call, code, reply_info);
+    api_volume_refresh_then_horizon(call, code, ask_bucket_for_info);
 }
 
 void api_volume_info(struct api_call *call)

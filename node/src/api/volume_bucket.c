@@ -81,6 +81,18 @@ int api_volume_bucket_choose(struct api_call *call, const char *name, const stru
     return parent == NULL ? 0 : make_prefix(call, parent, strlen(parent), name, ret_choice->address);
 }
 
+void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
+                             struct api_bucket_choice *choice, api_done_fn done)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_BUCKET, .bucket = &choice->probe};
+    if (choice->is_explicit && api_volume_bucket_need_operator(call) != 0)
+        return;
+    choice->probe = (struct gossip_bucket_request){.kind = GOSSIP_BUCKET_PROBE, .address = choice->address};
+    if (volume != NULL)
+        request.volume = *volume;
+    api_request(call, &request, done, NULL);
+}
+
 void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume)
 {
     api_pack_key(out, "bucket");

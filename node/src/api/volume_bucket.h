@@ -3,12 +3,15 @@
 #define NODE_API_VOLUME_BUCKET_H
 
 #include "api/call.h"
+#include "gossip/bucket.h"
+#include "gossip/bucket_status.h"
 
 /* All functions that return a code return 0, or answer the call. */
 
 struct api_bucket_choice {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* "": no bucket */
     bool is_explicit;                            /* The caller has named the address. */
+    struct gossip_bucket_request probe;          /* private */
 };
 
 /* Reads the URL in a parameter. ret_address is untouched if an optional one is missing. */
@@ -21,7 +24,19 @@ int api_volume_bucket_need_operator(struct api_call *call);
 int api_volume_bucket_choose(struct api_call *call, const char *name, const struct gossip_volume *source,
                              struct api_bucket_choice *ret_choice);
 
+/* Has the voters check the address for the volume, which is NULL if it is new. An explicit address needs an operator. choice
+ * must be part of the call's state. */
+void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
+                             struct api_bucket_choice *choice, api_done_fn done);
+
 /* One key of a volume's map. */
 void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume);
+
+/* volume_bucket_status.c */
+/* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next function. */
+void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done);
+/* One item: the status as docs/api.md has it, or nil if the result has none. */
+void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_volume *volume,
+                                   const uint8_t *result, size_t n, struct replica_buffer *out);
 
 #endif

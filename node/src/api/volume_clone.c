@@ -3,10 +3,11 @@
  *   build the ops ─▶ create the volume ─▶ open a view of it ─▶ commit ─▶ close the view ─▶ answer
  *                                                └───────────────┴─▶ delete the volume ─▶ answer with the error
  *
- * The ops come first, so that a tree that exceeds one commit is refused before the volume exists. The view owns the
+ * A bucket is probed before the volume is created. The ops come first, so that a tree that exceeds one commit is refused before the volume exists. The view owns the
  * volume (REPLICA_VIEW_OWNS): if the client or this node dies before the view is closed, the node deletes the volume. */
 #include "api/fs.h"
 #include "api/tree.h"
+#include "api/volume_bucket.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct cloning {
     struct api_tree tree;
     char name[GOSSIP_VOLUME_NAME_MAX + 2]; /* one longer than allowed, so that the error can quote it */
     struct creation *creation;             /* while the volume is being created */
+    struct api_bucket_choice bucket;
     struct replica_id volume;
     struct replica_buffer result; /* of the commit */
     int code;                     /* with reason: why the volume is being deleted */
@@ -150,7 +152,7 @@ static void continue_created(struct api_call *call, int code, const uint8_t *res
     const struct gossip_volume *volume = gossip_control_volume_by_name(control_of(call), cloning->name);
     if (code == REPLICA_E_EXISTS)
         fail_exists(call, cloning->name);
-    else if (code == REPLICA_E_DENIED)
+    else if (code == REPLICA_E_DENIED && n == 0)
         api_call_fail(call, code, "this node's credential may not create the volume \"%s\"", cloning->name);
     else if (code == REPLICA_E_INDETERMINATE)
         api_call_fail(
@@ -220,10 +222,37 @@ static void create(struct api_call *call)
     *creation = (struct creation){.node = api_node(call->api), .call = call};
     memcpy(creation->name, cloning->name, sizeof creation->name);
     request.control.name = creation->name;
+    memcpy(request.control.settings.bucket.address, cloning->bucket.address, sizeof cloning->bucket.address);
     if (source != NULL)
         place_like(source, &request.control);
     cloning->creation = creation;
     node_request(creation->node, &request, on_created, creation);
+}
+
+static void on_probed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct cloning *cloning = call->state;
+    (void)context;
+    if (code == 0) {
+        create(call);
+        return;
+    }
+    node_request_reason(code, result, n, cloning->reason, sizeof cloning->reason);
+    api_call_fail(
+        call, code, "volume %s was not created: %s%s", cloning->name, cloning->reason,
+        cloning->bucket.is_explicit ? "" : " (--bucket and --no-bucket choose where a clone keeps its data)");
+}
+
+static void choose_bucket(struct api_call *call)
+{
+    struct cloning *cloning = call->state;
+    const struct gossip_volume *source = gossip_control_volume(control_of(call), &cloning->tree.ops.origin);
+    if (api_volume_bucket_choose(call, cloning->name, source, &cloning->bucket) != 0)
+        return;
+    if (cloning->bucket.address[0] == '\0')
+        create(call);
+    else
+        api_volume_bucket_probe(call, NULL, &cloning->bucket, on_probed);
 }
 
 /* Building the ops */
@@ -244,7 +273,7 @@ static void on_read(struct api_call *call, int code)
     else if (code != 0)
         api_tree_fail(call, (struct replica_path){"", 0}, code);
     else
-        create(call);
+        choose_bucket(call);
 }
 
 void api_volume_clone(struct api_call *call)

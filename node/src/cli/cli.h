@@ -159,6 +159,7 @@ int cli_verb_volume_clone(struct cli *cli);
 int cli_verb_volume_list(struct cli *cli);
 int cli_verb_volume_info(struct cli *cli);
 int cli_verb_volume_set(struct cli *cli);
+int cli_verb_volume_bucket(struct cli *cli);
 int cli_verb_volume_rename(struct cli *cli);
 int cli_verb_volume_delete(struct cli *cli);
 int cli_verb_volume_undelete(struct cli *cli);

@@ -76,6 +76,13 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
     END,
 };
+static const struct cli_option VOLUME_CLONE[] = {
+    {0, "bucket", CLI_TEXT, "URL", "keep the clone's data under s3://BUCKET/PREFIX, which must be empty"},
+    {0, "no-bucket", CLI_FLAG, NULL, "keep the clone's data on its voters"},
+    END,
+};
+static const struct cli_option VOLUME_BUCKET[] = {
+    {0, "wait", CLI_FLAG, NULL, "wait until the bucket has every commit that has returned"}, END};
 static const struct cli_option VOLUME_LIST[] = {
     {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
 static const struct cli_option VOLUME_VOTERS[] = {
@@ -334,6 +341,12 @@ const struct cli_verb CLI_VERBS[] = {
      "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
      "the volume and all members of the control log must run a version of Remora that supports them.",
      VOLUME_SET, 1, 1, cli_verb_volume_set},
+    {"volume bucket", "NAME [URL]", "give a volume a bucket, or show how far its bucket lags",
+     "URL is s3://BUCKET/PREFIX. The prefix must be empty, and the storage nodes need the bucket's\n"
+     "credentials. The voters upload the volume's data in the background, while reads and writes continue.\n"
+     "A volume keeps its bucket permanently. After --wait, the volume can be recovered from the bucket "
+     "alone.",
+     VOLUME_BUCKET, 1, 2, cli_verb_volume_bucket},
     {"volume voters", "NAME", "show or change the voters of a volume",
      "Identify nodes by name or store ID, as shown by `remora cluster members`. With --set, the command\n"
      "waits until the new voters have copied the volume and taken over. Reads and writes continue\n"
@@ -357,8 +370,9 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume clone", "VOL[@X] NEW", "create a volume as a copy of a volume or version, without copying data",
      "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
      "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"
-     "If the command fails, the new volume is deleted.",
-     NULL, 2, 2, cli_verb_volume_clone},
+     "If the command fails, the new volume is deleted. If VOL has a bucket, the clone gets a new prefix\n"
+     "beside that of VOL, and the server copies the objects.",
+     VOLUME_CLONE, 2, 2, cli_verb_volume_clone},
     {"volume rename", "NAME NEW", "rename a volume",
      "The volume keeps its ID. Asks for confirmation unless -y is given.", VOLUME_RENAME, 2, 2,
      cli_verb_volume_rename},

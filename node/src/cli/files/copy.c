@@ -1,4 +1,5 @@
 #include "cli/files/copy.h"
+#include "cli/volume/bucket.h"
 
 #include "config/version_word.h"
 
@@ -132,10 +133,13 @@ int cli_verb_volume_clone(struct cli *cli)
 {
     struct replica_buffer params;
     struct remora_view source;
-    const int code = cli_copy_open_source(cli, cli->args.words[0], &source);
+    int code = cli_bucket_check_options(cli);
+    if (code == 0)
+        code = cli_copy_open_source(cli, cli->args.words[0], &source);
     if (code != 0)
         return code;
-    begin_params(cli, &source, 1, &params);
+    begin_params(cli, &source, 2, &params);
+    cli_bucket_pack_options(cli, &params);
     replica_pack_cstr(&params, "name");
     replica_pack_cstr(&params, cli->args.words[1]);
     return call_commit(

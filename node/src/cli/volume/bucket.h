@@ -8,5 +8,7 @@
 int cli_bucket_check_options(struct cli *cli);
 /* Adds the key `bucket` to a map of parameters. */
 void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params);
+/* Prints the lines of `volume info` for the bucket of a volume, if it has one. */
+void cli_bucket_print(const struct replica_pack_reader *volume);
 
 #endif

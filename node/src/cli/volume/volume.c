@@ -306,6 +306,7 @@ static void print_info(const struct cli_result *result)
     print_log(&map);
     print_time("last commit", cli_result_number(&map, "last_commit_ms"));
     cli_settings_print(&map);
+    cli_bucket_print(&map);
     printf("features      %s", cli_result_array(&map, "features", &reader) == 0 ? "none" : "");
     print_names(&map, "features");
     putchar('\n');

@@ -72,21 +72,10 @@ static int check_op(struct checking *checking, const struct replica_op *op)
 static int check_inodes(const struct replica_volume *volume, uint64_t added, uint64_t inodes_max,
                         size_t *reads)
 {
-    static const char *const DIRECTORIES[] = {REPLICA_CATALOG_HOME, CATALOG_OBJECTS, CATALOG_LOCATIONS,
-                                              CATALOG_RETIRED};
-    const struct replica_volume_state *state = replica_volume_state(volume);
-    for (size_t i = 0;
-         i < sizeof DIRECTORIES / sizeof DIRECTORIES[0] && state->totals.inodes + added > inodes_max; i++) {
-        uint64_t n;
-        const int rv = replica_map_children(replica_volume_map(volume),
-                                            (struct replica_path){DIRECTORIES[i], strlen(DIRECTORIES[i])},
-                                            state->applied_seq, &n);
-        ++*reads;
-        if (rv != 0)
-            return rv;
-        inodes_max += n;
-    }
-    return state->totals.inodes + added > inodes_max ? REPLICA_E_LIMIT : 0;
+    const uint64_t inodes = replica_volume_state(volume)->totals.inodes + added;
+    uint64_t of_catalog = 0;
+    const int rv = inodes > inodes_max ? catalog_count_entries(volume, reads, &of_catalog) : 0;
+    return rv == 0 && inodes > inodes_max + of_catalog ? REPLICA_E_LIMIT : rv;
 }
 
 static int check_some(struct replica_limit_check *check, const struct replica_limits *limits,

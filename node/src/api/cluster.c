@@ -2,9 +2,11 @@
 #include "api/api_internal.h"
 #include "api/feature.h"
 #include "api/methods.h"
+#include "api/volume_bucket.h"
 #include "files/files.h"
 #include "gossip/cache.h"
 #include "mount/mount.h"
+#include "replica/bookkeeping.h"
 
 #include "gossip/group.h"
 
@@ -164,7 +166,7 @@ static void pack_volume_status(struct replica_buffer *out, const struct gossip_p
              committed = state == NULL ? 0 : replica_vector_count(&state->committed),
              applied = state == NULL ? 0 : replica_vector_count(&state->applied),
              all = state == NULL ? 0 : state->applied_seq; /* vectors let go of voters that have ended */
-    replica_pack_map(out, 12);
+    replica_pack_map(out, 14);
     api_pack_cstr(out, "name", volume->name);
     api_pack_id(out, "id", &volume->id);
     api_pack_key(out, "voters");
@@ -179,6 +181,8 @@ static void pack_volume_status(struct replica_buffer *out, const struct gossip_p
     pack_known(out, "size", state != NULL, state == NULL ? 0 : state->totals.bytes);
     pack_known(out, "last_commit_ms", state != NULL && state->last_commit_ms != 0,
                state == NULL ? 0 : state->last_commit_ms);
+    api_pack_uint(out, "last_commit_seq", replica == NULL ? 0 : replica_bookkeeping_last_commit_seq(replica));
+    api_volume_bucket_pack(out, volume);
 }
 
 static void pack_volumes(const struct api_call *call, struct replica_buffer *out)

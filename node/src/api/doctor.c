@@ -1,6 +1,7 @@
 /* node.doctor: what is wrong with this node and its cluster, as it sees them, and what to do. */
 #include "doctor/doctor.h"
 #include "api/api_internal.h"
+#include "api/doctor_bucket.h"
 #include "api/methods.h"
 #include "api/pin_keeper.h"
 #include "api/rescue.h"
@@ -23,6 +24,7 @@ struct doctor {
     const struct node_config *config;
     struct doctor_peer own, peers[DOCTOR_REACH_MAX];
     size_t peers_n;
+    struct api_doctor_buckets buckets;
 };
 
 static void free_doctor(void *state)
@@ -370,6 +372,11 @@ static void reply_doctor(struct api_call *call)
     api_call_reply(call, &reply);
 }
 
+static void start_job(struct api_call *call)
+{
+    api_job(call, run_doctor, reply_doctor);
+}
+
 void api_doctor(struct api_call *call)
 {
     struct doctor *doctor = api_call_new_state(call, sizeof *doctor, free_doctor);
@@ -392,5 +399,6 @@ void api_doctor(struct api_call *call)
     look_at_following(call, &doctor->report);
     api_rescue_diagnose(call, &doctor->report);
     look_at_clocks(call, &doctor->report);
-    api_job(call, run_doctor, reply_doctor);
+    doctor->buckets = (struct api_doctor_buckets){.report = &doctor->report, .done = start_job};
+    api_doctor_bucket_examine(call, &doctor->buckets);
 }

@@ -359,7 +359,7 @@ static int note_newest(void *context, uint64_t apply_seq, bool committed, const 
     struct replica_stamp *newest = context;
     (void)apply_seq;
     (void)committed;
-    if (replica_stamp_compare(&stamp, newest) > 0)
+    if (delta->tag.action != REPLICA_TAG_CATALOG && replica_stamp_compare(&stamp, newest) > 0)
         *newest = stamp;
     return 0;
 }

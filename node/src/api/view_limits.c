@@ -2,6 +2,7 @@
  * again. */
 #include "api/methods.h"
 
+#include "replica/bookkeeping.h"
 #include "replica/delta.h"
 #include "replica/merkle.h"
 
@@ -84,8 +85,8 @@ void api_view_limits(struct api_call *call)
         return;
     }
     replica = gossip_peer_volume(api_peer(call), &volume->id);
-    if (replica != NULL)
-        inodes = replica_volume_state(replica)->totals.inodes;
+    if (replica != NULL && volume->version == 1)
+        inodes = replica_bookkeeping_inodes_without(replica);
     knows_space = find_space(call, &volume->configuration, &bytes);
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 6);

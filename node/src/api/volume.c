@@ -4,6 +4,7 @@
 #include "api/tag_list.h"
 #include "api/volume_bucket.h"
 
+#include "replica/bookkeeping.h"
 #include "replica/horizon.h"
 
 #include <stdlib.h>
@@ -371,11 +372,10 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
 
 #define INFO_FIELDS 12
 
-static uint64_t count_directories(const struct replica_volume *replica)
+static uint64_t count_directories(const struct replica_volume *replica, uint64_t inodes)
 {
-    const struct replica_totals *totals = &replica_volume_state(replica)->totals;
-    const uint64_t others = totals->inodes - totals->files, of_tags = api_tag_list_count_inodes(replica);
-    return others > of_tags ? others - of_tags : 0;
+    const uint64_t others = replica_volume_state(replica)->totals.files + api_tag_list_count_inodes(replica);
+    return inodes > others ? inodes - others : 0;
 }
 
 /* status: the answer of the archiver, of status_n bytes; empty if there is none. */
@@ -385,6 +385,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     const struct gossip_volume *volume = gossip_control_volume(control_of(call), api_volume_refresh_of(call));
     const struct replica_volume *replica = gossip_peer_volume(api_peer(call), api_volume_refresh_of(call));
     const struct replica_volume_state *state = replica == NULL ? &UNKNOWN : replica_volume_state(replica);
+    const uint64_t inodes = replica == NULL ? 0 : replica_bookkeeping_inodes_without(replica);
     const char *warnings[WARNINGS_MAX];
     struct replica_buffer reply;
     size_t n;
@@ -401,8 +402,8 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     pack_volume(&reply, gossip_peer_member(api_peer(call)), volume, VOLUME_FIELDS + INFO_FIELDS);
     api_pack_uint(&reply, "size", state->totals.bytes);
     api_pack_uint(&reply, "files", state->totals.files);
-    api_pack_uint(&reply, "directories", replica == NULL ? 0 : count_directories(replica));
-    api_pack_uint(&reply, "inodes", state->totals.inodes);
+    api_pack_uint(&reply, "directories", replica == NULL ? 0 : count_directories(replica, inodes));
+    api_pack_uint(&reply, "inodes", inodes);
     api_pack_uint(&reply, "history_size",
                   replica == NULL ? 0 : replica_volume_horizon(replica).history_bytes);
     api_pack_uint(&reply, "log_size", state->log_bytes);
@@ -434,7 +435,7 @@ static void ask_bucket_for_info(struct api_call *call, int code)
 {
     const struct gossip_volume *volume = gossip_control_volume(control_of(call), api_volume_refresh_of(call));
     if (code == 0 && volume != NULL && volume->bucket.address[0] != '\0')
-        api_volume_bucket_ask_status(call, &volume->id, on_bucket_status);
+        api_volume_bucket_ask_status(call, &volume->id, on_bucket_status, NULL);
     else
         reply_info(call, code, NULL, 0);
 }

@@ -33,8 +33,10 @@ void api_volume_bucket_probe(struct api_call *call, const struct replica_id *vol
 void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume);
 
 /* volume_bucket_status.c */
-/* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next function. */
-void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done);
+/* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next two functions. */
+void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done,
+                                  void *context);
+bool api_volume_bucket_read_status(const uint8_t *result, size_t n, struct gossip_bucket_status *ret_status);
 /* One item: the status as docs/api.md has it, or nil if the result has none. */
 void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_volume *volume,
                                    const uint8_t *result, size_t n, struct replica_buffer *out);

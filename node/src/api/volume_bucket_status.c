@@ -5,6 +5,7 @@
  * During a flush the status is polled, and the shrinking backlog is reported as progress. */
 #include "api/methods.h"
 #include "api/volume_bucket.h"
+#include "shell/node_orders.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -31,15 +32,18 @@ static void ask(struct api_call *call, const struct replica_id *volume,
         done, NULL);
 }
 
-void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done)
+void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done,
+                                  void *context)
 {
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_BUCKET, .volume = *volume, .bucket = &STATUS};
     const uint32_t timeout_ms = call->timeout_ms;
     call->timeout_ms = BRIEF_MS;
-    ask(call, volume, &STATUS, done);
+    api_request(call, &request, done, context);
     call->timeout_ms = timeout_ms;
 }
 
-static bool read_status(const uint8_t *result, size_t n, struct gossip_bucket_status *ret_status)
+bool api_volume_bucket_read_status(const uint8_t *result, size_t n, struct gossip_bucket_status *ret_status)
 {
     struct replica_pack_reader reader;
     replica_pack_reader_init(&reader, result, n);
@@ -55,15 +59,26 @@ static void pack_text_or_nil(struct replica_buffer *out, const char *key, const 
         replica_pack_cstr(out, text);
 }
 
+static void pack_counters(struct replica_buffer *out, const struct node_bucket_counters *counters)
+{
+    api_pack_key(out, "this_node");
+    replica_pack_map(out, 5);
+    api_pack_uint(out, "requests", node_bucket_counters_requests(counters));
+    api_pack_uint(out, "errors", node_bucket_counters_errors(counters));
+    api_pack_uint(out, "bytes_sent", counters->bytes_sent);
+    api_pack_uint(out, "bytes_received", counters->bytes_received);
+    pack_text_or_nil(out, "error", counters->is_failing ? counters->last_error : "");
+}
+
 void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_volume *volume,
                                    const uint8_t *result, size_t n, struct replica_buffer *out)
 {
     struct gossip_bucket_status status;
-    if (!read_status(result, n, &status)) {
+    if (!api_volume_bucket_read_status(result, n, &status)) {
         replica_pack_nil(out);
         return;
     }
-    replica_pack_map(out, 11);
+    replica_pack_map(out, 12);
     api_pack_cstr(out, "url", volume->bucket.address);
     api_pack_uint(out, "epoch", volume->bucket.epoch);
     api_pack_bool(out, "fenced", volume->bucket.is_fenced || status.is_fenced);
@@ -80,6 +95,7 @@ void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_vo
     else
         replica_pack_uint(out, status.point_ms);
     pack_text_or_nil(out, "error", status.error);
+    pack_counters(out, node_orders_counters(api_node(call->api), &volume->id));
 }
 
 static void on_status(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
@@ -92,7 +108,7 @@ static void on_status(struct api_call *call, void *context, int code, const uint
     (void)context;
     if (code != 0) {
         api_call_fail_answer(call, reporting->name, code, result, n);
-    } else if (volume == NULL || !read_status(result, n, &status)) {
+    } else if (volume == NULL || !api_volume_bucket_read_status(result, n, &status)) {
         api_call_fail(call, volume == NULL ? REPLICA_E_DELETED : REPLICA_E_MALFORMED, NULL);
     } else {
         api_call_reply_begin(call, &reply);
@@ -108,7 +124,7 @@ static void on_polled(struct api_call *call, void *context, int code, const uint
     struct reporting *reporting = call->state;
     struct gossip_bucket_status status;
     (void)context;
-    if (code == 0 && read_status(result, n, &status)) {
+    if (code == 0 && api_volume_bucket_read_status(result, n, &status)) {
         if (status.backlog_bytes > reporting->backlog_bytes_max)
             reporting->backlog_bytes_max = status.backlog_bytes;
         api_call_progress_now(call, reporting->backlog_bytes_max - status.backlog_bytes,
@@ -119,7 +135,7 @@ static void on_polled(struct api_call *call, void *context, int code, const uint
 
 static void poll_status(struct api_call *call)
 {
-    api_volume_bucket_ask_status(call, &((const struct reporting *)call->state)->volume, on_polled);
+    api_volume_bucket_ask_status(call, &((const struct reporting *)call->state)->volume, on_polled, NULL);
 }
 
 static void on_flushed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)

@@ -4,8 +4,11 @@
 #include "replica/history.h"
 #include "replica/horizon.h"
 
+#include <stdlib.h>
+
 #define COMMITS_DEFAULT 100
 #define COMMITS_MAX     1000
+#define SKIPPED_A_TURN  1000 /* commits of the catalog that one turn of the loop passes over */
 #define VERSIONS_MAX    1000
 
 static void pack_commit_id(struct replica_buffer *out, const struct replica_id *commit)
@@ -17,14 +20,19 @@ static void pack_commit_id(struct replica_buffer *out, const struct replica_id *
 
 /* volume.log */
 
-static const char *const TAG_ACTIONS[] = {
-    [REPLICA_TAG_NONE] = "",         [REPLICA_TAG_CREATE] = "create", [REPLICA_TAG_MOVE] = "move",
-    [REPLICA_TAG_DELETE] = "delete", [REPLICA_TAG_PART] = "part",     [REPLICA_TAG_CATALOG] = "part"};
+static const char *const TAG_ACTIONS[] = {[REPLICA_TAG_NONE] = "",
+                                          [REPLICA_TAG_CREATE] = "create",
+                                          [REPLICA_TAG_MOVE] = "move",
+                                          [REPLICA_TAG_DELETE] = "delete",
+                                          [REPLICA_TAG_PART] = "part"};
 
 struct log {
     struct api_call *call;
+    struct replica_id volume;
     struct replica_buffer items;
     size_t n, limit;
+    uint64_t before;     /* the place at which the next turn continues */
+    size_t visited_n;    /* in this turn */
     uint64_t whole_from; /* Earlier commits cannot be restored, and are not listed. */
     bool more, is_cut;
 };
@@ -37,6 +45,10 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     log->is_cut = apply_seq != 0 && apply_seq < log->whole_from;
     if (log->is_cut)
         return 1;
+    log->visited_n++;
+    log->before = apply_seq;
+    if (delta->tag.action == REPLICA_TAG_CATALOG)
+        return 0;
     if (log->n == log->limit) {
         log->more = true;
         return 1;
@@ -61,43 +73,72 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     return 0;
 }
 
-static void reply_log(struct api_call *call, int code)
+static void free_log(void *state)
 {
-    struct replica_volume *volume = gossip_peer_volume(api_peer(call), api_volume_refresh_of(call));
-    struct log log = {.call = call, .limit = COMMITS_DEFAULT};
-    uint64_t before = 0, limit = COMMITS_DEFAULT;
+    replica_buffer_close(&((struct log *)state)->items);
+    free(state);
+}
+
+static void reply_log(const struct log *log, const struct replica_volume *volume)
+{
     struct replica_buffer reply;
+    api_call_reply_begin(log->call, &reply);
+    replica_pack_map(&reply, 4);
+    api_pack_key(&reply, "commits");
+    replica_pack_array(&reply, log->n);
+    replica_buffer_append(&reply, log->items.data, log->items.size);
+    api_pack_bool(&reply, "more", log->more);
+    api_pack_bool(&reply, "cut", log->is_cut || (!log->more && replica_volume_state(volume)->base_seq > 0));
+    api_pack_uint(&reply, "restorable_from", log->whole_from);
+    api_call_reply(log->call, &reply);
+}
+
+static void read_log(struct api_call *call)
+{
+    struct log *log = call->state;
+    struct replica_volume *volume = gossip_peer_volume(api_peer(call), &log->volume);
+    const size_t visits_max = log->limit + 1 + SKIPPED_A_TURN;
+    int code;
+    if (volume == NULL) {
+        api_call_fail(call, REPLICA_E_DELETED, NULL);
+        return;
+    }
+    log->whole_from = replica_volume_whole_from(volume);
+    log->visited_n = 0;
+    code = replica_volume_commits(volume, log->before, visits_max, pack_commit, log);
+    if (code < 0) {
+        api_call_fail(call, code, "the log cannot be read: %s", replica_error_text(code));
+    } else if (code == 0 && log->visited_n == visits_max) {
+        if (log->before == 0) /* The turn has ended among the pending commits, which have no place. */
+            log->before = UINT64_MAX;
+        api_call_later(call, 0, read_log);
+    } else {
+        reply_log(log, volume);
+    }
+}
+
+static void begin_log(struct api_call *call, int code)
+{
+    const struct replica_id volume = *api_volume_refresh_of(call);
+    uint64_t before = 0, limit = COMMITS_DEFAULT;
+    struct log *log;
     if (api_params_get_uint(call, "before", false, UINT64_MAX, &before) != 0 ||
         api_params_get_uint(call, "limit", false, COMMITS_MAX, &limit) != 0)
         return;
-    if (code != 0 || volume == NULL) {
+    if (code != 0 || gossip_peer_volume(api_peer(call), &volume) == NULL) {
         api_volume_refresh_fail(call, code);
         return;
     }
-    log.limit = (size_t)limit;
-    log.whole_from = replica_volume_whole_from(volume);
-    replica_buffer_init(&log.items);
-    code = replica_volume_commits(volume, before, log.limit + 1, pack_commit, &log);
-    if (code < 0) {
-        replica_buffer_close(&log.items);
-        api_call_fail(call, code, "the log cannot be read: %s", replica_error_text(code));
+    log = api_call_new_state(call, sizeof *log, free_log);
+    if (log == NULL)
         return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
-    api_pack_key(&reply, "commits");
-    replica_pack_array(&reply, log.n);
-    replica_buffer_append(&reply, log.items.data, log.items.size);
-    api_pack_bool(&reply, "more", log.more);
-    api_pack_bool(&reply, "cut", log.is_cut || (!log.more && replica_volume_state(volume)->base_seq > 0));
-    api_pack_uint(&reply, "restorable_from", log.whole_from);
-    replica_buffer_close(&log.items);
-    api_call_reply(call, &reply);
+    *log = (struct log){.call = call, .volume = volume, .limit = (size_t)limit, .before = before};
+    read_log(call);
 }
 
 static void ask_horizon_for_log(struct api_call *call, int code)
 {
-    api_volume_refresh_then_horizon(call, code, reply_log);
+    api_volume_refresh_then_horizon(call, code, begin_log);
 }
 
 void api_volume_history_log(struct api_call *call)

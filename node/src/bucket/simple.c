@@ -82,12 +82,14 @@ struct listing {
     unsigned pages_skipped;
 };
 
-/* A key that is too long for the core was written by another program. */
+/* A key that is too long for the core was written by another program. Only a listing of the whole prefix reports it, cut
+ * short, because that listing tells whether the prefix is empty. */
 static bool is_listed(const struct node_bucket_task *task, const struct s3_entry *entry)
 {
     const struct listing *listing = task->state;
     return strncmp(entry->key, task->key, strlen(task->key)) == 0 && strcmp(entry->key, listing->after) > 0 &&
-           strlen(entry->key) - task->prefix_n <= GOSSIP_BUCKET_KEY_MAX && entry->key[task->prefix_n] != '\0';
+           (strlen(entry->key) - task->prefix_n <= GOSSIP_BUCKET_KEY_MAX || task->order->key[0] == '\0') &&
+           entry->key[task->prefix_n] != '\0';
 }
 
 static void pack_page(struct node_bucket_task *task, const struct s3_page *page, size_t listed_n)
@@ -96,10 +98,12 @@ static void pack_page(struct node_bucket_task *task, const struct s3_page *page,
     replica_pack_bool(&task->data, page->next_token != NULL);
     replica_pack_array(&task->data, listed_n);
     for (size_t i = 0; i < page->entries_n; i++) {
+        const char *key;
         if (!is_listed(task, &page->entries[i]))
             continue;
+        key = page->entries[i].key + task->prefix_n;
         replica_pack_array(&task->data, 3);
-        replica_pack_cstr(&task->data, page->entries[i].key + task->prefix_n);
+        replica_pack_str(&task->data, key, strnlen(key, GOSSIP_BUCKET_KEY_MAX));
         replica_pack_uint(&task->data, page->entries[i].size);
         replica_pack_uint(&task->data, page->entries[i].modified_ms);
     }

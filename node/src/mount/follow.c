@@ -2,6 +2,7 @@
 #include "mount/grow.h"
 
 #include "process/log.h"
+#include "replica/bookkeeping.h"
 #include "replica/error.h"
 #include "replica/volume.h"
 
@@ -30,6 +31,12 @@ enum node_mount_follow mount_follow_of_flags(uint32_t flags)
 static const struct replica_volume *volume_of(const struct node_mount *mount)
 {
     return gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume);
+}
+
+/* Commits of the catalog change nothing that a mount shows. */
+static bool is_behind(const struct node_mount *mount, const struct replica_volume *volume)
+{
+    return replica_bookkeeping_last_commit_seq(volume) > mount->snapshot;
 }
 
 static bool is_held(const struct node_mount *mount)
@@ -193,8 +200,7 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
     if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held ||
         replica_volume_state(volume)->applied_seq < mount->snapshot)
         return;
-    if (replica_volume_state(volume)->applied_seq == mount->snapshot &&
-        (now_ms < follow->grow_ms || !mount_grow_is_due(mount)))
+    if (!is_behind(mount, volume) && (now_ms < follow->grow_ms || !mount_grow_is_due(mount)))
         recover(mount);
     else if (now_ms < follow->next_ms)
         wake_at(mount->mounts, follow->next_ms);
@@ -226,13 +232,12 @@ void mount_follow_describe(const struct node_mount *mount, struct node_mount_inf
 {
     const struct mount_follow *follow = &mount->follow;
     const struct replica_volume *volume = volume_of(mount);
-    const bool is_behind = volume != NULL && replica_volume_state(volume)->applied_seq > mount->snapshot;
     info->follow = mount->options.follow;
     info->follow_problem = follow->problem;
     info->follow_state = mount->options.follow == NODE_MOUNT_FOLLOW_OFF ? ""
                          : is_held(mount)                               ? "held"
                          : follow->problem[0] != '\0'                   ? "stalled"
                          : follow->phase == FOLLOW_WARMING              ? "warming"
-                         : is_behind                                    ? "reloading"
+                         : volume != NULL && is_behind(mount, volume)   ? "reloading"
                                                                         : "current";
 }

@@ -10,6 +10,7 @@
 #include "files/files.h"
 #include "gossip/control.h"
 #include "process/log.h"
+#include "replica/bookkeeping.h"
 #include "replica/error.h"
 #include "replica/volume.h"
 
@@ -224,6 +225,12 @@ static void close_idle_view(const struct node_mounts *mounts)
     }
 }
 
+static bool has_bucket(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct gossip_volume *entry = gossip_control_volume(gossip_peer_control(peer), volume);
+    return entry != NULL && entry->bucket.address[0] != '\0';
+}
+
 void mounts_count_space(struct node_mount *mount)
 {
     const struct gossip_peer *peer = node_get_peer(mount->node);
@@ -233,6 +240,8 @@ void mounts_count_space(struct node_mount *mount)
     struct statvfs figures = {.f_bsize = BLOCK, .f_frsize = BLOCK, .f_namemax = REPLICA_NAME_MAX};
     if (volume != NULL)
         totals = replica_volume_state(volume)->totals;
+    if (volume != NULL && has_bucket(peer, &mount->origin.volume))
+        totals.inodes = replica_bookkeeping_inodes_without(volume);
     figures.f_bfree = figures.f_bavail = capacity.writable / BLOCK;
     figures.f_blocks = (totals.bytes + BLOCK - 1) / BLOCK + figures.f_bfree;
     figures.f_ffree = !mount->options.no_links ? INODES_MORE

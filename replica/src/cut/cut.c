@@ -107,7 +107,8 @@ static void add_place(struct replica_cut *cut, const struct replica_delta *delta
         return;
     cut->prefix_seq += cut->prefix_seq == seq - 1;
     cut->last_seq = seq;
-    if (replica_stamp_compare(&stamp, &cut->newest.stamp) <= 0)
+    if (replica_stamp_compare(&stamp, &cut->newest.stamp) <= 0 ||
+        (cut->goal == REPLICA_CUT_CHANGES && delta->tag.action == REPLICA_TAG_CATALOG))
         return;
     cut->newest_seq = seq;
     cut->newest.stamp = stamp;

@@ -98,6 +98,9 @@ struct replica_volume {
     struct replica_volume_mark mark;
     struct replica_volume_job job;
     struct volume_places places;
+    struct {
+        uint64_t after_seq, last_seq;
+    } catalog_run; /* The newest places that are all commits of the catalog. It is not stored. */
 };
 
 /* Writes into the map how far it has come. So a map that was lost, or is older than the log believes, is

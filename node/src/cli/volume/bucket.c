@@ -67,8 +67,7 @@ static void print_address(const struct replica_pack_reader *bucket)
 {
     print_text("bucket", bucket, "url");
     if (cli_result_bool(bucket, "fenced"))
-        printf(
-            "fenced        the volume is read-only, because another volume was recovered from its bucket\n");
+        printf("fenced        the volume is read-only, because another volume has taken over its prefix\n");
 }
 
 static void print_lag(const struct replica_pack_reader *status)
@@ -89,6 +88,17 @@ static void print_lag(const struct replica_pack_reader *status)
     printf("recoverable   %s%s\n", point_ms != 0 ? "as of " : "", point_ms != 0 ? when : "not yet");
 }
 
+static void print_counters(const struct replica_pack_reader *status)
+{
+    struct replica_pack_reader counters;
+    if (!cli_result_find(status, "this_node", &counters))
+        return;
+    printf("requests      %llu from this node, %llu failed\n",
+           (unsigned long long)cli_result_number(&counters, "requests"),
+           (unsigned long long)cli_result_number(&counters, "errors"));
+    print_text("request error", &counters, "error");
+}
+
 static void print_status(const struct replica_pack_reader *status)
 {
     const unsigned long long objects = cli_result_number(status, "objects");
@@ -99,6 +109,7 @@ static void print_status(const struct replica_pack_reader *status)
     print_lag(status);
     print_text("archiver", status, "archiver");
     print_text("bucket error", status, "error");
+    print_counters(status);
 }
 
 void cli_bucket_print(const struct replica_pack_reader *volume)
@@ -110,6 +121,20 @@ void cli_bucket_print(const struct replica_pack_reader *volume)
         print_address(&value);
         printf("bucket lag    unknown: the archiver did not answer\n");
     }
+}
+
+void cli_bucket_tell_deleted(const struct cli *cli, const char *name,
+                             const struct replica_pack_reader *volume)
+{
+    struct replica_pack_reader bucket;
+    char url[TEXT_MAX];
+    if (!cli_result_find(volume, "bucket", &bucket) || cli_result_bool(&bucket, "fenced"))
+        return;
+    cli_result_label(&bucket, "url", url, sizeof url);
+    cli_say(cli,
+            "its objects stay in the bucket until you delete them; `remora volume recover %s --from %s` "
+            "reads them",
+            name, url);
 }
 
 static void pack_params(const struct cli *cli, struct replica_buffer *params)

@@ -10,5 +10,8 @@ int cli_bucket_check_options(struct cli *cli);
 void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params);
 /* Prints the lines of `volume info` for the bucket of a volume, if it has one. */
 void cli_bucket_print(const struct replica_pack_reader *volume);
+/* Says that the objects of a deleted volume remain, if it has a bucket. */
+void cli_bucket_tell_deleted(const struct cli *cli, const char *name,
+                             const struct replica_pack_reader *volume);
 
 #endif

@@ -379,6 +379,15 @@ static void tell_missing(const struct cli *cli, const char *name)
     cli_json_close(&json);
 }
 
+static void tell_deleted(const struct cli *cli, const char *name, const struct cli_result *result)
+{
+    struct replica_pack_reader volume;
+    print_json(cli, result);
+    cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` brings it back", name, name);
+    cli_result_reader(result, &volume);
+    cli_bucket_tell_deleted(cli, name, &volume);
+}
+
 int cli_verb_volume_delete(struct cli *cli)
 {
     const char *name = cli->args.words[0];
@@ -398,17 +407,14 @@ int cli_verb_volume_delete(struct cli *cli)
                         NULL);
     cli_patience_end(cli);
     replica_buffer_close(&params);
-    if (error == 0 && cli->json)
-        print_json(cli, &(struct cli_result){result, size});
+    if (error == 0)
+        tell_deleted(cli, name, &(struct cli_result){result, size});
     free(result);
     if (error == REPLICA_E_NOTFOUND && cli_flag(cli, "allow-missing")) {
         tell_missing(cli, name);
         return 0;
     }
-    if (error != 0)
-        return cli_call_fail(cli, error, NULL);
-    cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` brings it back", name, name);
-    return 0;
+    return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
 }
 
 int cli_verb_volume_undelete(struct cli *cli)

@@ -1,0 +1,14 @@
+/* bookkeeping: what the catalog (replica/catalog.h) adds to a volume's figures, so that users can be shown them without it.
+ * Pure. */
+#ifndef REPLICA_BOOKKEEPING_H
+#define REPLICA_BOOKKEEPING_H
+
+#include "replica/volume.h"
+
+/* The volume's totals.inodes without the entries of the catalog. It costs three reads. If the map cannot be read, the
+ * entries count. */
+uint64_t replica_bookkeeping_inodes_without(const struct replica_volume *volume);
+/* The apply_seq after which only the catalog has changed. After a restart or an image, it may be too high. */
+uint64_t replica_bookkeeping_last_commit_seq(const struct replica_volume *volume);
+
+#endif

@@ -27,7 +27,8 @@ void world_bucket_options_default(struct world_bucket_options *options);
 struct world_bucket *world_bucket_new(const struct world_bucket_options *options);
 void world_bucket_destroy(struct world_bucket **bucket);
 
-/* Objects, for tests. These calls take no time, and are not counted. */
+/* Objects, for tests. These calls take no time, and are not counted. Any change but a new data object switches off the
+ * oracles that expect the bucket to keep its data. */
 
 struct world_object {
     char *path;
@@ -44,6 +45,10 @@ bool world_bucket_read(struct world_bucket *bucket, const char *path, struct rep
 bool world_bucket_flip(struct world_bucket *bucket, const char *path, uint64_t offset); /* one bit */
 bool world_bucket_remove(struct world_bucket *bucket, const char *path);
 void world_bucket_write(struct world_bucket *bucket, const char *path, const void *body, size_t n);
+
+/* Asks a node for COLLECT, STATUS, FLUSH or STOP. */
+struct world_call *world_bucket_ask(struct world *world, size_t node, const struct replica_id *volume,
+                                    enum gossip_bucket_request_kind kind);
 
 /* Counters */
 

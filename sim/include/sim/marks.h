@@ -49,6 +49,12 @@ struct world;
     X(DIED_IN_STORE, "power was lost in the middle of a call of the store")                                  \
     X(DISK_ERROR, "an operation on a data file failed with EIO or ENOSPC")                                   \
     X(DAMAGE_FOUND, "a store found a damaged content")                                                       \
+    X(BUCKET_CLAIMED, "a writer's claim became a location")                                                  \
+    X(BUCKET_VERIFIED, "a verified location was committed")                                                  \
+    X(BUCKET_VOTER_DROPPED, "a voter dropped the bytes of a file that it had held")                          \
+    X(BUCKET_LIED, "a writer uploaded wrong bytes")                                                          \
+    X(BUCKET_POINT, "a recovery point was imported and compared")                                            \
+    X(BUCKET_DELETED, "a data object was deleted")                                                           \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

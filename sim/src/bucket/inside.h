@@ -22,6 +22,7 @@ struct body {
     struct replica_buffer bytes;    /* With borrows_data, they end before the pieces. */
     struct replica_extent *extents; /* the pieces that the uploader put after its own bytes */
     size_t extents_n;
+    bool is_false; /* A liar has changed the pieces. */
 };
 
 struct object {
@@ -54,13 +55,15 @@ struct world_bucket {
     struct world *worlds[BUCKET_WORLDS_MAX];
     size_t worlds_n;
     bool is_advancing;
+    bool is_tampered; /* A test has changed or removed an object, so data may be lost. */
+    struct oracle_bucket *oracle;
 };
 
 /* What a world keeps for each node. */
 struct bucket_client {
     struct transfer *transfers; /* a list */
     struct world_bucket_traffic traffic;
-    bool is_cut_off, has_credentials, lies;
+    bool is_cut_off, has_credentials, lies, has_lied;
 };
 
 /* objects.c */
@@ -98,7 +101,7 @@ void server_advance(struct world_bucket *bucket, struct world *world);
 
 void url_sign(const struct gossip_bucket_order *order, const char *path, uint64_t expires_ms,
               struct replica_buffer *out);
-/* Sets the path and the expiry of the request, if the URL allows its operation and its body. */
+/* Sets the expiry of the request and its path, if the URL allows its operation and its body. */
 bool url_check(const struct replica_buffer *url, struct request *request);
 
 /* transfer.c */

@@ -14,6 +14,7 @@ static int put(struct world_bucket *bucket, const struct request *request, struc
     if (bucket->faults.is_full)
         return REPLICA_E_NOSPACE;
     objects_put(bucket, request->path, body);
+    oracle_bucket_request_written(bucket, request, body);
     return 0;
 }
 
@@ -51,6 +52,17 @@ static int list(const struct world_bucket *bucket, const struct request *request
     return 0;
 }
 
+static void delete_one(struct world_bucket *bucket, const char *path, size_t address_size)
+{
+    const struct object *object = objects_find(bucket, path);
+    if (object == NULL)
+        return;
+    struct body *body = objects_body_share(object->body);
+    (void)objects_remove(bucket, path);
+    oracle_bucket_request_deleted(bucket, path, address_size, body);
+    objects_body_release(&body);
+}
+
 static int delete_all(struct world_bucket *bucket, const struct request *request)
 {
     struct replica_pack_reader reader;
@@ -62,7 +74,7 @@ static int delete_all(struct world_bucket *bucket, const struct request *request
          i++) {
         char path[WORLD_BUCKET_PATH_SIZE];
         snprintf(path, sizeof path, "%.*s%.*s", (int)request->address_size, request->path, (int)size, key);
-        (void)objects_remove(bucket, path);
+        delete_one(bucket, path, request->address_size);
     }
     return reader.failed ? REPLICA_E_IO : 0;
 }

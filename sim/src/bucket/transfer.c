@@ -121,6 +121,8 @@ static int make_body(struct transfer *transfer)
         replica_buffer_close(&body->bytes);
         replica_buffer_append(&body->bytes, order->bytes.data, order->bytes.size);
     }
+    body->is_false = node->bucket.lies && body->size > order->bytes.size;
+    node->bucket.has_lied = node->bucket.has_lied || body->is_false;
     transfer->request.body = body;
     return 0;
 }

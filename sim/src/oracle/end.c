@@ -1,6 +1,6 @@
 /* What must hold once all is at rest: everybody agrees; nothing that was acknowledged is lost; each path
  * shows what the last writer in the order of stamps made of it, so that nothing comes back that was deleted;
- * voters have all bytes. */
+ * voters have all bytes, or their locations in a bucket. */
 #include "oracle/promises.h"
 
 #include <assert.h>
@@ -111,11 +111,7 @@ struct winners {
 
 static struct replica_stamp *winner_of(struct winners *winners, const struct replica_op *op)
 {
-    struct replica_hash key;
-    if (op->target == REPLICA_TARGET_PATH)
-        replica_merkle_hash_bytes(op->path.text, op->path.size, &key);
-    else
-        replica_merkle_hash_bytes(&op->object, sizeof op->object, &key);
+    const struct replica_hash key = ledger_target_of(op);
     return hash_table_put(&winners->stamps, &key);
 }
 

@@ -76,6 +76,8 @@ static struct delta_seen *describe_delta(const struct replica_delta *delta, size
     seen->dot = delta->dot;
     seen->stamp = replica_delta_stamp(delta);
     seen->deps = delta->deps;
+    seen->writer = delta->node;
+    seen->is_catalog = delta->tag.action == REPLICA_TAG_CATALOG;
     hash_proposal(delta, &seen->proposal);
     if (delta->ops != NULL)
         copy_ops(seen, delta->ops, delta->ops_size);
@@ -218,6 +220,16 @@ void ledger_read_ops(struct world *world, size_t node, struct delta_seen *delta)
         }
     replica_buffer_close(&record);
     replica_buffer_close(&list);
+}
+
+struct replica_hash ledger_target_of(const struct replica_op *op)
+{
+    struct replica_hash key;
+    if (op->target == REPLICA_TARGET_PATH)
+        replica_merkle_hash_bytes(op->path.text, op->path.size, &key);
+    else
+        replica_merkle_hash_bytes(&op->object, sizeof op->object, &key);
+    return key;
 }
 
 void ledger_each_op(const struct delta_seen *delta, int (*visit)(void *context, const struct replica_op *op),

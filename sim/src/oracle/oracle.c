@@ -37,8 +37,10 @@ void oracle_destroy(struct oracle **ref)
     if (oracle == NULL)
         return;
     ledger_close(oracle);
-    for (size_t i = 0; i < oracle->volumes_n; i++)
+    for (size_t i = 0; i < oracle->volumes_n; i++) {
+        oracle_bucket_unwatch(&oracle->volumes[i], oracle->nodes_n);
         free(oracle->volumes[i].nodes);
+    }
     hash_table_close(&oracle->refused);
     hash_table_close(&oracle->states);
     hash_table_close(&oracle->views);
@@ -71,6 +73,7 @@ size_t oracle_watch(struct world *world, const struct replica_id *volume)
         return at;
     oracle->volumes[oracle->volumes_n].id = *volume;
     oracle->volumes[oracle->volumes_n].nodes = zeroed(oracle->nodes_n, sizeof(struct replica_seen));
+    oracle_bucket_watch(&oracle->volumes[oracle->volumes_n].data);
     return oracle->volumes_n++;
 }
 
@@ -119,8 +122,10 @@ void oracle_after_step(struct world *world, size_t node)
         return;
     look_for_rescues(world, node);
     oracle_control_look(world, node);
-    for (size_t i = 0; i < world->oracle->volumes_n; i++)
+    for (size_t i = 0; i < world->oracle->volumes_n; i++) {
+        oracle_bucket_look(world, node, i);
         oracle_replica_look(world, node, i);
+    }
     commit_follow(world, node);
     oracle_group_look(world, node);
     bounds_look(world, node);
@@ -182,6 +187,8 @@ void oracle_call_answered(struct world *world, struct world_call *call)
         commit_answered(world, call);
     if (call->kind == CALL_RELOAD || call->kind == CALL_OPEN)
         reload_answered(world, call);
+    if (call->kind == CALL_FLUSH && call->code == 0)
+        oracle_bucket_point_flushed(world, call);
 }
 
 void oracle_node_loaded(struct world *world, size_t node)

@@ -8,7 +8,11 @@
 #include "replica/contents.h"
 #include "replica/vector.h"
 
+struct body;
 struct oracle;
+struct replica_volume;
+struct request;
+struct world_bucket;
 struct world;
 struct world_call;
 
@@ -45,5 +49,23 @@ void oracle_call_answered(struct world *world, struct world_call *call);
 void oracle_node_loaded(struct world *world, size_t node); /* before its first step */
 /* It went down; power: drafts that were not synced may be gone. */
 void oracle_node_stopped(struct world *world, size_t node, bool power);
+
+/* Buckets */
+
+struct oracle_bucket *oracle_bucket_new(void);
+void oracle_bucket_destroy(struct oracle_bucket **oracle);
+/* After a PUT or COPY has stored an object, and after a DELETE has removed one. */
+void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
+                                   const struct body *body);
+void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size,
+                                   const struct body *body);
+/* Whether a content is exempt from the promises, because a liar has uploaded it or a test has changed the bucket. */
+bool oracle_bucket_is_exempt(const struct world_bucket *bucket, const struct replica_content_id *content);
+/* `recovered` has a state that the volume had in the world `origin`, with all that a FLUSH has confirmed there. */
+void oracle_bucket_point_compare(struct world *origin, const struct replica_id *volume,
+                                 const struct replica_volume *recovered);
+/* All faults are over: runs until each volume's bucket has caught up, and, if it `shrinks`, has little garbage. False: see
+ * world_failure. */
+bool oracle_bucket_end(struct world *world, bool shrinks);
 
 #endif

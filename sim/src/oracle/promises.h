@@ -7,6 +7,7 @@
  *   group.c      group commits: all or nothing, with the changes of all members, and nothing left behind
  *   reload.c     answers to reloads: nothing that had returned is missing, nothing is shown and then gone
  *   contents.c   what a node says that it has of a content
+ *   bucket*.c    volumes that have a bucket: bucket.h
  *   bounds.c     steps, queues and messages: all within limits, none gone without a reason
  *   control.c    Raft's safety, one configuration per epoch, one cluster
  *   rest.c       once all faults are over, everybody comes to rest, and stays so
@@ -42,7 +43,27 @@ struct delta_seen {
     bool revealed; /* another store than its coordinator has it: its dot is taken for good */
     /* Its coordinator lost it before that, and its dot means something else now; or it lay beyond a cut */
     bool lost;
+    struct replica_id writer;
+    bool is_catalog;
+    bool is_applied;         /* on any node; only in a world with a bucket */
     struct delta_seen *twin; /* another dot of the same commit id */
+};
+
+/* The contents that a voter had to have as bytes when it held their deltas, until it drops them. */
+struct backlog_seen {
+    struct replica_content_id *contents;
+    size_t n, capacity;
+    uint64_t life, bytes; /* of its store, at the last check */
+};
+
+/* What the oracles of buckets keep of a volume. */
+struct data_watched {
+    struct gossip_volume_bucket bucket; /* epoch 0: it has none */
+    bool is_taken_over;                 /* The bucket has a claim of a later epoch. */
+    size_t voters_min;                  /* the fewest that it has had */
+    struct hash_table winners;          /* target → its newest committed version */
+    struct hash_table files;            /* content id → how many of those reference it */
+    struct replica_vector flushed;      /* what FLUSH has confirmed */
 };
 
 /* What one node was last seen to have of a volume. */
@@ -52,6 +73,7 @@ struct replica_seen {
     struct replica_vector stored, held, applied;
     struct replica_vector promised; /* told to others as held */
     uint64_t base_seq, swept_floor;
+    struct backlog_seen backlog;
 };
 
 struct volume_watched {
@@ -63,6 +85,7 @@ struct volume_watched {
     struct delta_seen **deltas; /* owned, in the order in which they were first seen */
     size_t deltas_n, deltas_capacity;
     enum gossip_phase phase; /* the newest that any node has heard of */
+    struct data_watched data;
 };
 
 /* A commit that returned success. */
@@ -131,6 +154,8 @@ void ledger_minter_stopped(struct world *world, size_t node);
 void ledger_end(struct world *world, size_t volume, const struct gossip_configuration *configuration);
 /* Its op list, from a store that has it. */
 void ledger_read_ops(struct world *world, size_t node, struct delta_seen *delta);
+/* A key for the path or the object that an op writes. */
+struct replica_hash ledger_target_of(const struct replica_op *op);
 /* Each op of a delta until visit returns other than 0; of one whose op list nobody had: none. */
 void ledger_each_op(const struct delta_seen *delta, int (*visit)(void *context, const struct replica_op *op),
                     void *context);
@@ -182,7 +207,16 @@ void oracle_control_look(struct world *world, size_t node);
 void contents_announced(struct world *world, size_t node, const struct gossip_send *send,
                         const uint8_t *bytes);
 
-/* bucket.c */
+/* bucket.c, bucket_point.c */
+void oracle_bucket_watch(struct data_watched *data);
+void oracle_bucket_unwatch(struct volume_watched *watched, size_t nodes);
+void oracle_bucket_look(struct world *world, size_t node, size_t volume);
+void oracle_bucket_applied(struct world *world, size_t node, struct delta_seen *delta);
+/* The node holds a delta that references the content. */
+void oracle_bucket_held(struct world *world, size_t node, size_t volume,
+                        const struct replica_content_id *content);
+void oracle_bucket_point_flushed(struct world *world, const struct world_call *call);
+/* Whether any locations cover the content. */
 bool oracle_bucket_covers(const struct replica_volume *replica, const struct replica_content_id *content);
 
 /* bounds.c */

@@ -1,7 +1,7 @@
 /* What one store has of a volume. It holds only what it stored, with its causes and its bytes; gives a place
  * only to what is stored and committed; applies only what has a place and its causes; and never loses what it
  * told others that it holds. */
-#include "oracle/promises.h"
+#include "oracle/bucket.h"
 #include "quorum/quorum.h"
 
 /* Visits the dots that are in after and neither in before nor brought by an image. */
@@ -33,7 +33,7 @@ static bool covers_causes(const struct replica_vector *vector, const struct delt
 
 struct check_bytes {
     struct world *world;
-    size_t node;
+    size_t node, volume;
     const struct replica_volume *replica;
     const struct replica_stamp *stamp;
 };
@@ -55,12 +55,13 @@ static bool is_replaced(const struct check_bytes *check, const struct replica_op
 static int check_bytes(void *context, const struct replica_op *op)
 {
     const struct check_bytes *check = context;
-    const struct replica_blob *blob = &op->entry.blob;
-    if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
-        blob->content.length > 0 &&
-        replica_contents_state(check->world->nodes[check->node].disk.contents, &blob->content) <
+    const struct replica_content_id *content = oracle_bucket_content_of(op);
+    if (content == NULL)
+        return 0;
+    oracle_bucket_held(check->world, check->node, check->volume, content);
+    if (replica_contents_state(check->world->nodes[check->node].disk.contents, content) <
             REPLICA_CONTENTS_FILLED &&
-        !is_replaced(check, op) && !oracle_bucket_covers(check->replica, &blob->content))
+        !is_replaced(check, op) && !oracle_bucket_covers(check->replica, content))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
                    (int)op->path.size, op->path.text);
     return 0;
@@ -69,7 +70,8 @@ static int check_bytes(void *context, const struct replica_op *op)
 static void check_held(struct world *world, size_t node, size_t volume, const struct replica_dot *dot)
 {
     struct delta_seen *delta = ledger_find(world->oracle, volume, dot);
-    struct check_bytes check = {.world = world, .node = node, .replica = oracle_replica(world, node, volume)};
+    struct check_bytes check = {
+        .world = world, .node = node, .volume = volume, .replica = oracle_replica(world, node, volume)};
     const struct replica_volume_state *state = replica_volume_state(oracle_replica(world, node, volume));
     if (delta == NULL) {
         world_fail(world, "node %zu holds a delta that it never stored", node);
@@ -92,10 +94,12 @@ static void check_held(struct world *world, size_t node, size_t volume, const st
 
 static void check_causes(struct world *world, size_t node, size_t volume, const struct replica_dot *dot)
 {
-    const struct delta_seen *delta = ledger_find(world->oracle, volume, dot);
+    struct delta_seen *delta = ledger_find(world->oracle, volume, dot);
     const struct replica_volume_state *state = replica_volume_state(oracle_replica(world, node, volume));
     if (delta != NULL && !covers_causes(&state->applied, delta))
         world_fail(world, "node %zu applied a delta without what it depends on", node);
+    if (delta != NULL)
+        oracle_bucket_applied(world, node, delta);
 }
 
 static void look_at_applied(struct world *world, size_t node, size_t volume,
@@ -148,7 +152,7 @@ static void begin_life(struct world *world, size_t node, size_t volume,
     struct replica_vector stored;
     replica_volume_stored(oracle_replica(world, node, volume), &stored);
     if (seen->identity != world->nodes[node].identity)
-        *seen = (struct replica_seen){.identity = world->nodes[node].identity};
+        *seen = (struct replica_seen){.identity = world->nodes[node].identity, .backlog = seen->backlog};
     seen->life = world->nodes[node].life;
     take_promise(world, node, volume, seen);
     if (!replica_vector_covers(&stored, &seen->promised))

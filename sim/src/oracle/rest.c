@@ -236,7 +236,8 @@ void rest_reach(struct world *world, uint64_t ms)
         changes = count_changes(world);
         world_run_for(world, QUIET_MS);
     } while (!world->failed && count_changes(world) != changes);
-    if (!rest_counts_all(world)) /* what others had under way may have come in between */
+    /* What others had under way may have come in between, and voters commit to a bucket's catalog at any time. */
+    if (!rest_counts_all(world) || world->options.bucket != NULL)
         (void)world_run_until(world, is_quiet, &quiet, ms);
     if (!world->failed && !is_quiet(&quiet))
         world_fail(world, "it does not stay at rest: node %zu: %s", quiet.node, quiet.why);

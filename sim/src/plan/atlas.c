@@ -150,7 +150,7 @@ static bool has_unpublished(const struct run *run, size_t node)
     return views == NULL;
 }
 
-static bool may_vote(const struct run *run, size_t node)
+bool atlas_may_get_seat(const struct run *run, size_t node)
 {
     const int64_t *settings = run->plan->settings;
     return (int64_t)node < settings[SETTING_FOUNDERS] || (int64_t)node < settings[SETTING_CANDIDATES];
@@ -160,8 +160,9 @@ bool atlas_may_clone(const struct run *run, size_t of, size_t node)
 {
     assert(of < run->nodes);
     assert(node < run->nodes);
-    return of != node && may_vote(run, of) == may_vote(run, node) && !run->damaged[of] && !run->rotten[of] &&
-           !has_unpublished(run, of) && atlas_decides_without(run, (int64_t)1 << of | (int64_t)1 << node);
+    return of != node && atlas_may_get_seat(run, of) == atlas_may_get_seat(run, node) && !run->damaged[of] &&
+           !run->rotten[of] && !has_unpublished(run, of) &&
+           atlas_decides_without(run, (int64_t)1 << of | (int64_t)1 << node);
 }
 
 bool atlas_may_rot(const struct run *run, size_t node)

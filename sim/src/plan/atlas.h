@@ -44,6 +44,7 @@ bool atlas_may_rot(const struct run *run, size_t node);
 bool atlas_may_damage(struct run *run, size_t node);
 /* Whether these stores may become a volume's voters: most of them are whole. */
 bool atlas_may_vote(const struct run *run, const struct replica_id *stores, size_t n);
+bool atlas_may_get_seat(const struct run *run, size_t node);
 /* Whether work may write there. */
 bool atlas_may_write(const struct run *run, size_t node);
 

@@ -263,7 +263,7 @@ static void set_lasting(struct run *run, enum plan_kind kind, size_t node)
 static bool change(struct run *run, size_t at, bool begins)
 {
     const struct plan_step *step = &run->plan->steps[at];
-    bool done = step->kind >= STEP_CUT;
+    bool done = step->kind >= STEP_CUT || plan_is_bucket_fault(step->kind);
     run->active[at] = begins && plan_lasts(step->kind);
     for (size_t node = 0; node < run->nodes; node++) {
         if (!plan_strikes(step, node))
@@ -276,6 +276,8 @@ static bool change(struct run *run, size_t at, bool begins)
     }
     if (step->kind >= STEP_CUT)
         fault_set_network(run, step, begins);
+    if (plan_is_bucket_fault(step->kind))
+        plan_bucket_set_faults(run);
     return done;
 }
 

@@ -1,9 +1,10 @@
-/* The inside of a run: run.c goes through the steps; work.c, fault.c and network.c carry them out, within
+/* The inside of a run: run.c goes through the steps; work.c, fault.c, network.c and bucket.c carry them out, within
  * what atlas.h allows. */
 #ifndef SIM_PLAN_INSIDE_H
 #define SIM_PLAN_INSIDE_H
 
 #include "plan/run.h"
+#include "sim/bucket.h"
 
 /* The cache size outside of a `cache` fault. It is never reached. */
 #define RUN_CACHE_BYTES ((uint64_t)1 << 30)
@@ -24,7 +25,8 @@ struct run {
     const struct plan *plan;
     const struct plan_watch *watch;
     struct world *world;
-    struct world_link link; /* as all are while nothing is wrong */
+    struct world_bucket *bucket; /* NULL: the plan has none */
+    struct world_link link;      /* as all are while nothing is wrong */
     struct world_disk disk;
     size_t nodes;
     uint64_t began_ms; /* the steps */
@@ -62,5 +64,12 @@ bool fault_begin(struct run *run, size_t step);
 bool fault_end(struct run *run, size_t step); /* false: it had been left out */
 /* What such a fault, and those that go on, do to the network. */
 void fault_set_network(struct run *run, const struct plan_step *step, bool begins);
+
+void plan_bucket_configure(const struct plan *plan, struct gossip_bucket_options *options);
+void plan_bucket_address(size_t volume, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1]);
+/* Sets what all faults of the bucket that go on do. */
+void plan_bucket_set_faults(struct run *run);
+/* The buckets of that world's volumes catch up and shrink. False: see world_failure. */
+bool plan_bucket_end(struct run *run, struct world *world);
 
 #endif

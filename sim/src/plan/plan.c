@@ -45,6 +45,11 @@ bool plan_is_fault(enum plan_kind kind)
     return kind >= STEP_STOP;
 }
 
+bool plan_is_bucket_fault(enum plan_kind kind)
+{
+    return kind >= STEP_OUTAGE && kind <= STEP_LIE;
+}
+
 bool plan_lasts(enum plan_kind kind)
 {
     const struct plan_kind_info *info = &PLAN_KIND_INFOS[kind];
@@ -115,4 +120,12 @@ void plan_copy(const struct plan *plan, const bool *keep, struct plan *ret_copy)
     for (size_t i = 0; i < plan->n; i++)
         if (keep == NULL || keep[i])
             plan_add(ret_copy, &plan->steps[i]);
+}
+
+bool plan_has_step(const struct plan *plan, enum plan_kind kind)
+{
+    for (size_t i = 0; i < plan->n; i++)
+        if (plan->steps[i].kind == kind)
+            return true;
+    return false;
 }

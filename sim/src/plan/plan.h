@@ -44,7 +44,13 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(FLOOR, "floor", 0, PLAN_MS_MAX, 0, "ms after which a stamp is too old to be minted; 0: as shipped")    \
     X(HISTORY, "history", 0, PLAN_MS_MAX, 0, "ms that superseded versions are kept; 0: as shipped")          \
     X(GROUP, "group", 0, 1, 0, "all nodes form a cache group")                                               \
-    X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")
+    X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
+    X(BUCKET, "bucket", 0, 1, 0, "there is an object store; the settings below need it")                     \
+    X(ATTACHED, "attached", 0, 1, 1, "volumes have a bucket from the beginning")                             \
+    X(DIRECT, "direct", 0, PLAN_BYTES_MAX, 32768, "bytes of new data from which a writer uploads")           \
+    X(OBJECT, "object", 1, PLAN_BYTES_MAX, 2 << 20, "bytes of a usual object")                               \
+    X(ARCHIVE, "archive", 100, PLAN_MS_MAX, 2000, "ms between recovery points")                              \
+    X(GRACE, "grace", 4000, PLAN_MS_MAX, 10000, "ms of the grace period, and between collections")
 
 enum plan_setting {
 #define X(symbol, ...) SETTING_##symbol,
@@ -112,6 +118,11 @@ enum plan_field {
     X(DELETE, "delete", "a volume is deleted", FIELD_NODE, FIELD_VOLUME)                                     \
     X(UNDELETE, "undelete", "a deleted volume is back", FIELD_NODE, FIELD_VOLUME)                            \
     X(VOTERS, "voters", "a volume gets these voters", FIELD_NODE, FIELD_VOLUME, FIELD_NODES)                 \
+    X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \
+    X(UNTAG, "untag", "a tag is deleted", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)                              \
+    X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \
+    X(FLUSH, "flush", "the node waits until the bucket has all commits", FIELD_NODE, FIELD_VOLUME)           \
+    X(COLLECT, "collect", "the bucket's garbage is collected now", FIELD_NODE, FIELD_VOLUME)                 \
     /* Faults: all from here on. */                                                                          \
     X(STOP, "stop", "processes end in order, telling the others", FIELD_NODES, FIELD_FOR)                    \
     X(KILL, "kill", "processes die; their disks lose nothing", FIELD_NODES, FIELD_FOR)                       \
@@ -141,6 +152,12 @@ enum plan_field {
     X(CLOCK, "clock", "a wall clock is wrong by so much", FIELD_NODE, FIELD_OFFSET, FIELD_FOR)               \
     X(DRIFT, "drift", "a clock is too fast, in parts per million (500000 at most)", FIELD_NODE,              \
       FIELD_OFFSET, FIELD_FOR)                                                                               \
+    X(OUTAGE, "outage", "these nodes cannot reach the bucket", FIELD_NODES, FIELD_FOR)                       \
+    X(QUOTA, "quota", "the bucket is full", FIELD_FOR)                                                       \
+    X(FLAKY, "flaky", "per cent of requests fail, or take effect twice or late, by up to so many ms",        \
+      FIELD_LOSS, FIELD_DOUBLE, FIELD_LATE, FIELD_MORE, FIELD_FOR)                                           \
+    X(GARBLE, "garble", "per cent of the bucket's responses are cut or wrong", FIELD_LOSS, FIELD_FOR)        \
+    X(LIE, "lie", "a node that may not vote uploads wrong bytes", FIELD_NODE, FIELD_FOR)                     \
     X(CUT, "cut", "nothing gets from these nodes to those", FIELD_FROM, FIELD_TO, FIELD_FOR)                 \
     X(CLOG, "clog", "what these send to those arrives only afterwards", FIELD_FROM, FIELD_TO, FIELD_FOR)     \
     X(FAR, "far", "what these send to those takes so much longer", FIELD_FROM, FIELD_TO, FIELD_MORE,         \
@@ -195,7 +212,10 @@ void plan_close(struct plan *plan);
 void plan_add(struct plan *plan, const struct plan_step *step);
 /* A plan of its own with the steps that keep says (NULL: all). */
 void plan_copy(const struct plan *plan, const bool *keep, struct plan *ret_copy);
+bool plan_has_step(const struct plan *plan, enum plan_kind kind);
 bool plan_is_fault(enum plan_kind kind);
+/* Whether it is a fault of the bucket, or of a node's use of it. */
+bool plan_is_bucket_fault(enum plan_kind kind);
 /* Whether it is over after its FIELD_FOR. */
 bool plan_lasts(enum plan_kind kind);
 /* Whether a fault strikes that node, rather than the network. */

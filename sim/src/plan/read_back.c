@@ -1,6 +1,7 @@
 /* Once all is well: what was written is read. The oracles follow each file from whoever wrote it to what the
  * map shows; here its bytes are read, where they have to come from others, and compared with what they should
  * be (oracle_read). */
+#include "oracle/oracle.h"
 #include "plan/inside.h"
 
 #include "replica/error.h"
@@ -64,6 +65,19 @@ static bool may_be_past(const struct reading *reading, const char *path)
     return (run->plan->settings[SETTING_HISTORY] != 0 || run->plan->settings[SETTING_FREES] != 0) && drafted;
 }
 
+static bool is_spoiled(const struct reading *reading, const char *path)
+{
+    const struct run *run = reading->run;
+    struct replica_view *view = world_view_find(run->world, reading->node, reading->view);
+    struct replica_version shown;
+    replica_version_init(&shown);
+    const bool spoiled = run->bucket != NULL && view != NULL &&
+                         replica_view_lookup(view, (struct replica_path){path, strlen(path)}, &shown) == 0 &&
+                         oracle_bucket_is_exempt(run->bucket, &shown.entry.blob.content);
+    replica_version_close(&shown);
+    return spoiled;
+}
+
 static void read_below(struct reading reading, const char *dir);
 
 static void read_path(const struct reading *reading, const char *path)
@@ -82,7 +96,8 @@ static void read_path(const struct reading *reading, const char *path)
     replica_buffer_close(&bytes);
     if (code == REPLICA_E_ISDIR)
         read_below(*reading, path);
-    else if (code != 0 && !(code == REPLICA_E_ABSENT && may_be_past(reading, path)))
+    else if (code != 0 && !is_spoiled(reading, path) &&
+             !(code == REPLICA_E_ABSENT && may_be_past(reading, path)))
         world_fail(world, "node %zu cannot read %s: %s", reading->node, path, replica_error_text(code));
 }
 

@@ -14,6 +14,7 @@
 #define SETTLE_MS   2000
 #define REPLACE_MS  8000
 #define GIVE_UP_MS  20000
+#define PAGE_KEYS   7 /* so that listings take several requests */
 #define CHANGES     4 /* at once */
 
 /* A step, or the end of the fault that it is. */
@@ -149,6 +150,7 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
     options->control.replace_ms = REPLACE_MS;
     options->control.give_up_ms = GIVE_UP_MS;
     options->control.changes = settings[SETTING_CHANGES] != 0 ? CHANGES : 0;
+    plan_bucket_configure(((const struct run *)context)->plan, &options->bucket);
     if (settings[SETTING_GROUP] != 0)
         options->self.group = "all";
     if (settings[SETTING_LOG] != 0)
@@ -176,6 +178,7 @@ static struct world *make_world(struct run *run)
     options.commit_timeout_ms = (uint32_t)settings[SETTING_PATIENCE];
     options.snapshot_entries = (uint32_t)settings[SETTING_SNAPSHOT];
     options.candidates = (size_t)settings[SETTING_CANDIDATES];
+    options.bucket = run->bucket;
     options.context = run;
     options.configure = configure;
     options.trace = run->watch->trace == NULL ? NULL : trace;
@@ -213,7 +216,7 @@ static void run_phases(struct run *run)
     if (!world_converge(run->world, CONVERGE_MS))
         return;
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
-    if (work_once_more(run) && world_converge(run->world, CONVERGE_MS))
+    if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run, run->world))
         read_back(run);
     world_range_await_reads(run->world, CONVERGE_MS);
 }
@@ -237,6 +240,11 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     struct run run = {.plan = plan,
                       .watch = watch == NULL ? &nobody : watch,
                       .nodes = (size_t)plan->settings[SETTING_NODES]};
+    struct world_bucket_options bucket_options;
+    world_bucket_options_default(&bucket_options);
+    bucket_options.page_keys = PAGE_KEYS;
+    if (plan->settings[SETTING_BUCKET] != 0)
+        run.bucket = world_bucket_new(&bucket_options);
     run.world = make_world(&run);
     run.active = calloc(plan->n + 1, sizeof *run.active);
     run.bulks = calloc(plan->n + 1, sizeof *run.bulks);
@@ -248,6 +256,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     if (run.watch->record != NULL)
         plan_record_end(run.watch->record);
     world_destroy(&run.world);
+    world_bucket_destroy(&run.bucket);
     free(run.active);
     free(run.bulks);
     free(run.asked);

@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/tag_edit.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -39,12 +40,9 @@ static void open_view(struct run *run, size_t node, size_t at)
     view->opened = world_view_open_start(run->world, node, &volume->id);
 }
 
-static bool has_group_commits(const struct plan *plan)
+static bool needs_features(const struct plan *plan)
 {
-    for (size_t i = 0; i < plan->n; i++)
-        if (plan->steps[i].kind == STEP_JOIN)
-            return true;
-    return false;
+    return plan_has_step(plan, STEP_JOIN) || plan_has_step(plan, STEP_TAG);
 }
 
 bool work_add_volume(struct run *run, size_t at)
@@ -55,12 +53,17 @@ bool work_add_volume(struct run *run, size_t at)
         .if_missing = true,
         .version = 2,
         .settings = {.has_frees_history = true, .frees_history = true}};
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
     struct replica_id volume;
     if (run->plan->settings[SETTING_FREES] != 0 &&
         world_call_wait(run->world, world_cluster_control(run->world, 0, &freeing)) != 0)
         return false;
     if (world_cluster_create(run->world, 0, names[at], &volume) != 0 ||
-        (has_group_commits(run->plan) && world_cluster_enable_features(run->world, 0, names[at]) != 0))
+        (needs_features(run->plan) && world_cluster_enable_features(run->world, 0, names[at]) != 0))
+        return false;
+    plan_bucket_address(at, address);
+    if (run->bucket != NULL && run->plan->settings[SETTING_ATTACHED] != 0 &&
+        world_cluster_set_bucket(run->world, 0, names[at], address) != 0)
         return false;
     for (size_t node = 0; node < run->nodes; node++)
         if (world_view_open(run->world, node, &volume, &run->views[node][at].id) != 0)
@@ -109,6 +112,58 @@ static void set_voters(struct run *run, const struct plan_step *step, struct vot
     asked->call = world_cluster_control(run->world, (size_t)step->values[FIELD_NODE], &request);
     asked->n = request.voters_n;
     memcpy(asked->stores, request.voters, sizeof asked->stores);
+}
+
+/* Buckets */
+
+static void attach(struct run *run, size_t node, size_t volume)
+{
+    struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET, .name = names[volume], .settings.bucket.epoch = 1};
+    plan_bucket_address(volume, request.settings.bucket.address);
+    if (run->bucket != NULL)
+        (void)world_cluster_control(run->world, node, &request);
+}
+
+static void ask_bucket(struct run *run, size_t node, const struct replica_id *id,
+                       enum gossip_bucket_request_kind kind)
+{
+    const struct replica_view *view = world_view_find(run->world, node, id);
+    if (view != NULL)
+        (void)world_bucket_ask(run->world, node, &replica_view_info(view)->options.volume, kind);
+}
+
+/* Tags */
+
+/* Only a view without changes can be the base of a tag. The plans' trees fit into one list. */
+static void change_tag(struct run *run, size_t at, size_t node, const struct replica_id *id)
+{
+    const struct plan_step *step = &run->plan->steps[at];
+    struct replica_view *view = world_view_find(run->world, node, id);
+    struct replica_op_list ops = {.op_count = 0};
+    struct replica_tag_edit_options options = {.base = view,
+                                               .source = step->kind == STEP_TAG ? view : NULL,
+                                               .action = step->kind == STEP_TAG ? REPLICA_TAG_MOVE
+                                                                                : REPLICA_TAG_DELETE,
+                                               .name = names[step->values[FIELD_NAME]],
+                                               .list_size = REPLICA_TAG_LIST_SIZE};
+    struct replica_tag_edit *edit;
+    int rv = REPLICA_E_AGAIN;
+    replica_u64_encode(at + 1, options.tree.bytes);
+    if (view == NULL || replica_view_info(view)->dirty > 0 ||
+        replica_view_info(view)->commit != REPLICA_COMMIT_NONE || replica_tag_edit_new(&options, &edit) != 0)
+        return;
+    while (rv == REPLICA_E_AGAIN)
+        rv = replica_tag_edit_step(edit, BULK_FILES, &ops);
+    replica_tag_edit_destroy(&edit);
+    if (rv == 0)
+        (void)world_call_request(
+            run->world, node,
+            &(struct gossip_peer_request){.kind = GOSSIP_PEER_COMMIT,
+                                          .view = *id,
+                                          .ops = &ops,
+                                          .timeout_ms = (uint32_t)run->plan->settings[SETTING_PATIENCE]});
+    replica_op_list_close(&ops);
 }
 
 /* Files */
@@ -231,6 +286,14 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
     case STEP_WITHDRAW:
         (void)world_call_request(run->world, node, &withdraw);
         break;
+    case STEP_TAG:
+    case STEP_UNTAG:
+        change_tag(run, at, node, view);
+        break;
+    case STEP_FLUSH:
+    case STEP_COLLECT:
+        ask_bucket(run, node, view, step->kind == STEP_FLUSH ? GOSSIP_BUCKET_FLUSH : GOSSIP_BUCKET_COLLECT);
+        break;
     case STEP_RELOAD:
         (void)world_view_reload_start(run->world, node, view);
         if (run->plan->settings[SETTING_FREES] != 0)
@@ -259,6 +322,9 @@ void work_begin(struct run *run, size_t at)
         break;
     case STEP_VOTERS:
         set_voters(run, step, &run->asked[at]);
+        break;
+    case STEP_ATTACH:
+        attach(run, node, volume);
         break;
     case STEP_OPEN:
         open_view(run, node, volume);

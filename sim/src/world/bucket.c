@@ -1,6 +1,8 @@
 /* What a driver of a world may do with its bucket. */
 #include "world/inside.h"
 
+#include "replica/catalog.h"
+
 #include <stdlib.h>
 
 /* The bucket and its objects */
@@ -17,6 +19,7 @@ struct world_bucket *world_bucket_new(const struct world_bucket_options *options
     if (bucket == NULL)
         abort();
     bucket->options = *options;
+    bucket->oracle = oracle_bucket_new();
     return bucket;
 }
 
@@ -32,6 +35,7 @@ void world_bucket_destroy(struct world_bucket **ref)
     }
     for (size_t i = 0; i < bucket->late_n; i++)
         server_close_request(&bucket->late[i]);
+    oracle_bucket_destroy(&bucket->oracle);
     free(bucket->objects);
     free(bucket->late);
     free(bucket);
@@ -78,6 +82,8 @@ bool world_bucket_read(struct world_bucket *bucket, const char *path, struct rep
 static void replace(struct world_bucket *bucket, const char *path, struct replica_buffer *bytes)
 {
     struct body *body = objects_body_new(bytes, NULL, 0);
+    bucket->is_tampered = bucket->is_tampered || objects_find(bucket, path) != NULL ||
+                          strstr(path, "/" REPLICA_CATALOG_DATA) == NULL;
     objects_put(bucket, path, body);
     objects_body_release(&body);
 }
@@ -104,6 +110,7 @@ bool world_bucket_flip(struct world_bucket *bucket, const char *path, uint64_t o
 
 bool world_bucket_remove(struct world_bucket *bucket, const char *path)
 {
+    bucket->is_tampered = true;
     return objects_remove(bucket, path);
 }
 
@@ -165,4 +172,22 @@ void world_bucket_set_credentials(struct world *world, size_t node, bool has_cre
 void world_bucket_set_liar(struct world *world, size_t node, bool lies)
 {
     node_at(world, node)->bucket.lies = lies;
+}
+
+/* Requests */
+
+struct world_call *world_bucket_ask(struct world *world, size_t node, const struct replica_id *volume,
+                                    enum gossip_bucket_request_kind kind)
+{
+    static const struct gossip_bucket_request REQUESTS[] = {
+        [GOSSIP_BUCKET_COLLECT] = {.kind = GOSSIP_BUCKET_COLLECT},
+        [GOSSIP_BUCKET_STATUS] = {.kind = GOSSIP_BUCKET_STATUS},
+        [GOSSIP_BUCKET_FLUSH] = {.kind = GOSSIP_BUCKET_FLUSH},
+        [GOSSIP_BUCKET_STOP] = {.kind = GOSSIP_BUCKET_STOP}};
+    assert(kind < sizeof REQUESTS / sizeof *REQUESTS);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_BUCKET,
+                                                .volume = *volume,
+                                                .bucket = &REQUESTS[kind],
+                                                .timeout_ms = world->options.commit_timeout_ms};
+    return world_call_request(world, node, &request);
 }

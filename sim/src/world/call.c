@@ -8,7 +8,8 @@
 
 #define CALL_MS_MAX 600000 /* virtual; a call without an answer after this is a failure of the node */
 
-static const char *const names[] = {"control", "open", "edit", "commit", "reload", "fetch", "something"};
+static const char *const names[] = {"control", "open",  "edit",  "commit",
+                                    "reload",  "fetch", "flush", "something"};
 
 const char *call_name(enum call_kind kind)
 {
@@ -53,8 +54,11 @@ void call_ask(struct world *world, struct world_call *call, struct gossip_peer_r
 struct world_call *world_call_request(struct world *world, size_t node,
                                       const struct gossip_peer_request *request)
 {
-    struct world_call *call = call_add(world, CALL_OTHER, node);
+    const bool flushes = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH;
+    struct world_call *call = call_add(world, flushes ? CALL_FLUSH : CALL_OTHER, node);
     struct gossip_peer_request copy = *request;
+    if (flushes)
+        call->volume = oracle_index(world, &request->volume);
     call_ask(world, call, &copy);
     return call;
 }

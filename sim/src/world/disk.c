@@ -87,6 +87,7 @@ static void replace(struct world *world, size_t at)
     oracle_node_stopped(world, at, true);
     free_disk(&node->disk);
     node->damaged = node->went_back = node->copied = false;
+    node->has_lost_store = true;
 }
 
 void world_disk_wipe(struct world *world, size_t at)

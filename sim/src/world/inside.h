@@ -151,6 +151,7 @@ struct node {
     struct disk *kept;        /* a copy of it from before; NULL: none */
     bool went_back;           /* … since it was up last: so have its views */
     bool copied;              /* its disk is that of another one, with views that go on there */
+    bool has_lost_store;      /* wiped, rolled back or overwritten by a copy, at any time */
     uint32_t identity;        /* raised when the store at this address becomes another */
     struct gossip_peer *peer; /* NULL: down */
     uint64_t life;
@@ -187,7 +188,16 @@ struct node {
 };
 
 enum edit_kind { EDIT_PUT, EDIT_REMOVE, EDIT_RENAME, EDIT_OTHER };
-enum call_kind { CALL_CONTROL, CALL_OPEN, CALL_EDIT, CALL_COMMIT, CALL_RELOAD, CALL_FETCH, CALL_OTHER };
+enum call_kind {
+    CALL_CONTROL,
+    CALL_OPEN,
+    CALL_EDIT,
+    CALL_COMMIT,
+    CALL_RELOAD,
+    CALL_FETCH,
+    CALL_FLUSH,
+    CALL_OTHER
+};
 
 struct world_call {
     enum call_kind kind;

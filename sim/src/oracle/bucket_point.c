@@ -1,0 +1,296 @@
+/* A recovery point is a state that the volume really had: whole commits that were applied somewhere, with everything they
+ * depend on, and with all their data in the bucket. It has every commit that had returned before a FLUSH began. */
+#include "oracle/bucket.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static bool is_later(const struct bucket_key *a, const struct bucket_key *b)
+{
+    if (a->epoch != b->epoch)
+        return a->epoch > b->epoch;
+    return a->value != b->value ? a->value > b->value : memcmp(&a->id, &b->id, sizeof a->id) >= 0;
+}
+
+const struct object *oracle_bucket_point_newest(const struct world_bucket *bucket, const char *address,
+                                                struct bucket_key *ret_key)
+{
+    const struct object *newest = NULL;
+    char prefix[WORLD_BUCKET_PATH_SIZE];
+    snprintf(prefix, sizeof prefix, "%s/%s", address, bucket_key_directory(BUCKET_KEY_POINT));
+    for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++) {
+        const char *text = bucket->objects[at].public.path + strlen(address) + 1;
+        struct bucket_key key;
+        if (bucket_key_parse(text, strlen(text), &key) && (newest == NULL || is_later(&key, ret_key))) {
+            newest = &bucket->objects[at];
+            *ret_key = key;
+        }
+    }
+    return newest;
+}
+
+static struct place find_volume(const struct world_bucket *bucket, const struct replica_id *volume)
+{
+    for (size_t i = 0; i < bucket->worlds_n; i++) {
+        const struct place place = {bucket->worlds[i], oracle_index(bucket->worlds[i], volume)};
+        if (place.volume != SIZE_MAX && !place.world->oracle->history_lost)
+            return place;
+    }
+    return (struct place){.world = NULL};
+}
+
+/* NULL: there is no point, or the worlds have failed. */
+static const struct imported *import_newest(struct world_bucket *bucket, const char *address,
+                                            const char *when)
+{
+    struct bucket_key key;
+    const struct object *object = oracle_bucket_point_newest(bucket, address, &key);
+    if (object == NULL)
+        return NULL;
+    const char *failure = oracle_bucket_import(bucket, address, object, &bucket->oracle->newest);
+    if (failure != NULL)
+        oracle_bucket_request_fail(bucket, "the newest recovery point cannot be imported %s: %s", when,
+                                   failure);
+    return failure == NULL ? &bucket->oracle->newest : NULL;
+}
+
+/* Commits */
+
+/* Compares a recovered volume with the ledger of its origin. */
+struct comparison {
+    struct place place;
+    const struct replica_volume *recovered;
+    const struct replica_stamp *cut;
+    struct hash_table commits; /* commit id → 1: the recovered volume has it */
+    struct hash_table stamps;  /* target → the highest stamp among those commits */
+    const struct delta_seen *delta;
+};
+
+static int get_version(const struct comparison *comparison, const struct replica_op *op,
+                       struct replica_version *ret_version)
+{
+    const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
+    return replica_map_get(replica_volume_map(comparison->recovered), &name,
+                           replica_volume_state(comparison->recovered)->applied_seq, ret_version);
+}
+
+static bool is_included(const struct comparison *comparison, const struct delta_seen *delta)
+{
+    return hash_table_get(&comparison->commits, &delta->stamp.commit) != NULL;
+}
+
+static void include_all(struct comparison *comparison, const struct replica_vector *vector)
+{
+    const struct volume_watched *watched = place_watched(comparison->place);
+    for (size_t i = 0; i < watched->deltas_n; i++)
+        if (!watched->deltas[i]->lost && replica_vector_covers_dot(vector, &watched->deltas[i]->dot))
+            (void)hash_table_put(&comparison->commits, &watched->deltas[i]->stamp.commit);
+}
+
+/* A commit of which one op is visible has to be whole, and to have its dependencies. */
+static int include_if_shown(void *context, const struct replica_op *op)
+{
+    struct comparison *comparison = context;
+    const struct delta_seen *delta = comparison->delta;
+    struct replica_version version;
+    replica_version_init(&version);
+    const bool is_shown = get_version(comparison, op, &version) == 0 &&
+                          replica_stamp_compare(&version.stamp, &delta->stamp) == 0;
+    replica_version_close(&version);
+    if (!is_shown)
+        return 0;
+    bool is_committed = false;
+    for (const struct delta_seen *twin = ledger_commit(comparison->place.world->oracle, &delta->stamp.commit);
+         twin != NULL; twin = twin->twin)
+        is_committed = is_committed || twin->is_applied;
+    if (!is_committed || replica_stamp_compare(&delta->stamp, comparison->cut) > 0)
+        world_fail(comparison->place.world, "a recovered volume has a commit that is not within its cut");
+    (void)hash_table_put(&comparison->commits, &delta->stamp.commit);
+    include_all(comparison, &delta->deps);
+    return 1;
+}
+
+static struct replica_stamp *highest_stamp(struct comparison *comparison, const struct replica_op *op)
+{
+    const struct replica_hash target = ledger_target_of(op);
+    return hash_table_put(&comparison->stamps, &target);
+}
+
+static int raise_stamp(void *context, const struct replica_op *op)
+{
+    struct comparison *comparison = context;
+    struct replica_stamp *stamp = highest_stamp(comparison, op);
+    if (replica_stamp_compare(&comparison->delta->stamp, stamp) > 0)
+        *stamp = comparison->delta->stamp;
+    return 0;
+}
+
+static int compare_op(void *context, const struct replica_op *op)
+{
+    struct comparison *comparison = context;
+    const struct replica_stamp *stamp = &comparison->delta->stamp;
+    struct replica_version version;
+    if (replica_stamp_compare(highest_stamp(comparison, op), stamp) != 0)
+        return 0;
+    replica_version_init(&version);
+    const bool exists = get_version(comparison, op, &version) == 0;
+    /* A volume that was itself recovered has versions that were never in its log. */
+    const bool is_inherited = exists && place_watched(comparison->place)->data.bucket.epoch > 1 &&
+                              ledger_commit(comparison->place.world->oracle, &version.stamp.commit) == NULL &&
+                              replica_stamp_compare(&version.stamp, stamp) > 0;
+    const bool is_same = op->tombstone ? !exists || version.tombstone
+                                       : exists && replica_stamp_compare(&version.stamp, stamp) == 0 &&
+                                             replica_entry_equal(&version.entry, &op->entry);
+    if (!is_same && !is_inherited)
+        world_fail(comparison->place.world, "a recovered volume lacks a commit's change of %.*s",
+                   (int)op->path.size, op->path.text);
+    replica_version_close(&version);
+    return 0;
+}
+
+static void each_users_op(struct comparison *comparison, bool of_included,
+                          int (*visit)(void *context, const struct replica_op *op))
+{
+    const struct volume_watched *watched = place_watched(comparison->place);
+    for (size_t i = watched->deltas_n; i > 0; i--) {
+        comparison->delta = watched->deltas[i - 1];
+        if (!comparison->delta->is_catalog && is_included(comparison, comparison->delta) == of_included)
+            ledger_each_op(comparison->delta, visit, comparison);
+    }
+}
+
+/* required: commits that the recovered volume must have, besides those that FLUSH has confirmed. */
+static void compare_with_ledger(struct place place, const struct replica_volume *recovered,
+                                const struct replica_stamp *cut, const struct replica_vector *required)
+{
+    struct comparison comparison = {
+        .place = place,
+        .recovered = recovered,
+        .cut = cut,
+        .commits = {.key_size = REPLICA_ID_SIZE, .value_size = sizeof(uint64_t)},
+        .stamps = {.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(struct replica_stamp)}};
+    include_all(&comparison, required);
+    include_all(&comparison, &place_watched(place)->data.flushed);
+    each_users_op(&comparison, false, include_if_shown);
+    each_users_op(&comparison, true, raise_stamp);
+    each_users_op(&comparison, true, compare_op);
+    hash_table_close(&comparison.commits);
+    hash_table_close(&comparison.stamps);
+}
+
+/* Data */
+
+struct data_check {
+    struct world_bucket *bucket;
+    const char *address, *when;
+    const struct imported *imported;
+    struct place place;
+};
+
+static int check_content(void *context, const struct replica_content_id *content)
+{
+    const struct data_check *check = context;
+    if (!oracle_bucket_is_exempt(check->bucket, content) &&
+        !oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
+        oracle_bucket_request_fail(check->bucket, "the newest recovery point lacks the data of a file %s",
+                                   check->when);
+    return 0;
+}
+
+static int check_history(void *context, const struct replica_op *op)
+{
+    const struct data_check *check = context;
+    const struct replica_content_id *content = oracle_bucket_content_of(op);
+    bool refers = false;
+    if (content == NULL)
+        return 0;
+    (void)replica_map_refers(check->imported->map, NULL, content, &refers);
+    /* A content that is a current file may have expired, and been written again since the point. */
+    const uint64_t *files = hash_table_get(&place_watched(check->place)->data.files, content);
+    if (refers && files != NULL && *files == 0 && oracle_bucket_is_retained(check->place, content) &&
+        !oracle_bucket_is_exempt(check->bucket, content) &&
+        !oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
+        oracle_bucket_request_fail(
+            check->bucket, "the newest recovery point lacks data of the retained history %s", check->when);
+    return 0;
+}
+
+static bool has_all_parts(const struct data_check *check)
+{
+    const struct bucket_point *point = &check->imported->point;
+    for (uint64_t i = 0; i < point->archive.parts_n; i++) {
+        char path[WORLD_BUCKET_PATH_SIZE];
+        snprintf(path, sizeof path, "%s/%s", check->address,
+                 bucket_record_part_key(point, &point->parts[i]).text);
+        if (objects_find(check->bucket, path) == NULL)
+            return false;
+    }
+    return true;
+}
+
+void oracle_bucket_point_check_data(struct world_bucket *bucket, const char *address, const char *when)
+{
+    struct data_check check = {bucket, address, when, import_newest(bucket, address, when), {NULL, 0}};
+    struct replica_buffer position;
+    size_t reads = 0;
+    if (check.imported == NULL)
+        return;
+    if (!has_all_parts(&check))
+        oracle_bucket_request_fail(bucket, "the newest recovery point lacks a part %s", when);
+    replica_buffer_init(&position);
+    while (replica_map_walk(replica_volume_map(check.imported->volume), &position, SIZE_MAX, &reads,
+                            check_content, &check) == REPLICA_E_AGAIN)
+        reads = 0;
+    replica_buffer_close(&position);
+    check.place = find_volume(bucket, &check.imported->point.archive.volume);
+    if (check.place.world == NULL || place_watched(check.place)->data.is_taken_over)
+        return;
+    for (size_t i = 0; i < place_watched(check.place)->deltas_n; i++)
+        if (!place_watched(check.place)->deltas[i]->is_catalog)
+            ledger_each_op(place_watched(check.place)->deltas[i], check_history, &check);
+}
+
+/* Events */
+
+static void check_commits(struct world_bucket *bucket, const char *address, const char *when)
+{
+    const struct imported *imported = import_newest(bucket, address, when);
+    if (imported == NULL)
+        return;
+    const struct place place = find_volume(bucket, &imported->point.archive.volume);
+    if (place.world == NULL)
+        return;
+    oracle_mark(place.world, WORLD_MARK_BUCKET_POINT);
+    compare_with_ledger(place, imported->volume, &imported->point.archive.stamp, &imported->point.vector);
+}
+
+void oracle_bucket_point_written(struct world_bucket *bucket, const char *address, const char *path)
+{
+    struct bucket_key key;
+    if (bucket->is_tampered ||
+        strcmp(oracle_bucket_point_newest(bucket, address, &key)->public.path, path) != 0)
+        return;
+    check_commits(bucket, address, "when it is written");
+    oracle_bucket_point_check_data(bucket, address, "when it is written");
+}
+
+void oracle_bucket_point_flushed(struct world *world, const struct world_call *call)
+{
+    struct data_watched *data = &world->oracle->volumes[call->volume].data;
+    struct bucket_key key;
+    (void)replica_vector_join(&data->flushed, &call->oracle.floor);
+    if (world->options.bucket->is_tampered)
+        return;
+    if (oracle_bucket_point_newest(world->options.bucket, data->bucket.address, &key) != NULL)
+        check_commits(world->options.bucket, data->bucket.address, "after a FLUSH");
+    else if (data->flushed.n > 0)
+        world_fail(world, "node %zu confirms a FLUSH, but there is no recovery point", call->node);
+}
+
+void oracle_bucket_point_compare(struct world *origin, const struct replica_id *volume,
+                                 const struct replica_volume *recovered)
+{
+    const struct replica_stamp any = {.hlc = UINT64_MAX};
+    compare_with_ledger((struct place){origin, oracle_index(origin, volume)}, recovered, &any,
+                        &(struct replica_vector){.n = 0});
+}

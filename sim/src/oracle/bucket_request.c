@@ -1,0 +1,138 @@
+/* What a request may do to the bucket. No name gets a second body. A data object is deleted only after an announcement,
+ * and no DELETE takes anything that the owner retains, or that the newest recovery point needs. */
+#include "oracle/bucket.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+void oracle_bucket_request_fail(struct world_bucket *bucket, const char *format, ...)
+{
+    char text[FAILURE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        world_fail(bucket->worlds[i], "%s", text);
+}
+
+static void mark_all(struct world_bucket *bucket, enum world_mark mark)
+{
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        oracle_mark(bucket->worlds[i], mark);
+}
+
+/* A path, split. */
+struct name {
+    char address[WORLD_BUCKET_PATH_SIZE];
+    const char *key;
+    bool is_data, is_record;
+    struct replica_id object; /* of data */
+    struct bucket_key record;
+};
+
+static struct name split_path(const char *path, size_t address_size)
+{
+    struct name name = {.key = path + address_size};
+    snprintf(name.address, sizeof name.address, "%.*s", (int)address_size - 1, path);
+    name.is_data = strncmp(name.key, REPLICA_CATALOG_DATA, strlen(REPLICA_CATALOG_DATA)) == 0 &&
+                   replica_id_parse(name.key + strlen(REPLICA_CATALOG_DATA), &name.object) == 0;
+    name.is_record = bucket_key_parse(name.key, strlen(name.key), &name.record);
+    return name;
+}
+
+/* Calls visit for each watched volume at that address. */
+static void each_volume(struct world_bucket *bucket, const char *address,
+                        void (*visit)(struct place place, const void *context), const void *context)
+{
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        for (struct place place = {bucket->worlds[i], 0}; place.volume < place.world->oracle->volumes_n;
+             place.volume++)
+            if (strcmp(place_watched(place)->data.bucket.address, address) == 0 &&
+                !place.world->oracle->history_lost)
+                visit(place, context);
+}
+
+/* Writes */
+
+static void check_written_once(struct world_bucket *bucket, const char *path, const struct body *body)
+{
+    struct replica_hash key;
+    replica_merkle_hash_bytes(path, strlen(path), &key);
+    const struct replica_hash *first = hash_table_get(&bucket->oracle->bodies, &key);
+    if (first == NULL)
+        *(struct replica_hash *)hash_table_put(&bucket->oracle->bodies, &key) = body->hash;
+    else if (memcmp(first, &body->hash, sizeof *first) != 0)
+        oracle_bucket_request_fail(bucket, "an object is written with a second body: %s", path);
+}
+
+static void note_announcement(struct world_bucket *bucket, const struct body *body)
+{
+    struct replica_buffer ids;
+    replica_buffer_init(&ids);
+    (void)bucket_record_read_announcement(body->bytes.data, body->bytes.size, &ids);
+    for (size_t at = 0; at < ids.size; at += REPLICA_ID_SIZE)
+        (void)hash_table_put(&bucket->oracle->announced, ids.data + at);
+    replica_buffer_close(&ids);
+}
+
+/* From a later claim on, the volume is a fork, whose data the new owner may delete. */
+static void note_claim(struct place place, const void *context)
+{
+    const struct bucket_key *claim = context;
+    struct data_watched *data = &place_watched(place)->data;
+    data->is_taken_over = data->is_taken_over || claim->epoch > data->bucket.epoch;
+}
+
+void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
+                                   const struct body *body)
+{
+    const struct name name = split_path(request->path, request->address_size);
+    check_written_once(bucket, request->path, body);
+    for (size_t i = 0; i < body->extents_n && body->is_false; i++)
+        (void)hash_table_put(&bucket->oracle->lied, &body->extents[i].content);
+    if (body->is_false)
+        mark_all(bucket, WORLD_MARK_BUCKET_LIED);
+    if (name.is_record && name.record.kind == BUCKET_KEY_DELETION)
+        note_announcement(bucket, body);
+    if (name.is_record && name.record.kind == BUCKET_KEY_CLAIM)
+        each_volume(bucket, name.address, note_claim, &name.record);
+    if (name.is_record && name.record.kind == BUCKET_KEY_POINT)
+        oracle_bucket_point_written(bucket, name.address, request->path);
+}
+
+/* Deletions */
+
+static void check_unneeded(struct place place, const void *context)
+{
+    const struct body *body = context;
+    for (size_t i = 0; i < body->extents_n && !place_watched(place)->data.is_taken_over; i++) {
+        const struct replica_content_id *content = &body->extents[i].content;
+        if (!oracle_bucket_is_exempt(place.world->options.bucket, content) &&
+            oracle_bucket_is_retained(place, content) && !oracle_bucket_is_safe(place, content))
+            oracle_bucket_request_fail(place.world->options.bucket,
+                                       "a DELETE removes data that the volume retains, and has nowhere else");
+    }
+}
+
+void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size,
+                                   const struct body *body)
+{
+    const struct name name = split_path(path, address_size);
+    struct bucket_key newest;
+    if (bucket->is_tampered)
+        return;
+    if (name.is_data) {
+        mark_all(bucket, WORLD_MARK_BUCKET_DELETED);
+        if (hash_table_get(&bucket->oracle->announced, &name.object) == NULL)
+            oracle_bucket_request_fail(bucket, "a DELETE removes a data object without an announcement");
+        each_volume(bucket, name.address, check_unneeded, body);
+    }
+    if (name.is_record && name.record.kind == BUCKET_KEY_POINT &&
+        (oracle_bucket_point_newest(bucket, name.address, &newest) == NULL ||
+         (newest.epoch == name.record.epoch ? newest.value < name.record.value
+                                            : newest.epoch < name.record.epoch)))
+        oracle_bucket_request_fail(bucket, "a DELETE removes the newest recovery point");
+    if (name.is_data || (name.is_record && name.record.kind == BUCKET_KEY_PART))
+        oracle_bucket_point_check_data(bucket, name.address, "after a DELETE");
+}

@@ -33,4 +33,7 @@ struct gossip_cache_status {
 };
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
 
+/* Whether this node votes for a volume that references the content, and need not keep it because the bucket has it. */
+bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content);
+
 #endif

@@ -1,6 +1,7 @@
 /* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_backlog.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_register.h"
@@ -13,8 +14,10 @@
 #define MINUTE_MS (60 * 1000)
 
 static const struct bucket_part *const PARTS[] = {
-    &bucket_owner_part, &bucket_upload_part, &bucket_register_part,
-    &bucket_probe_part, &bucket_job_part,    NULL,
+    &bucket_owner_part,         &bucket_upload_part,   &bucket_register_part,
+    &bucket_probe_part,         &bucket_job_part,      NULL,
+    &bucket_upload_part,        &bucket_register_part, &bucket_backlog_part,
+    &bucket_backlog_drain_part, &bucket_probe_part,    NULL,
 };
 
 void gossip_bucket_options_default(struct gossip_bucket_options *options)

@@ -1,13 +1,13 @@
 /* The backlog: the contents that a voter keeps by their bytes until verified locations cover them (replica/backlog.h).
  *
- * Every voter seeds and prunes its own backlog. The archiver uploads it, and so does any other voter whose backlog the
- * archiver does not take care of. */
+ *   bucket_backlog.c        every voter seeds its backlog, and prunes what is covered or no longer referenced
+ *   bucket_backlog_drain.c  the archiver uploads it, and so does any voter whose backlog the archiver leaves alone */
 #ifndef GOSSIP_SRC_BUCKET_BACKLOG_H
 #define GOSSIP_SRC_BUCKET_BACKLOG_H
 
 #include "bucket/bucket.h"
 
-extern const struct bucket_part BUCKET_BACKLOG;
+extern const struct bucket_part bucket_backlog_part, bucket_backlog_drain_part;
 
 struct bucket_backlog_status {
     uint64_t contents, bytes; /* estimates of what no verified location covers */
@@ -25,5 +25,24 @@ int bucket_backlog_drain(struct gossip_bucket *bucket, struct bucket_volume *vol
                          void *context);
 /* The callback is not invoked. Does nothing if there is no such call. */
 void bucket_backlog_cancel(struct bucket_volume *volume, const void *context);
+
+/* The store is full. Hurries the backlogs of all volumes, and returns whether any of them is expected to shrink. */
+bool bucket_backlog_hurry(struct gossip_bucket *bucket);
+
+/* Between the two files */
+
+/* What the last pass over a volume's backlog has found. It counts only contents that versions reference. */
+struct bucket_backlog_survey {
+    uint64_t number; /* of that pass; 0: the backlog is not known yet */
+    uint64_t contents, bytes;
+    uint64_t stored_bytes; /* the part of `bytes` that this store has, and can upload */
+    uint64_t progress_ms;  /* when some of the oldest contents were last seen to have been uploaded */
+    bool is_hurried;
+};
+/* All zero unless this node has a seat whose map is trustworthy. */
+struct bucket_backlog_survey bucket_backlog_survey(const struct gossip_bucket *bucket,
+                                                   const struct bucket_volume *volume);
+/* Sets the code and the reason. */
+void bucket_backlog_drain_error(const struct bucket_volume *volume, struct bucket_backlog_status *status);
 
 #endif

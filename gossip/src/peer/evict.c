@@ -1,7 +1,8 @@
 /* Eviction: frees space by deleting cached data, in the order that the policy gives (cache/cache.h, usage.c).
  *
  * Only data that the voters of its volume have is evicted: never pinned or uncommitted data, nor what this node keeps as
- * a voter (kept.c). The size limit holds even while those voters are offline.
+ * a voter (kept.c). The size limit holds even while those voters are offline. Of a volume with a bucket, a voter keeps
+ * only its backlog.
  *
  * A victim that cannot be evicted is parked. When the policy has no victim left, a *search* tries the last resorts, a few
  * entries per call:
@@ -12,6 +13,7 @@
  * the work at once, and the caller finds the result when it asks again. */
 #include "peer/peer.h"
 
+#include "bucket/bucket_backlog.h"
 #include "gossip/cache.h"
 #include "quorum/quorum_writer.h"
 #include "replica/error.h"
@@ -383,6 +385,14 @@ static bool is_worth_waiting(const struct gossip_peer *peer)
     return peer->usage.cache.table.lists[CACHE_BUSY].n > 0 || totals.reserved > 0;
 }
 
+/* A backlog becomes evictable as it is uploaded. An upload that stalls ends with an error, and so does this wait. */
+static bool expects_archiving(struct gossip_peer *peer)
+{
+    const bool is_expected = bucket_backlog_hurry(peer->bucket);
+    peer->evict.progress += is_expected;
+    return is_expected;
+}
+
 int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
     int rv;
@@ -391,6 +401,8 @@ int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, s
     rv = evict_batch(peer, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
     if (rv != REPLICA_E_NOSPACE || is_prefetch)
         return rv;
+    if (expects_archiving(peer))
+        return REPLICA_E_BUSY;
     peer->evict.is_exhausted = true;
     if (is_worth_waiting(peer))
         return REPLICA_E_BUSY;
@@ -451,6 +463,8 @@ int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefe
     replica_contents_totals(peer->contents, &totals);
     if (bytes > totals.reserved && needs_survey(peer, bytes))
         rv = survey_evictable(&batch, bytes - totals.reserved);
+    if (rv == REPLICA_E_NOSPACE && !is_prefetch && expects_archiving(peer))
+        return REPLICA_E_BUSY;
     if (rv == REPLICA_E_NOSPACE)
         peer_collect_soon(peer, update);
     return rv != 0 ? rv : peer_evict_for(peer, bytes, is_prefetch, update);

@@ -11,6 +11,9 @@
  * seem not to be. */
 #include "peer/peer.h"
 
+#include "quorum/quorum_cover.h"
+#include "replica/backlog.h"
+#include "replica/catalog.h"
 #include "replica/layer.h"
 #include "replica/mutant.h"
 #include "replication/image.h"
@@ -55,32 +58,99 @@ bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct 
     return gossip_configuration_decides(&found->configuration, alive);
 }
 
+/* NULL unless the volume is attached and has a bucket. */
+static const struct attached_volume *find_with_bucket(const struct gossip_peer *peer,
+                                                      const struct replica_id *volume)
+{
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    return attached != NULL && quorum_cover_applies(&peer->quorum, attached) ? attached : NULL;
+}
+
+bool peer_kept_is_all_of(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    return gossip_control_has_seat(peer->control, volume, &peer->self) &&
+           find_with_bucket(peer, volume) == NULL;
+}
+
+int peer_kept_is_by_seat(const struct gossip_peer *peer, const struct replica_id *volume,
+                         const struct replica_content_id *content, bool *ret_is)
+{
+    const struct attached_volume *attached = find_with_bucket(peer, volume);
+    bool is_seeded;
+    int rv;
+    *ret_is = gossip_control_has_seat(peer->control, volume, &peer->self);
+    if (!*ret_is || attached == NULL)
+        return 0;
+    rv = replica_backlog_is_seeded(attached->volume, &is_seeded);
+    return rv != 0 || !is_seeded ? rv : replica_backlog_has(attached->volume, content, ret_is);
+}
+
+int peer_kept_is_in_bucket(const struct gossip_peer *peer, const struct replica_id *volume,
+                           const struct replica_content_id *content, bool *ret_is)
+{
+    const struct attached_volume *attached = find_with_bucket(peer, volume);
+    size_t reads = 0;
+    *ret_is = false;
+    if (attached == NULL || !quorum_cover_is_trusted(&peer->quorum, attached))
+        return 0;
+    return replica_catalog_covers(replica_volume_map(attached->volume),
+                                  replica_volume_state(attached->volume)->applied_seq, content, &reads,
+                                  replica_catalog_is_usable, NULL, ret_is);
+}
+
 /* What the volumes that name a content say about it. */
 struct naming {
     const struct gossip_peer *peer;
+    const struct replica_content_id *content;
     bool is_elsewhere;
-    bool is_rescued; /* the cluster has lost one of these volumes, or some of its commits */
+    bool is_uncovered; /* It is in no backlog, but the voter does not know of locations either. */
+    bool is_rescued;   /* the cluster has lost one of these volumes, or some of its commits */
 };
 
 static int is_kept_for(void *context, const struct replica_id *volume)
 {
     struct naming *naming = context;
     const struct gossip_peer *peer = naming->peer;
-    naming->is_elsewhere = naming->is_elsewhere || gossip_peer_is_held_elsewhere(peer, volume);
+    bool is_by_seat, is_in_bucket = false;
+    int rv = peer_kept_is_by_seat(peer, volume, naming->content, &is_by_seat);
+    if (rv != 0 || is_by_seat)
+        return rv != 0 ? rv : 1;
+    if (gossip_control_has_seat(peer->control, volume, &peer->self)) {
+        rv = peer_kept_is_in_bucket(peer, volume, naming->content, &is_in_bucket);
+        naming->is_uncovered = naming->is_uncovered || !is_in_bucket;
+    }
+    naming->is_elsewhere =
+        naming->is_elsewhere || is_in_bucket || gossip_peer_is_held_elsewhere(peer, volume);
     if (gossip_control_volume(peer->control, volume) == NULL ? rescue_find(peer->views, volume) != NULL
                                                              : gossip_peer_is_diverged(peer, volume))
         naming->is_rescued = true;
-    return gossip_control_has_seat(peer->control, volume, &peer->self) ? 1 : 0;
+    return rv;
+}
+
+/* Offers outlast their commits. If a volume with a bucket references the content, its backlog decides instead. */
+static bool is_in_flight(const struct gossip_peer *peer, const struct replica_content_id *content)
+{
+    if (!gossip_quorum_refers(&peer->quorum, NULL, content))
+        return false;
+    if (peer->usage.buckets_n == 0)
+        return true;
+    for (size_t i = 0; i < peer->table.n; i++) {
+        const struct replica_id *volume = &peer->table.items[i]->id;
+        if (gossip_quorum_refers(&peer->quorum, volume, content) &&
+            (find_with_bucket(peer, volume) == NULL || !quorum_offer_refers(&peer->quorum, volume, content)))
+            return true;
+    }
+    return false;
 }
 
 int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *content,
                   enum peer_kept *ret_kept)
 {
-    struct naming naming = {.peer = peer};
+    struct naming naming = {.peer = peer, .content = content};
     bool refers = false, pinned = false;
     int rv;
     *ret_kept = PEER_KEPT_IN_USE;
-    if (gossip_quorum_refers(&peer->quorum, NULL, content))
+    if (is_in_flight(peer, content))
         return 0;
     rv = is_in_version(peer, NULL, content, &refers);
     if (rv != 0 || !refers) /* what nothing names is collection's */
@@ -97,17 +167,19 @@ int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *con
         rv = peer_pins_keep(peer, content, &pinned);
     else if (rv > 0)
         *ret_kept = PEER_KEPT_BY_SEAT;
-    if (rv == 0 && !naming.is_rescued)
+    if (rv == 0 && !naming.is_rescued && !naming.is_uncovered)
         *ret_kept = pinned ? PEER_KEPT_BY_PIN : naming.is_elsewhere ? PEER_CACHED : PEER_KEPT_ALONE;
     return rv > 0 ? 0 : rv;
 }
 
-/* The keys of all references begin with a letter and the content id (docs/storage-format.md). */
+/* The keys of all references begin with a letter and the content id, and those of a backlog end with it
+ * (docs/storage-format.md). */
 static int is_reference(void *context, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)
 {
     (void)n;
     return value != NULL && key_n > REPLICA_CONTENT_ID_SIZE &&
-           memcmp(key + 1, context, REPLICA_CONTENT_ID_SIZE) == 0;
+           memcmp(key + (key[0] == 'v' ? key_n - REPLICA_CONTENT_ID_SIZE : 1), context,
+                  REPLICA_CONTENT_ID_SIZE) == 0;
 }
 
 bool peer_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content)

@@ -75,6 +75,7 @@ struct peer_evict {
 struct peer_usage {
     struct cache cache;
     size_t volumes_n, seats_n; /* attached volumes, and how many of them this node votes for */
+    size_t buckets_n;          /* of those seats, the ones whose volume has a bucket */
     bool are_seats_stale;
     bool is_scanning;
     struct peer_pass scan;
@@ -176,6 +177,14 @@ int peer_kept_refers(const struct gossip_peer *peer, const struct replica_id *vo
 enum peer_kept { PEER_CACHED, PEER_KEPT_IN_USE, PEER_KEPT_BY_SEAT, PEER_KEPT_BY_PIN, PEER_KEPT_ALONE };
 int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *content,
                   enum peer_kept *ret_kept);
+/* Whether this node votes for the volume and keeps all its data, because it has no bucket. */
+bool peer_kept_is_all_of(const struct gossip_peer *peer, const struct replica_id *volume);
+/* Whether this node keeps the content as a voter of that volume, provided that the volume references it. */
+int peer_kept_is_by_seat(const struct gossip_peer *peer, const struct replica_id *volume,
+                         const struct replica_content_id *content, bool *ret_is);
+/* Whether this voter knows that the volume's bucket has the content. */
+int peer_kept_is_in_bucket(const struct gossip_peer *peer, const struct replica_id *volume,
+                           const struct replica_content_id *content, bool *ret_is);
 /* Whether the running step has added a reference to the content, which the functions above cannot see yet. */
 bool peer_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content);
 /* Whether all that names contents here can be asked; or all that does so for volumes that this store votes

@@ -175,10 +175,12 @@ static bool is_eligible(const struct gossip_peer *peer, const struct attached_vo
     const struct reclaim_run *run = &peer->reclaim.run;
     const struct gossip_volume *volume = gossip_control_volume(peer->control, &attached->id);
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    /* With a bucket, history takes no space that archiving and eviction cannot free. */
+    const bool frees_for_space = volume != NULL && volume->frees_history && volume->bucket.address[0] == '\0';
     if (volume == NULL || volume->deleted || state->map_lost || image_is_coming(attached) ||
         !gossip_configuration_has_seat(&volume->configuration, &peer->self))
         return false;
-    return (is_requested(run) ? replica_id_equal(&run->volume, &attached->id) : volume->frees_history) &&
+    return (is_requested(run) ? replica_id_equal(&run->volume, &attached->id) : frees_for_space) &&
            (state->totals.history_bytes > 0 || has_unapplied(attached) ||
             (volume->features & GOSSIP_FEATURE_VERSIONS) != 0);
 }

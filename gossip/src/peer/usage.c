@@ -45,32 +45,44 @@ int peer_usage_init(struct gossip_peer *peer, uint64_t limit, uint64_t seed)
 
 /* What is tracked */
 
-/* Whether any attached volume is only cached here. A node that votes for all of them needs no policy. */
+/* Whether any attached volume is only cached here, or has a bucket. A node that keeps all its data needs no policy. */
 static bool is_caching(struct gossip_peer *peer)
 {
     struct peer_usage *usage = &peer->usage;
     if (usage->are_seats_stale || usage->volumes_n != peer->table.n) {
         const size_t before = usage->seats_n;
-        usage->seats_n = 0;
-        for (size_t i = 0; i < peer->table.n; i++)
-            usage->seats_n += gossip_control_has_seat(peer->control, &peer->table.items[i]->id, &peer->self);
+        usage->seats_n = usage->buckets_n = 0;
+        for (size_t i = 0; i < peer->table.n; i++) {
+            const struct replica_id *volume = &peer->table.items[i]->id;
+            const bool has_seat = gossip_control_has_seat(peer->control, volume, &peer->self);
+            usage->seats_n += has_seat;
+            usage->buckets_n += has_seat && !peer_kept_is_all_of(peer, volume);
+        }
         if (usage->seats_n < before)
             peer_usage_rescan(peer);
         usage->volumes_n = peer->table.n;
         usage->are_seats_stale = false;
     }
-    return peer->evict.limit > 0 && usage->seats_n < usage->volumes_n;
+    return peer->evict.limit > 0 && usage->seats_n - usage->buckets_n < usage->volumes_n;
 }
 
-static int has_seat(void *context, const struct replica_id *volume)
+struct keeping {
+    const struct gossip_peer *peer;
+    const struct replica_content_id *content;
+};
+
+static int is_kept_for_volume(void *context, const struct replica_id *volume)
 {
-    const struct gossip_peer *peer = context;
-    return gossip_control_has_seat(peer->control, volume, &peer->self);
+    const struct keeping *keeping = context;
+    bool is_kept;
+    const int rv = peer_kept_is_by_seat(keeping->peer, volume, keeping->content, &is_kept);
+    return rv != 0 ? rv : is_kept;
 }
 
 static bool is_kept_by_seat(struct gossip_peer *peer, const struct replica_content_id *content)
 {
-    return peer->usage.seats_n > 0 && replica_map_reference_volumes(peer->map, content, has_seat, peer) > 0;
+    return peer->usage.seats_n > 0 && replica_map_reference_volumes(peer->map, content, is_kept_for_volume,
+                                                                    &(struct keeping){peer, content}) > 0;
 }
 
 static uint32_t chunks_of(uint64_t bytes)
@@ -228,7 +240,7 @@ void peer_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
 {
     const struct gossip_cache_read all = {.content = *content, .n = content->length};
     uint64_t bytes;
-    if (all.n == 0 || !is_caching(peer) || has_seat(peer, volume))
+    if (all.n == 0 || !is_caching(peer) || peer_kept_is_all_of(peer, volume))
         return;
     bytes = visit_stored(peer, &all, NULL);
     cache_begin_read(&peer->usage.cache, bytes);
@@ -242,7 +254,7 @@ void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
 {
     struct cache *cache = &peer->usage.cache;
     uint64_t bytes = 0;
-    if (!is_caching(peer) || has_seat(peer, volume))
+    if (!is_caching(peer) || peer_kept_is_all_of(peer, volume))
         return;
     /* A sparse content may be far larger than the cache. */
     for (uint32_t at = range.first; at < end_of(content, range) && bytes < peer->evict.limit;) {

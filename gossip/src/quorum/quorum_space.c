@@ -18,7 +18,8 @@ struct gossip_space_status quorum_space_status(const struct gossip_quorum *quoru
         const struct attached_volume *attached = quorum->table->items[i];
         const struct gossip_volume *volume = gossip_control_volume(quorum->control, &attached->id);
         const uint64_t bytes = replica_volume_state(attached->volume)->totals.history_bytes;
-        if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
+        if (volume == NULL || volume->bucket.address[0] != '\0' ||
+            !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
             continue;
         status.history_bytes += bytes;
         status.holders.retained_bytes += volume->frees_history && !volume->deleted ? 0 : bytes;

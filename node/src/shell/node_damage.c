@@ -4,6 +4,7 @@
  * been set aside. Readers fetch it again for themselves; a voter fetches it at once. */
 #include "shell/node_internal.h"
 
+#include "gossip/cache.h"
 #include "replica/contents_files.h"
 
 #include <assert.h>
@@ -32,6 +33,8 @@ static void tell_peer(struct node *node, const struct replica_content_id *conten
 {
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_DAMAGED, .content = *content};
     node_step(node, &event);
+    if (node->failed == 0 && gossip_cache_is_left_to_bucket(node->peer, content))
+        replica_contents_forget_damage(node->store->contents, content);
 }
 
 static void say(const struct node *node, const struct node_damage *damage)

@@ -98,7 +98,9 @@ uint64_t replica_chunk_checksum(uint32_t index, const void *data, size_t n);
 int replica_contents_glance(struct replica_contents *contents, const struct replica_content_id *id);
 /* Whether the content was set aside, and has not been complete since. */
 bool replica_contents_is_damaged(struct replica_contents *contents, const struct replica_content_id *id);
-/* The first of those after `after` (NULL: of all). Errors: NOTFOUND at the end. */
+/* The content need not come back, so it no longer counts as damaged. */
+void replica_contents_forget_damage(struct replica_contents *contents, const struct replica_content_id *id);
+/* The first damaged content after `after` (NULL: of all). Errors: NOTFOUND at the end. */
 int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
                                   struct replica_content_id *ret_id);
 

@@ -144,6 +144,16 @@ bool replica_contents_is_damaged(struct replica_contents *contents, const struct
     return is_damaged;
 }
 
+void replica_contents_forget_damage(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    struct store *store = store_of(contents);
+    const struct store_key key = store_key(STORE_TAG_DAMAGED, id);
+    pthread_mutex_lock(&store->lock);
+    store_record_set(store, &key, false);
+    (void)store_record_commit(store, 0);
+    pthread_mutex_unlock(&store->lock);
+}
+
 int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
                                   struct replica_content_id *ret_id)
 {

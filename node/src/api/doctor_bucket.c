@@ -7,7 +7,7 @@
 /* A lag is reported if it exceeds the interval between recovery points by this much, as in the example alert. */
 #define LAG_MS (5 * 60 * 1000)
 
-static void finish(struct api_call *call, struct api_doctor_buckets *buckets)
+static void conclude_buckets(struct api_call *call, struct api_doctor_buckets *buckets)
 {
     if (buckets->volumes_n > 0 && buckets->report->n == buckets->findings_before)
         doctor_say(buckets->report, "buckets", DOCTOR_WELL, "", "%zu %s a bucket, and there are no errors",
@@ -42,7 +42,7 @@ static void on_status(struct api_call *call, void *context, int code, const uint
     if (volume != NULL && code == 0 && api_volume_bucket_read_status(result, n, &status))
         examine_status(call, asked->all->report, volume, &status);
     if (--asked->all->waiting_n == 0)
-        finish(call, asked->all);
+        conclude_buckets(call, asked->all);
 }
 
 static void examine_volume(struct api_call *call, struct api_doctor_buckets *buckets,
@@ -82,5 +82,5 @@ void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets 
         examine_volume(call, buckets, volume);
     }
     if (buckets->waiting_n == 0)
-        finish(call, buckets);
+        conclude_buckets(call, buckets);
 }

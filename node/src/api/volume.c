@@ -178,7 +178,7 @@ static void on_created(struct api_call *call, void *context, int code, const uin
 
 static void on_looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
 
-static void look_up(struct api_call *call)
+static void look_up_name(struct api_call *call)
 {
     const struct creating *creating = call->state;
     const struct gossip_peer_request request = {
@@ -197,7 +197,7 @@ static void on_probed(struct api_call *call, void *context, int code, const uint
     }
     creating->probe_code = code;
     node_request_reason(code, result, n, creating->probe_reason, sizeof creating->probe_reason);
-    look_up(call);
+    look_up_name(call);
 }
 
 static void on_looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
@@ -261,7 +261,7 @@ void api_volume_create(struct api_call *call)
     if (creating->bucket.address[0] == '\0')
         api_request(call, &creating->request, on_created, NULL);
     else if (gossip_volume_name_valid(creating->naming.name, strlen(creating->naming.name)))
-        look_up(call);
+        look_up_name(call);
     else
         api_volume_fail_name(call, creating->naming.name);
 }

@@ -24,8 +24,8 @@ struct reporting {
     uint64_t backlog_bytes_max;
 };
 
-static void ask(struct api_call *call, const struct replica_id *volume,
-                const struct gossip_bucket_request *request, api_done_fn done)
+static void request_from_archiver(struct api_call *call, const struct replica_id *volume,
+                                  const struct gossip_bucket_request *request, api_done_fn done)
 {
     api_request(
         call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .volume = *volume, .bucket = request},
@@ -145,7 +145,7 @@ static void on_flushed(struct api_call *call, void *context, int code, const uin
     if (code != 0)
         api_call_fail_answer(call, reporting->name, code, result, n);
     else
-        ask(call, &reporting->volume, &STATUS, on_status);
+        request_from_archiver(call, &reporting->volume, &STATUS, on_status);
 }
 
 static void report(struct api_call *call)
@@ -153,9 +153,9 @@ static void report(struct api_call *call)
     const struct reporting *reporting = call->state;
     if (reporting->waits) {
         api_call_later(call, POLL_MS, poll_status);
-        ask(call, &reporting->volume, &FLUSH, on_flushed);
+        request_from_archiver(call, &reporting->volume, &FLUSH, on_flushed);
     } else {
-        ask(call, &reporting->volume, &STATUS, on_status);
+        request_from_archiver(call, &reporting->volume, &STATUS, on_status);
     }
 }
 

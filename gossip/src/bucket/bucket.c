@@ -14,10 +14,8 @@
 #define MINUTE_MS (60 * 1000)
 
 static const struct bucket_part *const PARTS[] = {
-    &bucket_owner_part,         &bucket_upload_part,   &bucket_register_part,
-    &bucket_probe_part,         &bucket_job_part,      NULL,
-    &bucket_upload_part,        &bucket_register_part, &bucket_backlog_part,
-    &bucket_backlog_drain_part, &bucket_probe_part,    NULL,
+    &bucket_owner_part,   &bucket_upload_part,        &bucket_register_part, &bucket_probe_part,
+    &bucket_backlog_part, &bucket_backlog_drain_part, &bucket_job_part,      NULL,
 };
 
 void gossip_bucket_options_default(struct gossip_bucket_options *options)

@@ -119,14 +119,16 @@ class AnyServer(WithShells):
     def test_objects_are_read_listed_copied_and_deleted(self):
         self.voter.all([{"operation": PUT, "key": f"p/{i}", "bytes": (b"x" * i).hex()} for i in range(4)])
         self.store("p/" + "long" * 40, b"of another program")
+        truncated = ("p/" + "long" * 40)[:127]
         self.store("q", b"0123456789")
         self.assertEqual([self.voter(GET, "q"), self.voter(GET, "q", offset=8, size=9), self.voter(GET, "q", offset=20, size=1), self.voter(GET, "p/0")], [b"0123456789", b"89", b"", b""])
         self.voter(COPY, "p/4", other_bucket=self.voter.bucket + "/p", other_key="3")
         more, entries = msgpack.unpackb(self.voter(LIST, "p/", other_key="p/1"))
-        self.assertEqual((more, [entry[:2] for entry in entries]), (False, [["p/2", 2], ["p/3", 3], ["p/4", 3]]))
+        self.assertEqual((more, [entry[:2] for entry in entries]), (False, [["p/2", 2], ["p/3", 3], ["p/4", 3], [truncated, 18]]))
+        self.assertEqual(msgpack.unpackb(self.voter(LIST, "p/", other_key=truncated)), [False, []])
         for keys in ([], ["p/0"], ["p/1", "p/2", "absent"]):
             self.voter(DELETE, bytes=msgpack.packb(keys))
-        self.assertEqual([entry[0] for entry in msgpack.unpackb(self.voter(LIST))[1]], ["p/3", "p/4", "q"])
+        self.assertEqual([entry[0] for entry in msgpack.unpackb(self.voter(LIST))[1]], ["p/3", "p/4", truncated, "q"])
         for operation in (GET, HEAD):
             self.voter(operation, "p/0", "NOTFOUND")
         self.assertEqual(self.voter.counters["errors"], 0)

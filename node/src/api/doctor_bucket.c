@@ -1,8 +1,9 @@
 #include "api/doctor_bucket.h"
 
 #include "api/volume_bucket.h"
+#include "bucket/counters.h"
 #include "replica/plural.h"
-#include "shell/node_orders.h"
+#include "shell/node.h"
 
 /* A lag is reported if it exceeds the interval between recovery points by this much, as in the example alert. */
 #define LAG_MS (5 * 60 * 1000)

@@ -5,7 +5,8 @@
  * During a flush the status is polled, and the shrinking backlog is reported as progress. */
 #include "api/methods.h"
 #include "api/volume_bucket.h"
-#include "shell/node_orders.h"
+#include "bucket/counters.h"
+#include "shell/node.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* counters: what this node has requested from buckets since it started, in all and for each volume. shell/node_orders.h
+/* counters: what this node has requested from buckets since it started, in all and for each volume. shell/node.h
  * has the node's counters. */
 #ifndef NODE_BUCKET_COUNTERS_H
 #define NODE_BUCKET_COUNTERS_H

@@ -11,8 +11,8 @@
 
 /* A commit waits 30 s, and must have time left to send its data to the voters instead. */
 #define OUTAGE_MS 10000
-/* More than the core has in flight, so that a small request never waits behind transfers. */
-#define CONNECTIONS 256
+/* Beside those for transfers, so that a small request never waits behind them. */
+#define SPARE_CONNECTIONS 64
 /* The client's threads verify and store what they receive, and hashers compute three hashes of an upload. */
 #define THREADS_MIN 2
 #define THREADS_MAX 16
@@ -65,7 +65,7 @@ static void start_client(struct node_job *job)
     struct s3_error *error = &orders->start_error;
     struct http_options *http = &orders->settings.http;
     orders->is_starting = false;
-    http->connections = CONNECTIONS;
+    http->connections = 2 * orders->host.transfers + SPARE_CONNECTIONS;
     http->threads = threads;
     http->stall_ms = http->retry_ms = OUTAGE_MS;
     if (error->cause == S3_OK && orders->hashers == NULL &&

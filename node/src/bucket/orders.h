@@ -22,6 +22,7 @@ struct node_bucket_orders_host {
     struct node_loop *loop;
     struct replica_contents *contents;
     struct node_workers *movers; /* for short jobs on the store */
+    unsigned transfers;          /* uploads, and downloads, that the core has in flight */
     void *context;
     /* A PIECE or BUCKET event for the peer. needs_sync: contents have been filled. */
     void (*report)(void *context, struct gossip_peer_event *event, bool needs_sync);

@@ -79,17 +79,17 @@ void node_bucket_simple_head(struct node_bucket_task *task)
 
 struct listing {
     char after[KEY_SIZE]; /* "": from the start */
+    struct replica_buffer token;
     unsigned pages_skipped;
 };
 
-/* A key that is too long for the core was written by another program. Only a listing of the whole prefix reports it, cut
- * short, because that listing tells whether the prefix is empty. */
+/* A key that is too long for the core was written by another program. It is truncated, and then compared, so that a
+ * listing which continues after it does not return it again. */
 static bool is_listed(const struct node_bucket_task *task, const struct s3_entry *entry)
 {
     const struct listing *listing = task->state;
-    return strncmp(entry->key, task->key, strlen(task->key)) == 0 && strcmp(entry->key, listing->after) > 0 &&
-           (strlen(entry->key) - task->prefix_n <= GOSSIP_BUCKET_KEY_MAX || task->order->key[0] == '\0') &&
-           entry->key[task->prefix_n] != '\0';
+    return strncmp(entry->key, task->key, strlen(task->key)) == 0 && entry->key[task->prefix_n] != '\0' &&
+           strncmp(entry->key, listing->after, task->prefix_n + GOSSIP_BUCKET_KEY_MAX) > 0;
 }
 
 static void pack_page(struct node_bucket_task *task, const struct s3_page *page, size_t listed_n)
@@ -111,20 +111,26 @@ static void pack_page(struct node_bucket_task *task, const struct s3_page *page,
 
 static void got_page(struct node_bucket_task *task);
 
-/* token: NULL for the first page. order->bytes is otherwise unused, and keeps it for the request. */
+static void end_listing(struct node_bucket_task *task)
+{
+    replica_buffer_close(&((struct listing *)task->state)->token);
+    end_with_request(task);
+}
+
+/* token: NULL for the first page. */
 static void request_page(struct node_bucket_task *task, const char *token)
 {
-    const struct listing *listing = task->state;
-    struct replica_buffer *kept = &task->order->bytes;
+    struct listing *listing = task->state;
     struct s3_request *request;
-    replica_buffer_clear(kept);
-    http_format(kept, "%s", token != NULL ? token : "");
-    if (kept->failed) {
-        end_without_memory(task);
+    replica_buffer_clear(&listing->token);
+    http_format(&listing->token, "%s", token != NULL ? token : "");
+    if (listing->token.failed) {
+        node_bucket_task_fail_locally(task, REPLICA_E_NOMEM);
+        end_listing(task);
         return;
     }
     request = node_bucket_task_request(task, S3_LIST);
-    request->token = token != NULL ? http_format_text(kept) : NULL;
+    request->token = token != NULL ? http_format_text(&listing->token) : NULL;
     request->start_after = token != NULL ? NULL : listing->after;
     node_bucket_task_send(task, got_page);
 }
@@ -145,7 +151,7 @@ static void got_page(struct node_bucket_task *task)
     } else {
         node_bucket_task_fail(task, REPLICA_E_IO, S3_E_PROTOCOL, "the server's listing makes no progress");
     }
-    end_with_request(task);
+    end_listing(task);
 }
 
 void node_bucket_simple_list(struct node_bucket_task *task)

@@ -105,6 +105,10 @@ bool node_lost_report(struct node *node, const struct replica_id *view, struct r
 /* The number of such paths. If there are any, *ret_first is the first, borrowed until the next commit ends. */
 size_t node_lost_unreported(struct node *node, const struct replica_id *view, struct replica_path *ret_first);
 uint64_t node_damaged_count(const struct node *node); /* contents found damaged since the start */
+/* The requests to the bucket of a volume, or to all buckets if volume is NULL (bucket/counters.h). They are all zero before
+ * the first request, and borrowed until the loop continues. */
+const struct node_bucket_counters *node_orders_counters(const struct node *node,
+                                                        const struct replica_id *volume);
 void node_get_transport_stats(struct node *node, struct node_transport_stats *ret_stats);
 /* Nodes that refuse this one. While it is in no cluster, or knows nobody else there, also those of --join
  * that have not answered. As node_transport_refusals. */

@@ -5,6 +5,7 @@
  * there are few. */
 #include "shell/node_internal.h"
 
+#include "bucket/counters.h"
 #include "files/files.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
@@ -365,6 +366,25 @@ static void write_process(struct replica_buffer *page, const struct node_store *
     say(page, "process_cpu_seconds_total %.3f\n", (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 }
 
+static void write_bucket_requests(struct replica_buffer *page, const struct node *node)
+{
+    const struct node_bucket_counters *counters = node_orders_counters(node, NULL);
+    begin_family(page, "remora_bucket_requests_total", "counter", "Requests to buckets, including retries.");
+    for (enum node_bucket_operation i = 0; i < NODE_BUCKET_OPERATIONS_N; i++)
+        say(page, "remora_bucket_requests_total{operation=\"%s\"} %llu\n",
+            node_bucket_counters_operation_name(i), (unsigned long long)counters->requests[i]);
+    counter(page, "remora_bucket_retries_total", "Requests that repeated a failed one.", counters->retries);
+    begin_family(page, "remora_bucket_errors_total", "counter",
+                 "Operations that failed after their retries.");
+    for (enum s3_cause i = S3_OK + 1; i < S3_CAUSES_N; i++)
+        if (i != S3_E_CANCELLED)
+            say(page, "remora_bucket_errors_total{cause=\"%s\"} %llu\n", s3_error_name(i),
+                (unsigned long long)counters->errors[i]);
+    counter(page, "remora_bucket_sent_bytes_total", "Request bodies sent to buckets.", counters->bytes_sent);
+    counter(page, "remora_bucket_received_bytes_total", "Response bodies received from buckets.",
+            counters->bytes_received);
+}
+
 void node_metrics_write(void *context, struct replica_buffer *page)
 {
     struct node *node = context;
@@ -378,6 +398,7 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     write_store(page, node);
     write_cache(page, node);
     write_transfers(page, node);
+    write_bucket_requests(page, node);
     gauge(page, "remora_api_connections", "Programs at the API socket.", node_api_connections(node->api));
     write_process(page, node->store);
 }

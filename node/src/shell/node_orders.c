@@ -21,6 +21,7 @@ static int create_orders(struct node *node)
     const struct node_bucket_orders_host host = {.loop = node->loop,
                                                  .contents = node->store->contents,
                                                  .movers = node->movers,
+                                                 .transfers = node->config->bucket.requests,
                                                  .context = node,
                                                  .report = report_event,
                                                  .fetch_base = fetch_base};

@@ -58,7 +58,8 @@ enum gossip_peer_request_kind {
     GOSSIP_PEER_WITHDRAW,
     GOSSIP_PEER_RELOAD, /* view, mode, at_least → reload result (gossip/quorum.h) */
     /* volume, offered: contents above GOSSIP_CARRIED_MAX that a commit will name soon start their way to the
-     * voters → nothing, at once */
+     * voters → nothing, at once. In a volume with a bucket, all written contents are offered, and go there instead;
+     * `content` is the version that they replace, if any */
     GOSSIP_PEER_OFFER,
     /* volume, content, first, count (0: all) → when present: nothing, or for a whole content the bytes received
      * meanwhile. Of a content that is larger than

@@ -5,6 +5,7 @@
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_register.h"
+#include "bucket/bucket_stage.h"
 #include "bucket/bucket_upload.h"
 #include "peer/peer.h"
 
@@ -14,9 +15,11 @@
 #define MINUTE_MS (60 * 1000)
 
 static const struct bucket_part *const PARTS[] = {
+    /* In the order in which they tick and are closed. */
     &bucket_owner_part,   &bucket_upload_part,        &bucket_register_part, &bucket_probe_part,
-    &bucket_backlog_part, &bucket_backlog_drain_part, &bucket_job_part,      NULL,
+    &bucket_backlog_part, &bucket_backlog_drain_part, &bucket_stage_part,    &bucket_job_part,
 };
+#define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
 void gossip_bucket_options_default(struct gossip_bucket_options *options)
 {
@@ -46,7 +49,7 @@ int bucket_new(struct gossip_peer *peer, const struct gossip_bucket_options *opt
 static void close_volume(struct gossip_bucket *bucket, size_t index)
 {
     struct bucket_volume *volume = bucket->volumes[index];
-    for (size_t p = 0; PARTS[p] != NULL; p++)
+    for (size_t p = 0; p < PARTS_N; p++)
         if (PARTS[p]->close != NULL)
             PARTS[p]->close(bucket, volume);
     bucket->volumes[index] = bucket->volumes[--bucket->volumes_n];
@@ -60,7 +63,7 @@ void bucket_destroy(struct gossip_bucket **bucket)
     (*bucket)->update = NULL;
     while ((*bucket)->volumes_n > 0)
         close_volume(*bucket, 0);
-    for (size_t p = 0; PARTS[p] != NULL; p++)
+    for (size_t p = 0; p < PARTS_N; p++)
         if (PARTS[p]->close_node != NULL)
             PARTS[p]->close_node(*bucket);
     bucket_call_close(*bucket);
@@ -162,7 +165,7 @@ int bucket_tick(struct gossip_bucket *bucket)
     int rv = bucket_call_deliver(bucket);
     if (rv == 0)
         rv = bucket_remote_tick(bucket);
-    for (size_t p = 0; PARTS[p] != NULL; p++) {
+    for (size_t p = 0; p < PARTS_N; p++) {
         if (rv == 0 && PARTS[p]->tick_node != NULL)
             rv = PARTS[p]->tick_node(bucket);
         for (size_t i = 0; rv == 0 && PARTS[p]->tick != NULL && i < bucket->volumes_n; i++)
@@ -181,7 +184,7 @@ int bucket_note(struct gossip_bucket *bucket, const struct gossip_note *note)
         if ((!replica_id_is_zero(&note->volume) && !replica_id_equal(&note->volume, &volume->id)) ||
             !has_bucket(bucket, &volume->id))
             continue;
-        for (size_t p = 0; PARTS[p] != NULL; p++)
+        for (size_t p = 0; p < PARTS_N; p++)
             if (rv == 0 && PARTS[p]->note != NULL)
                 rv = PARTS[p]->note(bucket, volume, note);
     }

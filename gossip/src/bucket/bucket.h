@@ -24,6 +24,7 @@ struct bucket_volume {
     struct replica_id id;
     struct bucket_grants *grants;
     struct bucket_uploads *uploads;
+    struct bucket_stages *stages;
     struct bucket_registrar *registrar;
     struct bucket_reads *reads;
     struct bucket_backlog *backlog;

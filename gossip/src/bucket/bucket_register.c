@@ -4,10 +4,11 @@
  * nonce, so only that writer can register it, and only with one value. */
 #include "bucket/bucket_register.h"
 
+#include "bucket/bucket_owner.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
+#include "replica/mutant.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define OBJECT_SIZE_MAX (REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX)
@@ -76,16 +77,40 @@ static void read_sizes(struct replica_pack_reader *payload, struct replica_objec
                            &object->index_size);
 }
 
+/* Goes on with `next` once the volume is known to own its prefix. If two clusters have claimed it at once, the winner's
+ * collector deletes the loser's objects. */
+static int check_owner(struct gossip_bucket *bucket, struct registration *registration, bucket_done_fn *next)
+{
+    if (bucket_owner_is_confirmed(registration->volume))
+        return next(bucket, registration, &(struct bucket_answer){.reason = ""});
+    return bucket_owner_check(bucket, registration->volume, next, registration);
+}
+
+/* True if the call has failed, and so has the registration. */
+static bool has_failed(struct gossip_bucket *bucket, struct registration *registration,
+                       const struct bucket_answer *answer)
+{
+    if (answer->code != 0)
+        bucket_register_batch_fail(bucket, registration, answer->code, answer->reason);
+    return answer->code != 0;
+}
+
+static void issue(struct gossip_bucket *bucket, struct registration *registration)
+{
+    struct replica_object *object = &registration->object;
+    registration->ticket =
+        bucket_register_issue(bucket, &registration->caller.store, object->size, object->index_size);
+    object->id = registration->ticket.object;
+}
+
 /* WRITE_URL */
 
 static int on_presigned(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
     struct replica_buffer payload;
-    if (answer->code != 0) {
-        bucket_register_batch_fail(bucket, registration, answer->code, answer->reason);
+    if (has_failed(bucket, registration, answer))
         return 0;
-    }
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 3);
     replica_pack_id(&payload, &registration->ticket.object);
@@ -97,15 +122,32 @@ static int on_presigned(struct gossip_bucket *bucket, void *context, const struc
     return 0;
 }
 
+static int presign(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    struct gossip_bucket_order *order;
+    if (has_failed(bucket, registration, answer))
+        return 0;
+    issue(bucket, registration);
+    order = new_order(bucket, registration, GOSSIP_BUCKET_PRESIGN_PUT);
+    if (order != NULL) {
+        order->size = registration->object.size;
+        order->has_digest = true;
+        memcpy(order->digest, registration->digest, sizeof order->digest);
+        order->valid_ms = bucket->options.url_ms;
+    }
+    return bucket_call_shell(bucket, order, on_presigned, registration);
+}
+
 int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume *volume,
                               const struct bucket_caller *caller, const struct gossip_principal *from,
                               struct replica_pack_reader *payload)
 {
     struct replica_object object = {.size = 0};
     struct registration *registration;
-    struct gossip_bucket_order *order;
     const uint8_t *digest;
     size_t items, n;
+    (void)from;
     replica_pack_read_array(payload, SIZE_MAX, &items);
     read_sizes(payload, &object);
     replica_pack_read_bin(payload, GOSSIP_BUCKET_DIGEST_SIZE, &digest, &n);
@@ -115,16 +157,9 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
         refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, 0);
     if (registration == NULL)
         return 0;
-    registration->ticket = bucket_register_issue(bucket, &from->store, object.size, object.index_size);
-    registration->object.id = registration->ticket.object;
-    order = new_order(bucket, registration, GOSSIP_BUCKET_PRESIGN_PUT);
-    if (order != NULL) {
-        order->size = object.size;
-        order->has_digest = true;
-        memcpy(order->digest, digest, n);
-        order->valid_ms = bucket->options.url_ms;
-    }
-    return bucket_call_shell(bucket, order, on_presigned, registration);
+    registration->object = object;
+    memcpy(registration->digest, digest, n);
+    return check_owner(bucket, registration, presign);
 }
 
 /* REGISTER */
@@ -134,13 +169,11 @@ static int on_head(struct gossip_bucket *bucket, void *context, const struct buc
     struct registration *registration = context;
     struct replica_pack_reader reader;
     uint64_t size = 0;
-    if (answer->code != 0) {
-        bucket_register_batch_fail(bucket, registration, answer->code, answer->reason);
+    if (has_failed(bucket, registration, answer))
         return 0;
-    }
     replica_pack_reader_init(&reader, answer->data, answer->size);
     replica_pack_read_uint(&reader, UINT64_MAX, &size);
-    if (size != registration->object.size) {
+    if (size != registration->object.size && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_SIZE)) {
         bucket_register_batch_fail(bucket, registration, REPLICA_E_MISMATCH,
                                    "an uploaded object has the wrong size in the bucket");
         return 0;
@@ -159,7 +192,8 @@ static int check_size(struct gossip_bucket *bucket, struct registration *registr
 static bool is_from_seat(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
                          const struct gossip_principal *from)
 {
-    return gossip_control_from_seat(bucket->peer->control, &volume->id, from);
+    return gossip_control_from_seat(bucket->peer->control, &volume->id, from) ||
+           REPLICA_MUTANT(BUCKET_VERIFY_ANY_WRITER);
 }
 
 /* The index is that of the object, so it yields the sizes and the offsets. */
@@ -182,7 +216,11 @@ static int read_new(struct replica_pack_reader *payload, const struct replica_id
         ret_object->size += replica_extent_size(&(*ret_extents)[i]);
     expected =
         derive_id(&nonce, writer, ret_object->size, index_size, replica_catalog_object_ms(&ret_object->id));
-    return replica_id_equal(&expected, &ret_object->id) ? 0 : REPLICA_E_MALFORMED;
+    if (*ret_n > BUCKET_REGISTER_LOCATIONS_MAX)
+        return REPLICA_E_MALFORMED;
+    return replica_id_equal(&expected, &ret_object->id) || REPLICA_MUTANT(BUCKET_REGISTER_ANY_ID)
+               ? 0
+               : REPLICA_E_MALFORMED;
 }
 
 static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volume,
@@ -260,16 +298,21 @@ int bucket_register_receive(struct gossip_bucket *bucket, struct bucket_volume *
 
 static int on_copied(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    if (answer->code == 0)
-        return check_size(bucket, context);
-    bucket_register_batch_fail(bucket, context, answer->code, answer->reason);
-    return 0;
+    return has_failed(bucket, context, answer) ? 0 : check_size(bucket, context);
 }
 
-static int order_copy(struct gossip_bucket *bucket, struct registration *registration,
-                      const struct gossip_volume *origin)
+static int order_copy(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    struct gossip_bucket_order *order = new_order(bucket, registration, GOSSIP_BUCKET_COPY);
+    struct registration *registration = context;
+    const struct gossip_volume *origin = gossip_control_volume(bucket->peer->control, &registration->origin);
+    const struct bucket_answer gone = {.code = REPLICA_E_DELETED, .reason = "the source volume was deleted"};
+    struct gossip_bucket_order *order;
+    if (has_failed(bucket, registration, origin == NULL ? &gone : answer) || origin == NULL)
+        return 0;
+    issue(bucket, registration);
+    for (size_t i = 0; i < registration->locations_n; i++)
+        registration->locations[i].object = registration->object.id;
+    order = new_order(bucket, registration, GOSSIP_BUCKET_COPY);
     if (order != NULL) {
         memcpy(order->other_bucket, origin->bucket.address, sizeof order->other_bucket);
         replica_catalog_object_key(&registration->origin_object, order->other_key);
@@ -290,7 +333,7 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
     replica_pack_read_id(payload, &origin_id);
     replica_pack_read_id(payload, &source.id);
     read_sizes(payload, &source);
-    if (replica_pack_read_array(payload, BUCKET_REGISTER_COPIED_MAX, &n) != 0)
+    if (replica_pack_read_array(payload, BUCKET_REGISTER_LOCATIONS_MAX, &n) != 0)
         return REPLICA_E_MALFORMED;
     origin = gossip_control_volume(bucket->peer->control, &origin_id);
     if (origin == NULL || origin->bucket.address[0] == '\0' ||
@@ -309,9 +352,5 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
     registration->origin = origin_id;
     registration->origin_object = source.id;
     registration->object = source;
-    registration->object.id =
-        bucket_register_issue(bucket, &from->store, source.size, source.index_size).object;
-    for (size_t i = 0; i < n; i++)
-        registration->locations[i].object = registration->object.id;
-    return order_copy(bucket, registration, origin);
+    return check_owner(bucket, registration, order_copy);
 }

@@ -11,8 +11,9 @@
 
 /* Locations in one REGISTER of existing objects. Each costs up to three reads, and all are checked in one step. */
 #define BUCKET_REGISTER_INHERITED_MAX 256
-/* Locations in one COPY, which must fit into a message. */
-#define BUCKET_REGISTER_COPIED_MAX 3072
+/* Locations of one new or copied object. The op list of a catalog commit stays inside its record, so that a voter whose
+ * store is full can take it. */
+#define BUCKET_REGISTER_LOCATIONS_MAX 700
 
 /* The first item of a REGISTER. */
 enum bucket_register_kind { BUCKET_REGISTER_NEW, BUCKET_REGISTER_INHERITED };
@@ -39,6 +40,7 @@ struct registration {
     enum { REGISTRATION_CHECKING, REGISTRATION_READY, REGISTRATION_COMMITTING } stage;
     struct bucket_ticket ticket;
     struct replica_object object; /* A zero id: the locations lie in objects that the catalog has. */
+    uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE]; /* WRITE_URL */
     /* COPY: the source. The locations before `confirmed` have been compared with its catalog. */
     struct replica_id origin, origin_object;
     size_t confirmed;

@@ -4,12 +4,14 @@
  * the catalog in the step that begins the commit, so that an entry which exists is not written again. */
 #include "bucket/bucket_register.h"
 
+#include "bucket/bucket_job.h"
 #include "peer/peer.h"
+#include "replica/mutant.h"
 
 #include <stdlib.h>
 
-#define QUEUED_MAX (1 << 18) /* locations of all registrations of a volume: about 32 MB */
-#define BATCH_MAX  4096      /* locations after which a commit takes no further registration */
+#define QUEUED_MAX    (1 << 18) /* locations of all registrations of a volume: about 32 MB */
+#define BATCH_OPS_MAX (BUCKET_REGISTER_LOCATIONS_MAX + 1)
 /* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
 #define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 
@@ -175,7 +177,7 @@ static int take_new(struct gossip_bucket *bucket, const struct registration *reg
     int rv = find_object(bucket, bucket_replica(bucket, registration->volume), &object->id, &known);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
-    if (!is_young(bucket, &object->id))
+    if (!is_young(bucket, &object->id) && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_AGE))
         return REPLICA_E_STALE;
     for (const struct registration *other = registration->volume->registrar->first; other != registration;
          other = other->next)
@@ -290,7 +292,8 @@ static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *reg
     for (struct registration *at = registrar->first, *next; at != NULL && rv == 0; at = next) {
         next = at->next;
         if (at->stage == REGISTRATION_READY)
-            rv = batch->n >= BATCH_MAX || bucket->update->reads >= GOSSIP_STEP_READS_MAX
+            rv = batch->list.op_count + batch->n + 1 + at->locations_n > BATCH_OPS_MAX ||
+                         bucket->update->reads >= GOSSIP_STEP_READS_MAX
                      ? REPLICA_E_AGAIN
                      : take(bucket, at, batch);
     }
@@ -324,6 +327,7 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
 {
     while (volume->registrar != NULL && volume->registrar->first != NULL) {
         bucket_call_forget(bucket, volume->registrar->first);
+        bucket_job_cancel(bucket, volume->registrar->first);
         bucket_register_batch_fail(bucket, volume->registrar->first, REPLICA_E_DELETED,
                                    "the volume was deleted");
     }

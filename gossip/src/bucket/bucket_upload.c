@@ -1,6 +1,7 @@
 /* The uploads of a volume. Each tick starts the transfers for which there is room, and ends the uploads that are over. */
 #include "bucket/bucket_upload_transfer.h"
 
+#include "bucket/bucket_owner.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
 
@@ -45,8 +46,21 @@ int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span)
     return 0;
 }
 
+static bool continues(const struct replica_location *last, const struct replica_location *next)
+{
+    const struct replica_extent *a = &last->extent, *b = &next->extent;
+    return replica_content_id_equal(&a->content, &b->content) && a->first + a->count == b->first &&
+           a->is_hole == b->is_hole && a->offset + replica_extent_size(a) == b->offset &&
+           replica_id_equal(&last->object, &next->object) &&
+           replica_id_equal(&last->claimant, &next->claimant);
+}
+
 int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location)
 {
+    if (plan->reused_n > 0 && continues(&plan->reused[plan->reused_n - 1], location)) {
+        plan->reused[plan->reused_n - 1].extent.count += location->extent.count;
+        return 0;
+    }
     if (replica_grow(&plan->reused, plan->reused_n, &plan->reused_capacity, sizeof *location) != 0)
         return REPLICA_E_NOMEM;
     plan->reused[plan->reused_n++] = *location;
@@ -101,7 +115,7 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
         end = &(*end)->next;
     *end = upload;
     bucket->update->again = true;
-    return 0;
+    return upload->plan.catches_up ? bucket_upload_transfer_add_reused(bucket, upload, 0, NULL) : 0;
 }
 
 int bucket_upload_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
@@ -135,6 +149,7 @@ static void remove_upload(struct gossip_bucket *bucket, struct upload *upload)
     while (upload->transfers != NULL)
         bucket_upload_transfer_remove(bucket, upload->transfers);
     bucket_call_forget(bucket, upload);
+    bucket_job_cancel(bucket, upload);
     bucket_upload_close_plan(&upload->plan);
     replica_buffer_close(&upload->packer.ids);
     free(upload->packer.extents);
@@ -246,18 +261,28 @@ bool bucket_upload_is_busy(const struct gossip_bucket *bucket, int code, uint64_
 static int on_ids_fetched(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct upload *upload = context;
-    upload->is_lacking_ids = false;
+    upload->is_packer_waiting = false;
     bucket->update->again = true;
     if (bucket_upload_is_busy(bucket, answer->code, &upload->busy_since_ms))
         upload->pack_at_ms = bucket->time.now_ms + UPLOAD_BUSY_PAUSE_MS;
     else if (answer->code != 0)
-        bucket_upload_fail(bucket, upload, answer->code, answer->reason);
+        bucket_upload_fail(bucket, upload, REPLICA_E_ABSENT, answer->reason);
     else if (++upload->packer.fetches > UPLOAD_FAILURES_MAX + 1)
-        bucket_upload_fail(bucket, upload, REPLICA_E_IO, "the chunk ids of a file could not be read");
+        bucket_upload_fail(bucket, upload, REPLICA_E_ABSENT, "the chunk ids of a file could not be read");
     return 0;
 }
 
-/* This and the next function return AGAIN if no transfer can be added now. */
+static int on_owner_checked(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct upload *upload = context;
+    upload->is_packer_waiting = false;
+    bucket->update->again = true;
+    if (answer->code != 0)
+        bucket_upload_fail(bucket, upload, answer->code, answer->reason);
+    return 0;
+}
+
+/* AGAIN: no transfer can be added now. A voter issues its own ids, so it makes the check of bucket_register.c itself. */
 static int add_new(struct gossip_bucket *bucket, struct upload *upload)
 {
     struct bucket_span missing;
@@ -265,15 +290,21 @@ static int add_new(struct gossip_bucket *bucket, struct upload *upload)
     int rv;
     if (bucket->time.now_ms < upload->pack_at_ms)
         gossip_update_wake(bucket->update, upload->pack_at_ms);
-    if (upload->packer.span == upload->plan.spans_n || upload->is_lacking_ids ||
+    if (upload->packer.span == upload->plan.spans_n || upload->is_packer_waiting ||
         bucket->time.now_ms < upload->pack_at_ms)
         return REPLICA_E_AGAIN;
+    if (gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self) &&
+        !bucket_owner_is_confirmed(upload->volume)) {
+        upload->is_packer_waiting = true;
+        rv = bucket_owner_check(bucket, upload->volume, on_owner_checked, upload);
+        return rv != 0 ? rv : REPLICA_E_AGAIN;
+    }
     rv = bucket_upload_pack(bucket, upload, &missing);
     if (rv == REPLICA_E_AGAIN)
         bucket->update->again = true;
     if (rv != REPLICA_E_ABSENT)
         return rv != 0 ? rv : bucket_upload_transfer_add_new(bucket, upload);
-    upload->is_lacking_ids = true;
+    upload->is_packer_waiting = true;
     rv = bucket_upload_fetch(bucket, upload, missing, on_ids_fetched, upload, &count);
     return rv != 0 ? rv : REPLICA_E_AGAIN;
 }
@@ -290,7 +321,7 @@ static int add_copy(struct gossip_bucket *bucket, struct upload *upload)
                  ? REPLICA_E_NOTFOUND
                  : replica_catalog_object(replica_volume_map(origin),
                                           replica_volume_state(origin)->applied_seq, &first->object, &source);
-    while (upload->reused + n < upload->plan.reused_n && n < BUCKET_REGISTER_COPIED_MAX &&
+    while (upload->reused + n < upload->plan.reused_n && n < BUCKET_REGISTER_LOCATIONS_MAX &&
            replica_id_equal(&first[n].object, &first->object))
         needed += replica_extent_size(&first[n++].extent);
     bucket->update->reads += 1 + n / 16;
@@ -395,7 +426,7 @@ struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume 
     struct bucket_upload_progress progress = {.bytes = 0};
     if (upload == NULL)
         return progress;
-    progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes, upload->is_lacking_ids};
+    progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes, upload->is_packer_waiting};
     for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
         if (transfer->stage != TRANSFER_ASKING && transfer->stage != TRANSFER_REGISTERING)
             progress.is_moving = true;

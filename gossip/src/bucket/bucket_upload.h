@@ -19,7 +19,7 @@ struct bucket_span {
 
 /* Uploads all slots of the spans (copied), whatever locations they have already. Pieces that are not in this store are
  * fetched first, one object's worth at a time. After a success, the locations are committed, and applied on this node.
- * After a failure, some of them may be. context identifies the upload for bucket_upload_cancel. Errors: NOMEM. */
+ * After a failure, some of them may be; ABSENT means that a piece could not be fetched. context identifies the upload for bucket_upload_cancel. Errors: NOMEM. */
 int bucket_upload_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
                         const struct bucket_span *spans, size_t n, bucket_done_fn *done, void *context);
 /* The callback is not invoked. Does nothing if there is no such upload. */
@@ -36,8 +36,10 @@ struct bucket_plan {
     struct replica_id origin; /* the volume from which missing pieces are fetched; zero: this one */
     /* The upload ends before this node has applied its locations. */
     bool is_hasty;
+    /* It registers an empty list, too. So it ends only when this node has applied all that a voter had. */
+    bool catches_up;
 };
-/* Each adds to a plan. A span is merged with the previous one if it continues that. Errors: NOMEM. */
+/* Each adds to a plan, or extends the previous entry if the new one continues it. Errors: NOMEM. */
 int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span);
 int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location);
 void bucket_upload_close_plan(struct bucket_plan *plan);

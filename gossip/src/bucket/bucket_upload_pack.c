@@ -77,7 +77,7 @@ static bool fits(const struct packer *packer, const struct replica_extent *exten
     if (packer->extents_n == 0)
         return true;
     if (packer->bytes + size > REPLICA_OBJECT_DATA_MAX ||
-        (!continues && packer->extents_n == REPLICA_OBJECT_EXTENTS_MAX))
+        (!continues && packer->extents_n == BUCKET_REGISTER_LOCATIONS_MAX))
         return false;
     return extent->is_hole || packer->bytes < packer->target_bytes || (is_chunk && packer->ends_with_ids);
 }

@@ -112,14 +112,15 @@ static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
         start_over(bucket, transfer, UPLOAD_BUSY_PAUSE_MS);
     } else if (may_retry && (is_busy || code == REPLICA_E_INDETERMINATE)) {
         schedule(bucket, transfer, transfer->stage, UPLOAD_BUSY_PAUSE_MS);
-    } else if (may_retry && transfer->reused_n == 0 && needs_new_object(transfer, code)) {
+    } else if (may_retry && transfer->extents_n > 0 && needs_new_object(transfer, code)) {
         transfer->lacks_derived = transfer->lacks_derived || code == REPLICA_E_ABSENT;
         start_over(bucket, transfer, 0);
     } else {
         if (transfer->reused_n > 0 && code != REPLICA_E_UNAVAILABLE)
             rv = bucket_upload_instead(upload, transfer->reused, transfer->reused_n);
         else
-            bucket_upload_fail(bucket, upload, code, answer->reason);
+            bucket_upload_fail(bucket, upload, transfer->stage == TRANSFER_FETCHING ? REPLICA_E_ABSENT : code,
+                               answer->reason);
         bucket_upload_transfer_remove(bucket, transfer);
     }
     return rv;
@@ -175,7 +176,7 @@ static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transf
 {
     struct replica_buffer payload;
     replica_buffer_init(&payload);
-    if (transfer->reused_n > 0) {
+    if (transfer->extents_n == 0) {
         replica_pack_array(&payload, 2);
         replica_pack_uint(&payload, BUCKET_REGISTER_INHERITED);
         pack_reused(&payload, transfer);

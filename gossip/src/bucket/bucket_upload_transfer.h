@@ -59,8 +59,8 @@ struct upload {
     void *context;
     struct bucket_plan plan;
     struct packer packer;
-    size_t reused;       /* of the plan's locations: the next one to get a transfer */
-    bool is_lacking_ids; /* The packer waits for a page. */
+    size_t reused;          /* of the plan's locations: the next one to get a transfer */
+    bool is_packer_waiting; /* for a page of ids, or for the check of the prefix's owner */
     uint64_t pack_at_ms, busy_since_ms;
     struct transfer *transfers;
     struct replica_vector registered; /* covers the commits of its locations */

@@ -2,7 +2,7 @@
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
-#include "bucket/bucket.h"
+#include "bucket/bucket_stage.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
 
@@ -204,6 +204,23 @@ static int withdraw(struct gossip_peer *peer, const struct gossip_peer_event *ev
     return gossip_quorum_step(&peer->quorum, &e, update);
 }
 
+/* The data of a volume with a bucket is uploaded early, instead of being sent to the voters. */
+static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                 struct gossip_update *update)
+{
+    const struct gossip_peer_request *request = event->request;
+    struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
+    for (size_t i = 0; i < request->offered_n; i++)
+        peer_usage_write(peer, &request->volume, &request->offered[i]);
+    if (volume == NULL)
+        quorum_offer_send(&peer->quorum, &request->volume, request->offered, request->offered_n, event->time,
+                          update);
+    gossip_update_answer(update, request->token, 0, NULL, false);
+    return volume == NULL ? 0
+                          : bucket_stage_offer(peer->bucket, volume, request->offered, request->offered_n,
+                                               &request->content);
+}
+
 static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -290,12 +307,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_WITHDRAW:
         return withdraw(peer, event, update);
     case GOSSIP_PEER_OFFER:
-        for (size_t i = 0; i < event->request->offered_n; i++)
-            peer_usage_write(peer, &event->request->volume, &event->request->offered[i]);
-        quorum_offer_send(&peer->quorum, &event->request->volume, event->request->offered,
-                          event->request->offered_n, event->time, update);
-        gossip_update_answer(update, event->request->token, 0, NULL, false);
-        return 0;
+        return offer(peer, event, update);
     case GOSSIP_PEER_FETCH:
     case GOSSIP_PEER_WAS_READ:
         return fetch(peer, event, update);

@@ -1,10 +1,11 @@
 /* A view's commit, from freezing to its outcome: docs/protocol-volumes.md, "Commit and reload".
  *
- *   (request) ─freeze─▶ SETTLING ─▶ BUILDING ─▶ PREPARING ─stamp─▶ MINTING ─▶ APPLYING ─▶ answered
- *                          └────────────┴────────────┴─▶ thawed: UNAVAILABLE, NOSPACE, REFUSED …
+ *   (request) ─freeze─▶ SETTLING ─▶ BUILDING ─▶ UPLOADING ─▶ PREPARING ─stamp─▶ MINTING ─▶ APPLYING ─▶ answered
+ *                          └────────────┴───────────┴────────────┴─▶ thawed: UNAVAILABLE, NOSPACE, REFUSED …
  *
  *   SETTLING    the shell turns frozen drafts into contents, one after the other
  *   BUILDING    the view's changes become a list, and that a proposal
+ *   UPLOADING   in a volume with a bucket, new data goes there before the proposal is made
  *   PREPARING   voters fetch its closure, and say when they are ready
  *   MINTING     one voter, the coordinator, is asked to give it a dot, again and again
  *   APPLYING    it is committed, and its answer waits until this node shows it
@@ -59,6 +60,7 @@ void quorum_writer_free(struct commit *commit)
     replica_buffer_close(&commit->done.lost);
     replica_buffer_close(&commit->origin_contents);
     quorum_writer_store_forget(commit);
+    free(commit->upload.failure);
     free(commit->callers);
     free(commit->later);
     free(commit);
@@ -70,6 +72,7 @@ static void remove_commit(struct gossip_quorum *quorum, struct commit *commit)
     while (at < quorum->commits_n && quorum->commits[at] != commit)
         at++;
     assert(at < quorum->commits_n);
+    quorum_writer_upload_end(quorum, commit);
     quorum->commits[at] = quorum->commits[--quorum->commits_n];
     quorum_writer_free(commit);
 }
@@ -126,6 +129,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
 {
     struct commit_caller *callers = commit->later;
     assert(commit->again);
+    quorum_writer_upload_end(quorum, commit);
     quorum_writer_given_end(commit, update);
     if (commit->callers_n == 0) {
         if (commit->later_n == 0) {
@@ -145,6 +149,8 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->op_count = commit->byte_count = 0;
     commit->ops_content.length = 0;
     commit->listed = false;
+    commit->lacking_n = 0;
+    replica_vector_clear(&commit->deps);
     quorum_writer_store_forget(commit);
     replica_buffer_close(&commit->position);
     replica_buffer_close(&commit->ops);
@@ -153,6 +159,44 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     memset(commit->answers, 0, sizeof commit->answers);
     memset(&commit->id, 0, sizeof commit->id);
     return begin_commit(quorum, commit, event, update);
+}
+
+/* Begins the commit of a supplied list again, unless its view has been changed meanwhile. */
+static int repeat_given(struct gossip_quorum *quorum, struct commit *commit,
+                        const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    struct gossip_quorum_event repeated = *event;
+    struct replica_op_list list;
+    int rv;
+    if (view == NULL || replica_view_info(view)->dirty > 0) {
+        quorum_writer_answer_code(commit, REPLICA_E_NOSPACE,
+                                  "the voters have no space for the data; nothing was committed: try again",
+                                  true, update);
+        return next_commit(quorum, commit, event, update);
+    }
+    quorum_writer_given_take(commit, &list);
+    repeated.ops = &list;
+    rv = next_commit(quorum, commit, &repeated, update);
+    replica_op_list_close(&list);
+    return rv;
+}
+
+void quorum_writer_tell_progress(const struct commit *commit, uint64_t bytes, uint64_t total,
+                                 struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 2);
+    replica_pack_uint(&payload, bytes);
+    replica_pack_uint(&payload, total);
+    for (size_t i = 0; i < commit->callers_n + commit->later_n; i++) {
+        uint64_t token =
+            (i < commit->callers_n ? commit->callers[i] : commit->later[i - commit->callers_n]).token;
+        if (token != 0) /* else it has gone */
+            gossip_update_progress(update, token, &payload);
+    }
+    replica_buffer_close(&payload);
 }
 
 void quorum_writer_answer_code(struct commit *commit, int code, const char *reason, bool durable,
@@ -380,7 +424,7 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
             commit, REPLICA_E_INDETERMINATE,
             "the outcome is not known yet; the node keeps trying under the same commit id", true, update);
     }
-    if (event->time.now_ms >= commit->retry_at_ms) {
+    if (event->time.now_ms >= commit->retry_at_ms && commit->phase != COMMIT_UPLOADING) {
         int rv = retry(quorum, commit, event, update);
         if (rv != 0)
             return rv;
@@ -412,6 +456,8 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
 {
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     int rv;
+    if (commit->again && commit->is_given && commit->upload.is_repeating && commit->callers_n > 0)
+        return repeat_given(quorum, commit, event, update);
     if (commit->again)
         return next_commit(quorum, commit, event, update);
     rv = end_withdrawn(quorum, commit, update);
@@ -426,7 +472,9 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
     if ((view != NULL || commit->role == COMMIT_MERGED || commit->tag.action == REPLICA_TAG_CATALOG) &&
         commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
-    return check_time(quorum, commit, event, update);
+    if (view != NULL && commit->phase == COMMIT_UPLOADING)
+        rv = quorum_writer_build_upload(quorum, commit, view, event, update);
+    return rv != 0 || commit->again ? rv : check_time(quorum, commit, event, update);
 }
 
 /* Requests and events */

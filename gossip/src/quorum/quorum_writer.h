@@ -3,6 +3,7 @@
  *   quorum_writer_build.c     drafts become contents, the overlay an op list, both a proposal
  *   quorum_writer_given.c     op lists that the caller supplies
  *   quorum_writer_store.c     a long op list becomes a content
+ *   quorum_writer_upload.c    new data goes to the volume's bucket
  *   quorum_writer_prepare.c   voters are asked to hold the closure
  *   quorum_writer_gone.c      files whose bytes nobody has any more
  *   quorum_writer_mint.c      the stamp, and who is asked to mint
@@ -19,6 +20,7 @@
 enum commit_phase {
     COMMIT_SETTLING,  /* drafts become contents */
     COMMIT_BUILDING,  /* overlay becomes op list */
+    COMMIT_UPLOADING, /* New data goes to the bucket, if the volume has one. */
     COMMIT_PREPARING, /* voters fetch the closure */
     COMMIT_AWAITING,  /* It is prepared, and waits for the outcome or the verdict of its group. */
     COMMIT_MINTING,   /* a request to mint may have been sent */
@@ -61,6 +63,16 @@ struct lacking {
     gossip_seat_set seats;
 };
 
+/* What a commit remembers of its upload to the bucket. */
+struct commit_upload {
+    size_t offset;               /* The ops before this byte have been added to the stage. */
+    uint64_t bytes, total_bytes; /* its progress */
+    char *failure;               /* why it failed, for users; NULL: it did not */
+    bool is_complete;            /* No new data has to go to the voters. */
+    bool may_insist;             /* If the voters have no space, another attempt may upload more. */
+    bool is_repeating;           /* The commit has ended, and that attempt follows. */
+};
+
 /* One view's commit in flight. */
 struct commit {
     struct replica_id view, volume, id;
@@ -93,8 +105,10 @@ struct commit {
     struct replica_hash *chunks; /* of a long list, while it becomes a content */
     uint32_t hashed, stored;     /* of its chunks */
     uint64_t op_count, byte_count;
-    struct replica_vector deps; /* COMMIT_MERGED: what its parts depend on */
-    uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
+    struct commit_upload upload;
+    struct replica_vector
+        deps;         /* what it depends on beyond its view: its locations, or the deps of its parts */
+    uint64_t minting; /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */
     uint64_t epoch;                        /* PREPARING and MINTING: of the configuration asked */
@@ -123,6 +137,9 @@ int quorum_writer_withdraw(struct gossip_quorum *quorum, struct commit *commit, 
 /* To all of its callers, who are answered with that. */
 void quorum_writer_answer_code(struct commit *commit, int code, const char *reason, bool durable,
                                struct gossip_update *update);
+/* The callers' own timeouts are about progress, too. */
+void quorum_writer_tell_progress(const struct commit *commit, uint64_t bytes, uint64_t total,
+                                 struct gossip_update *update);
 /* The next retry is due soon. */
 void quorum_writer_set_retry(const struct gossip_quorum *quorum, struct commit *commit,
                              struct gossip_time time, struct gossip_update *update);
@@ -135,6 +152,29 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
 int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                         const struct gossip_quorum_event *event, struct gossip_update *update);
 
+/* Continues the upload, and proposes the commit once that has ended. */
+int quorum_writer_build_upload(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                               const struct gossip_quorum_event *event, struct gossip_update *update);
+
+/* quorum_writer_upload.c */
+bool quorum_writer_upload_is_due(const struct gossip_quorum *quorum, const struct commit *commit);
+/* A draft of the commit has become that content. Errors: NOMEM. */
+int quorum_writer_upload_note_written(const struct gossip_quorum *quorum, const struct commit *commit,
+                                      const struct replica_content_id *content);
+/* AGAIN until the commit can be proposed, or has ended. */
+int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update);
+/* The commit has ended. */
+void quorum_writer_upload_end(const struct gossip_quorum *quorum, struct commit *commit);
+/* DELETED or READONLY, with a constant reason, if the volume takes no commits; otherwise 0. */
+int quorum_writer_upload_refusal(const struct gossip_volume *volume, const char **ret_reason);
+/* Ends a commit whose upload has failed. cause: why the voters cannot take the data instead. */
+int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commit, int code,
+                              const char *cause, struct gossip_update *update);
+/* The voters have no space, for example because a location was retired: repeats the commit, and uploads all that is not
+ * covered. REFUSED: that would not help, and nothing has changed. */
+int quorum_writer_upload_insist(struct gossip_quorum *quorum, struct commit *commit,
+                                struct gossip_update *update);
+
 /* quorum_writer_given.c. Returns true if the request has an op list that cannot be committed, and was answered. */
 bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                  const struct replica_view_info *view, struct gossip_update *update);
@@ -144,6 +184,8 @@ int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view,
 /* Begins a catalog commit (replica/catalog.h). It has no view and no journal, so a restart forgets it. */
 int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                 struct gossip_update *update);
+/* Moves the ops of a commit that has ended into an empty list, so that they can be committed again. */
+void quorum_writer_given_take(struct commit *commit, struct replica_op_list *ret_list);
 /* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */
 void quorum_writer_given_end(struct commit *commit, struct gossip_update *update);
 /* The data that the ops reference exists on no node that can be reached. */
@@ -169,6 +211,9 @@ void quorum_writer_prepare_abandon(const struct gossip_quorum *quorum, const str
 void quorum_writer_prepare_progress(const struct commit *commit,
                                     const struct gossip_configuration *configuration, uint64_t *ret_bytes,
                                     uint64_t *ret_total);
+/* What has become of the changes of a commit that fails, for its reason. */
+const char *quorum_writer_prepare_describe_outcome(const struct gossip_quorum *quorum,
+                                                   const struct commit *commit);
 /* Whether its seats were asked under the configuration that is in force. */
 bool quorum_writer_prepare_is_current(const struct commit *commit, const struct gossip_volume *volume);
 /* To all voters that are not ready. */

@@ -97,6 +97,8 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
         return quorum_writer_end_fail(quorum, commit, code, reason, update);
     }
     rv = replica_view_settle(view, event->draft, &event->blob, event->size, event->mtime_ns, &update->log);
+    if (rv == 0 && event->blob.kind == REPLICA_BLOB_CONTENT)
+        rv = quorum_writer_upload_note_written(quorum, commit, &event->blob.content);
     if (rv != 0)
         return rv;
     commit->settled = commit->draft;
@@ -149,7 +151,8 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < REPLICA_CARRIED_MAX; i++)
         replica_buffer_init(&bytes[i]);
-    if (delta->ops != NULL && !commit->is_given) { /* The voters usually have the data of a copy. */
+    /* The voters usually have the data of a copy, and would upload what they get a second time. */
+    if (delta->ops != NULL && !commit->is_given && !commit->upload.is_complete) {
         context.left = REPLICA_DELTA_INLINE_MAX - delta->ops_size;
         (void)replica_ops_each(delta->ops, delta->ops_size, carry, &context);
     }
@@ -191,6 +194,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     if (info != NULL && !REPLICA_MUTANT(FORGET_OWN_COMMITS) &&
         replica_vector_join(&delta->deps, &info->own) != 0)
         rv = REPLICA_E_TOOBIG;
+    if (info != NULL) /* Without them, the voters fetch the data. */
+        (void)replica_vector_join(&delta->deps, &commit->deps);
     if (rv == 0 && commit->ops.size <= REPLICA_DELTA_INLINE_MAX) {
         delta->ops = commit->ops.data;
         delta->ops_size = commit->ops.size;
@@ -204,7 +209,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
         return quorum_writer_end_fail(quorum, commit, rv, "the commit builds on too many others", update);
     if (rv == 0 && commit->role == COMMIT_PLAIN && view != NULL)
         rv = replica_view_commit_journal(view, commit->proposal.data, commit->proposal.size, &update->log);
-    replica_buffer_close(&commit->ops);
+    if (!commit->is_given || !commit->upload.may_insist)
+        replica_buffer_close(&commit->ops);
     replica_rewind_completion_close(&commit->completion);
     replica_buffer_close(&commit->position);
     return rv;
@@ -262,6 +268,22 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
     return rv == 0 && !commit->listed ? REPLICA_E_AGAIN : rv;
 }
 
+static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                           const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const int rv = propose(quorum, commit, view, update);
+    return rv != 0 || commit->again ? rv : quorum_writer_prepare_start(quorum, commit, event, update);
+}
+
+int quorum_writer_build_upload(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                               const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const int rv = quorum_writer_upload(quorum, commit, update);
+    if (rv != 0 || commit->again)
+        return rv == REPLICA_E_AGAIN ? 0 : rv;
+    return start_preparing(quorum, commit, view, event, update);
+}
+
 int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                         const struct gossip_quorum_event *event, struct gossip_update *update)
 {
@@ -285,8 +307,10 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
         update->again = true;
     if (rv != 0)
         return rv == REPLICA_E_AGAIN ? 0 : rv;
-    rv = propose(quorum, commit, view, update);
-    if (rv != 0 || commit->again)
-        return rv;
-    return quorum_writer_prepare_start(quorum, commit, event, update);
+    if (!quorum_writer_upload_is_due(quorum, commit))
+        return start_preparing(quorum, commit, view, event, update);
+    commit->phase = COMMIT_UPLOADING;
+    commit->progress_at_ms = event->time.now_ms;
+    quorum_writer_set_retry(quorum, commit, event->time, update);
+    return quorum_writer_build_upload(quorum, commit, view, event, update);
 }

@@ -79,6 +79,19 @@ int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossi
     return rv;
 }
 
+void quorum_writer_given_take(struct commit *commit, struct replica_op_list *ret_list)
+{
+    *ret_list = (struct replica_op_list){.bytes = commit->ops,
+                                         .op_count = commit->op_count,
+                                         .byte_count = commit->byte_count,
+                                         .tag = commit->tag,
+                                         .origin = commit->origin,
+                                         .contents = commit->origin_contents};
+    replica_buffer_init(&commit->ops);
+    replica_buffer_init(&commit->origin_contents);
+    commit->is_given = false;
+}
+
 void quorum_writer_given_end(struct commit *commit, struct gossip_update *update)
 {
     if (commit->is_given)

@@ -74,6 +74,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                 const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    const char *reason;
     assert(!commit->again);
     assert(commit->phase >= COMMIT_BUILDING);
     assert(commit->phase <= COMMIT_MINTING);
@@ -83,12 +84,14 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                           update);
         return 0; /* its fate stays open: it can be undeleted */
     }
+    if (replica_stamp_is_zero(&commit->stamp) && quorum_writer_upload_refusal(volume, &reason) != 0)
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_READONLY, reason, update);
     if (commit->role == COMMIT_MERGED && commit->minting != volume->configuration.minting &&
         !REPLICA_MUTANT(GROUP_MINT_BY_NEW_VOTERS))
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
     /* A first round is progress, and one with other voters. One that a voter has sent back to be prepared
      * again is none: that voter alone could keep the commit from its deadline for ever. */
-    if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase == COMMIT_BUILDING)
+    if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase < COMMIT_PREPARING)
         commit->progress_at_ms = event->time.now_ms;
     commit->phase = COMMIT_PREPARING;
     commit->epoch = volume->configuration.epoch;
@@ -135,7 +138,8 @@ static gossip_seat_set collect_codes(const struct commit *commit, bool definite,
 }
 
 /* A private view ends with its connection, so the user of a command such as `remora put` is left with no drafts. */
-static const char *describe_outcome(const struct gossip_quorum *quorum, const struct commit *commit)
+const char *quorum_writer_prepare_describe_outcome(const struct gossip_quorum *quorum,
+                                                   const struct commit *commit)
 {
     const struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     return view == NULL || (replica_view_info(view)->options.flags & REPLICA_VIEW_PRIVATE) != 0
@@ -190,8 +194,16 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
 static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_volume *volume, int code, struct gossip_update *update)
 {
+    const int rv =
+        code == REPLICA_E_NOSPACE ? quorum_writer_upload_insist(quorum, commit, update) : REPLICA_E_REFUSED;
     char reason[REASON_MAX];
-    describe_refusal(quorum, commit, code, volume, describe_outcome(quorum, commit), reason);
+    if (rv != REPLICA_E_REFUSED)
+        return rv;
+    if (code == REPLICA_E_NOSPACE && commit->upload.failure != NULL)
+        return quorum_writer_upload_fail(quorum, commit, code, "the voters have no space for the data",
+                                         update);
+    describe_refusal(quorum, commit, code, volume, quorum_writer_prepare_describe_outcome(quorum, commit),
+                     reason);
     return quorum_writer_end_fail(quorum, commit, code == REPLICA_E_LIMIT ? REPLICA_E_NOSPACE : code, reason,
                                   update);
 }
@@ -243,7 +255,7 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
     if (volume != NULL && gossip_configuration_blocked(&volume->configuration, refuse))
         return fail_refused(quorum, commit, volume, code, update);
     snprintf(reason, sizeof reason, "no majority of the volume's voters was ready in time; %s%s%s",
-             describe_outcome(quorum, commit), refuse != 0 ? "; some say: " : "",
+             quorum_writer_prepare_describe_outcome(quorum, commit), refuse != 0 ? "; some say: " : "",
              refuse != 0 ? replica_error_text(code) : "");
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_UNAVAILABLE, reason, update);
 }
@@ -272,28 +284,16 @@ void quorum_writer_prepare_progress(const struct commit *commit,
         const struct commit_answer *answer = &commit->answers[i];
         bytes += answer->ready || answer->progress > size ? size : answer->progress;
     }
-    *ret_bytes = bytes;
-    *ret_total = size * asked;
+    *ret_bytes = commit->phase == COMMIT_UPLOADING ? commit->upload.bytes : bytes;
+    *ret_total = commit->phase == COMMIT_UPLOADING ? commit->upload.total_bytes : size * asked;
 }
 
-/* The callers' own timeouts are about progress, too. */
 static void tell_progress(const struct commit *commit, const struct gossip_configuration *configuration,
                           struct gossip_update *update)
 {
-    struct replica_buffer payload;
     uint64_t bytes, total;
     quorum_writer_prepare_progress(commit, configuration, &bytes, &total);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_uint(&payload, bytes);
-    replica_pack_uint(&payload, total);
-    for (size_t i = 0; i < commit->callers_n + commit->later_n; i++) {
-        uint64_t token =
-            (i < commit->callers_n ? commit->callers[i] : commit->later[i - commit->callers_n]).token;
-        if (token != 0) /* else it has gone */
-            gossip_update_progress(update, token, &payload);
-    }
-    replica_buffer_close(&payload);
+    quorum_writer_tell_progress(commit, bytes, total, update);
 }
 
 /* What a voter says of the proposal. */

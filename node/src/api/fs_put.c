@@ -453,25 +453,64 @@ static void on_offered(void *context, int code, const uint8_t *result, size_t n,
         free(context);
 }
 
-/* What is too large to travel in the commit's record starts on its way to the voters now. */
+/* Copies the contents, because the request may have to wait. */
+static void send_offer(struct api_call *call, struct gossip_peer_request request)
+{
+    struct replica_content_id *contents =
+        request.offered_n == 0 ? NULL : calloc(request.offered_n, sizeof *contents);
+    if (contents == NULL)
+        return;
+    request.offered = memcpy(contents, request.offered, request.offered_n * sizeof *contents);
+    node_request(api_node(call->api), &request, on_offered, contents);
+}
+
+/* Finds the content that a large file replaces. An upload to a bucket skips the chunks that they share. */
+static bool find_replaced(struct replica_view *view, const struct item *item,
+                          struct replica_content_id *ret_content)
+{
+    struct replica_version version;
+    bool is_found;
+    replica_version_init(&version);
+    is_found = item->entry.size > REPLICA_CHUNK_SIZE &&
+               replica_view_lookup(view, item->path, &version) == 0 &&
+               version.entry.kind == REPLICA_KIND_FILE && version.entry.blob.kind == REPLICA_BLOB_CONTENT;
+    if (is_found)
+        *ret_content = version.entry.blob.content;
+    replica_version_close(&version);
+    return is_found;
+}
+
+/* What is too large to travel in the commit's record starts on its way to the voters now. If the volume has a bucket,
+ * files of any size start on their way there. */
 static void offer_slice(struct api_call *call)
 {
     const struct putting *putting = call->state;
-    const struct replica_view *view = api_view(call, &putting->view);
-    struct replica_content_id *contents = calloc(putting->next - putting->first + 1, sizeof *contents);
+    struct replica_view *view = api_view(call, &putting->view);
+    const struct gossip_volume *volume =
+        view == NULL ? NULL
+                     : gossip_control_volume(gossip_peer_control(api_peer(call)),
+                                             &replica_view_info(view)->options.volume);
+    struct replica_content_id *contents =
+        volume == NULL ? NULL : calloc(putting->next - putting->first + 1, sizeof *contents);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_OFFER, .offered = contents};
-    for (size_t i = putting->first; contents != NULL && i < putting->next; i++) {
-        const struct replica_entry *entry = &putting->items[i].entry;
-        if (entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT &&
-            entry->blob.content.length > GOSSIP_CARRIED_MAX)
-            contents[request.offered_n++] = entry->blob.content;
-    }
-    if (view == NULL || request.offered_n == 0) {
-        free(contents);
+    bool has_bucket;
+    if (contents == NULL)
         return;
+    request.volume = volume->id;
+    has_bucket = volume->bucket.address[0] != '\0';
+    for (size_t i = putting->first; i < putting->next; i++) {
+        const struct replica_blob *blob = &putting->items[i].entry.blob;
+        struct gossip_peer_request single = {
+            .kind = GOSSIP_PEER_OFFER, .volume = request.volume, .offered = &blob->content, .offered_n = 1};
+        if (putting->items[i].entry.kind != REPLICA_KIND_FILE || blob->kind != REPLICA_BLOB_CONTENT)
+            continue;
+        if (has_bucket && find_replaced(view, &putting->items[i], &single.content))
+            send_offer(call, single);
+        else if (has_bucket || blob->content.length > GOSSIP_CARRIED_MAX)
+            contents[request.offered_n++] = blob->content;
     }
-    request.volume = replica_view_info(view)->options.volume;
-    node_request(api_node(call->api), &request, on_offered, contents);
+    send_offer(call, request);
+    free(contents);
 }
 
 /* Whether bytes of this slice lie in contents, and not in the entries themselves. */

@@ -145,7 +145,13 @@
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
-#define REPLICA_MUTANT_TABLE_BUCKET(X)
+#define REPLICA_MUTANT_TABLE_BUCKET(X)                                                                       \
+    X(BUCKET_REGISTER_ANY_SIZE, "an object is registered only if the bucket has it with the right size")     \
+    X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
+    X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \
+    X(BUCKET_VERIFY_ANY_WRITER, "only a voter's locations are verified")                                     \
+    X(BUCKET_TRUST_ANY_CLAIM, "a writer of new data does not rely on another node's claim")                  \
+    X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")

@@ -22,6 +22,13 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_group_faults/a_decided_attempt_ends_with_its_voters",
     [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
     [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",
+    [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",
+    [REPLICA_MUTANT_BUCKET_REGISTER_ANY_AGE] = "test_bucket_register/an_id_expires_with_the_grace_period",
+    [REPLICA_MUTANT_BUCKET_REGISTER_ANY_ID] = "test_bucket_register/an_id_belongs_to_its_writer",
+    [REPLICA_MUTANT_BUCKET_VERIFY_ANY_WRITER] = "test_bucket_register/a_repeated_registration_moves_no_stamp",
+    [REPLICA_MUTANT_BUCKET_TRUST_ANY_CLAIM] =
+        "test_bucket_commit/a_writer_does_not_rely_on_the_claim_of_a_liar",
+    [REPLICA_MUTANT_BUCKET_COMMIT_WHEN_FENCED] = "test_bucket_commit/a_fenced_volume_refuses_commits",
     [REPLICA_MUTANT_SEND_AFTER_OWN_WRITES] = "test_world_safeguards/an_answer_waits_for_what_came_before",
     [REPLICA_MUTANT_ANSWER_BEFORE_SYNC] = "test_world_faults/power_is_lost_at_any_moment",
     [REPLICA_MUTANT_COUNT_UNSYNCED] = "test_world_safeguards/an_own_copy_counts_once_it_is_synced",

@@ -1,0 +1,324 @@
+/* What voters accept in WRITE_URL and REGISTER, and what they refuse. The test makes the calls in place of a cache. */
+#include "bucket_support.h"
+
+#include "bucket/bucket_register.h"
+#include "peer/peer.h"
+#include "replica/merkle.h"
+
+#include <stdio.h>
+
+#define WRITER 3
+#define OTHER  4
+#define LENGTH 1000
+
+struct asker {
+    struct test_bucket test;
+    size_t node;
+    enum bucket_method method;
+    struct replica_buffer payload, answer;
+    int code;
+    /* The object in hand, which has one content. */
+    struct bucket_ticket ticket;
+    struct replica_extent extent;
+    struct replica_buffer index;
+    uint64_t size;
+};
+
+static int keep_answer(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct asker *asker = context;
+    (void)bucket;
+    asker->code = answer->code;
+    replica_buffer_clear(&asker->answer);
+    return answer->size == 0 ? 0 : replica_buffer_append(&asker->answer, answer->data, answer->size);
+}
+
+/* An edit runs within a step of the peer. */
+static int ask_in_step(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct asker *asker = context;
+    const struct bucket_question question = {.volume = asker->test.three.volume,
+                                             .to = world_store(asker->test.three.world, 0),
+                                             .method = asker->method,
+                                             .payload = &asker->payload};
+    (void)view;
+    (void)log;
+    return bucket_remote_ask(world_peer(asker->test.three.world, asker->node)->bucket, &question, keep_answer,
+                             asker);
+}
+
+static bool is_answered(void *context)
+{
+    return ((struct asker *)context)->code != WORLD_PENDING;
+}
+
+/* Sends the payload, and clears it. */
+static int ask(struct asker *asker, size_t node, enum bucket_method method)
+{
+    struct world *world = asker->test.three.world;
+    asker->node = node;
+    asker->method = method;
+    asker->code = WORLD_PENDING;
+    assert_int_equal(world_edit(world, node, &asker->test.three.views[node], ask_in_step, asker), 0);
+    assert_true(world_run_until(world, is_answered, asker, 20000));
+    replica_buffer_clear(&asker->payload);
+    return asker->code;
+}
+
+static int ask_for_url(struct asker *asker, size_t digest_size)
+{
+    static const uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE];
+    replica_pack_array(&asker->payload, 3);
+    replica_pack_uint(&asker->payload, asker->size);
+    replica_pack_uint(&asker->payload, asker->index.size);
+    replica_pack_bin(&asker->payload, digest, digest_size);
+    return ask(asker, WRITER, BUCKET_METHOD_WRITE_URL);
+}
+
+static void begin(struct asker *asker, uint64_t seed)
+{
+    struct replica_pack_reader reader;
+    size_t items;
+    *asker = (struct asker){.extent = {.content = {.root = {1}, .length = LENGTH}, .count = 1}};
+    test_bucket_default(&asker->test, seed, 5);
+    /* After a forged message, the world lets nodes blame each other. */
+    world_say(asker->test.three.world, 0,
+              &(struct gossip_principal){.store = {{1}}, .role = GOSSIP_ROLE_CACHE}, GOSSIP_MODULE_BUCKET, 0,
+              &asker->payload, NULL);
+    asker->size = replica_extent_index_pack(&asker->extent, 1, &asker->index);
+    assert_int_equal(ask_for_url(asker, GOSSIP_BUCKET_DIGEST_SIZE), 0);
+    replica_pack_reader_init(&reader, asker->answer.data, asker->answer.size);
+    replica_pack_read_array(&reader, 3, &items);
+    replica_pack_read_id(&reader, &asker->ticket.object);
+    assert_int_equal(replica_pack_read_id(&reader, &asker->ticket.nonce), 0);
+}
+
+static void end(struct asker *asker)
+{
+    test_sound(asker->test.three.world);
+    replica_buffer_close(&asker->payload);
+    replica_buffer_close(&asker->answer);
+    replica_buffer_close(&asker->index);
+    test_bucket_end(&asker->test);
+}
+
+static void store_object(struct asker *asker, uint64_t size)
+{
+    uint8_t body[2 * LENGTH] = {0};
+    char key[REPLICA_CATALOG_KEY_SIZE], path[WORLD_BUCKET_PATH_SIZE];
+    memcpy(body, asker->index.data, asker->index.size);
+    replica_catalog_object_key(&asker->ticket.object, key);
+    snprintf(path, sizeof path, TEST_BUCKET "/%s", key);
+    world_bucket_write(asker->test.bucket, path, body, size);
+}
+
+static int register_new(struct asker *asker, size_t node)
+{
+    replica_pack_array(&asker->payload, 4);
+    replica_pack_uint(&asker->payload, BUCKET_REGISTER_NEW);
+    replica_pack_id(&asker->payload, &asker->ticket.object);
+    replica_pack_id(&asker->payload, &asker->ticket.nonce);
+    replica_pack_bin(&asker->payload, asker->index.data, asker->index.size);
+    return ask(asker, node, BUCKET_METHOD_REGISTER);
+}
+
+/* The location is listed twice, and is passed off as verified. */
+static int register_inherited(struct asker *asker, const struct replica_extent *extent,
+                              const struct replica_id *object)
+{
+    replica_pack_array(&asker->payload, 2);
+    replica_pack_uint(&asker->payload, BUCKET_REGISTER_INHERITED);
+    replica_pack_array(&asker->payload, 2);
+    for (int i = 0; i < 2; i++)
+        replica_catalog_edit_pack_location(&asker->payload,
+                                           &(struct replica_location){.extent = *extent, .object = *object});
+    return ask(asker, OTHER, BUCKET_METHOD_REGISTER);
+}
+
+static int keep_location(void *context, const struct replica_location *location)
+{
+    struct replica_location *only = context;
+    assert_int_equal(only->extent.count, 0);
+    *only = *location;
+    return 0;
+}
+
+static struct replica_location only_location(struct asker *asker, const struct replica_content_id *content)
+{
+    struct replica_volume *replica = world_volume(asker->test.three.world, 0, &asker->test.three.volume);
+    struct replica_location only = {.extent.count = 0};
+    size_t reads = 0;
+    assert_int_equal(replica_catalog_locations(replica_volume_map(replica),
+                                               replica_volume_state(replica)->applied_seq, content, &reads,
+                                               keep_location, &only),
+                     0);
+    assert_int_equal(only.extent.count, 1);
+    return only;
+}
+
+static void expect_claim(struct asker *asker, const struct replica_location *location, size_t node)
+{
+    const struct replica_id store = world_store(asker->test.three.world, node);
+    assert_true(replica_id_equal(&location->claimant, &store));
+}
+
+static void a_repeated_registration_moves_no_stamp(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 1);
+    store_object(&asker, asker.size);
+    assert_int_equal(register_new(&asker, WRITER), 0);
+    const struct replica_location first = only_location(&asker, &asker.extent.content);
+    expect_claim(&asker, &first, WRITER);
+    assert_int_equal(register_new(&asker, WRITER), 0);
+    assert_int_equal(only_location(&asker, &asker.extent.content).stamp.hlc, first.stamp.hlc);
+    end(&asker);
+}
+
+static void an_object_must_exist_with_its_size(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 2);
+    assert_int_equal(register_new(&asker, WRITER), REPLICA_E_NOTFOUND);
+    store_object(&asker, asker.size - 1);
+    assert_int_equal(register_new(&asker, WRITER), REPLICA_E_MISMATCH);
+    end(&asker);
+}
+
+static void an_id_belongs_to_its_writer(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 3);
+    store_object(&asker, asker.size);
+    assert_int_equal(register_new(&asker, OTHER), REPLICA_E_MALFORMED);
+    end(&asker);
+}
+
+/* The voters cannot delete the object, so only its age stands in the way. */
+static int refuse_listings(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    (void)node;
+    return order->operation == GOSSIP_BUCKET_LIST ? REPLICA_E_UNAVAILABLE : WORLD_BUCKET_PASS;
+}
+
+static void an_id_expires_with_the_grace_period(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late <= 1; is_late++) {
+        struct asker asker;
+        begin(&asker, 4);
+        world_bucket_set_filter(asker.test.three.world, refuse_listings, NULL);
+        store_object(&asker, asker.size);
+        world_run_for(asker.test.three.world, TEST_BUCKET_GRACE_MS - (is_late ? 0 : 1000));
+        assert_int_equal(register_new(&asker, WRITER), is_late ? REPLICA_E_STALE : 0);
+        end(&asker);
+    }
+}
+
+static void an_inherited_location_is_a_claim_within_a_registered_object(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 5);
+    struct replica_extent extent = asker.extent;
+    extent.content.root[0] = 2;
+    store_object(&asker, asker.size);
+    assert_int_equal(register_inherited(&asker, &extent, &asker.ticket.object), REPLICA_E_STALE);
+    assert_int_equal(register_new(&asker, WRITER), 0);
+    extent.offset++;
+    assert_int_equal(register_inherited(&asker, &extent, &asker.ticket.object), REPLICA_E_INVALID);
+    extent.offset -= 2;
+    assert_int_equal(register_inherited(&asker, &extent, &asker.ticket.object), REPLICA_E_INVALID);
+    extent.offset++;
+    assert_int_equal(register_inherited(&asker, &extent, &asker.ticket.object), 0);
+    const struct replica_location first = only_location(&asker, &extent.content);
+    expect_claim(&asker, &first, OTHER);
+    assert_int_equal(register_inherited(&asker, &extent, &asker.ticket.object), 0);
+    assert_int_equal(only_location(&asker, &extent.content).stamp.hlc, first.stamp.hlc);
+    end(&asker);
+}
+
+static void a_retired_object_is_not_registered(void **state)
+{
+    struct replica_op_list list = {0};
+    struct asker asker;
+    (void)state;
+    begin(&asker, 6);
+    struct world *world = asker.test.three.world;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .volume = asker.test.three.volume, .ops = &list};
+    store_object(&asker, asker.size);
+    assert_int_equal(replica_catalog_edit_retire(&list, &asker.ticket.object), 0);
+    assert_int_equal(replica_op_list_finish(&list), 0);
+    assert_int_equal(world_call_wait(world, world_call_request(world, 0, &request)), 0);
+    assert_int_equal(register_new(&asker, WRITER), REPLICA_E_STALE);
+    replica_op_list_close(&list);
+    end(&asker);
+}
+
+static void a_fenced_volume_gets_no_urls_and_no_locations(void **state)
+{
+    const struct gossip_control_request fence = {
+        .kind = GOSSIP_CONTROL_SET, .name = "models", .settings.bucket.is_fenced = true};
+    struct asker asker;
+    (void)state;
+    begin(&asker, 7);
+    store_object(&asker, asker.size);
+    assert_int_equal(
+        world_call_wait(asker.test.three.world, world_cluster_control(asker.test.three.world, 0, &fence)), 0);
+    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE), REPLICA_E_READONLY);
+    assert_int_equal(register_new(&asker, WRITER), REPLICA_E_READONLY);
+    end(&asker);
+}
+
+static void malformed_requests_are_refused(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 8);
+    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE - 1), REPLICA_E_MALFORMED);
+    asker.size = REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX + 1;
+    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE), REPLICA_E_MALFORMED);
+    asker.index.size--;
+    assert_int_equal(register_new(&asker, WRITER), REPLICA_E_MALFORMED);
+    asker.extent.count = 2;
+    assert_int_equal(register_inherited(&asker, &asker.extent, &asker.ticket.object), REPLICA_E_MALFORMED);
+    assert_int_equal(ask(&asker, WRITER, BUCKET_METHOD_REGISTER), REPLICA_E_MALFORMED);
+    assert_int_equal(ask(&asker, WRITER, BUCKET_METHOD_COPY), REPLICA_E_MALFORMED);
+    end(&asker);
+}
+
+/* The content has the longest numbers that a location can have. */
+static void the_largest_batch_fits_into_one_record(void **state)
+{
+    struct replica_location location = {
+        .extent = {.content.length = REPLICA_CONTENT_SIZE_MAX, .count = 70000, .offset = 1 << 20}};
+    struct replica_op_list list = {0};
+    (void)state;
+    for (uint32_t i = 0; i <= BUCKET_REGISTER_LOCATIONS_MAX; i++) {
+        location.extent.first = 70000 + i;
+        assert_int_equal(replica_catalog_edit_add_location(&list, &location), 0);
+    }
+    assert_true(list.bytes.size <= REPLICA_DELTA_INLINE_MAX);
+    replica_op_list_close(&list);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_repeated_registration_moves_no_stamp),
+        cmocka_unit_test(an_object_must_exist_with_its_size),
+        cmocka_unit_test(an_id_belongs_to_its_writer),
+        cmocka_unit_test(an_id_expires_with_the_grace_period),
+        cmocka_unit_test(an_inherited_location_is_a_claim_within_a_registered_object),
+        cmocka_unit_test(a_retired_object_is_not_registered),
+        cmocka_unit_test(a_fenced_volume_gets_no_urls_and_no_locations),
+        cmocka_unit_test(malformed_requests_are_refused),
+        cmocka_unit_test(the_largest_batch_fits_into_one_record),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -4,6 +4,7 @@
 #include "bucket/bucket_backlog.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
+#include "bucket/bucket_read.h"
 #include "bucket/bucket_register.h"
 #include "bucket/bucket_stage.h"
 #include "bucket/bucket_upload.h"
@@ -16,8 +17,9 @@
 
 static const struct bucket_part *const PARTS[] = {
     /* In the order in which they tick and are closed. */
-    &bucket_owner_part,   &bucket_upload_part,        &bucket_register_part, &bucket_probe_part,
-    &bucket_backlog_part, &bucket_backlog_drain_part, &bucket_stage_part,    &bucket_job_part,
+    &bucket_owner_part,         &bucket_upload_part, &bucket_register_part,
+    &bucket_read_urls_part,     &bucket_probe_part,  &bucket_backlog_part,
+    &bucket_backlog_drain_part, &bucket_stage_part,  &bucket_job_part,
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 

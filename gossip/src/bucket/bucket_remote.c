@@ -5,7 +5,9 @@
  *   ANSWER   volume, call id, code, payload (with a code: the reason) */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_lease.h"
 #include "bucket/bucket_probe.h"
+#include "bucket/bucket_read.h"
 #include "bucket/bucket_register.h"
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
@@ -31,6 +33,8 @@ static const struct method {
     bucket_method_fn *run;
 } METHODS[BUCKET_METHODS_N] = {
     [0] = {HAS_SEAT, NULL},
+    [BUCKET_METHOD_READ_URLS] = {MAY_READ, bucket_read_urls_serve},
+    [BUCKET_METHOD_LEASE] = {MAY_READ, bucket_lease_serve},
     [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
     [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},

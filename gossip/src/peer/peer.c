@@ -4,6 +4,7 @@
 #include "bucket/bucket.h"
 #include "gossip/space.h"
 #include "replica/error.h"
+#include "swarm/swarm.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -167,7 +168,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
-    peer->quorum.bucket = peer->bucket;
+    peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
     peer->quorum.make_space = make_space_for_commit;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);

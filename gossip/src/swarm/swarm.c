@@ -1,5 +1,6 @@
 /* The module swarm: making, stepping, and what it shows of itself. */
 #include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -80,6 +81,7 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
     if (*swarm == NULL)
         return;
     destroy_fetches(*swarm);
+    swarm_import_close(*swarm);
     swarm_relay_close(*swarm);
     swarm_serve_close(*swarm);
     destroy_peers(*swarm);
@@ -148,35 +150,48 @@ static void wake(const struct gossip_swarm *swarm, struct gossip_update *update)
     if (!swarm_link_alone(&swarm->active) || !swarm_link_alone(&swarm->dirty) ||
         (swarm->giving[0].n + swarm->giving[1].n > 0 && swarm->wishes_n[0] + swarm->wishes_n[1] > 0))
         gossip_update_wake(update, swarm->tick_at_ms);
-    if (!swarm_link_alone(&swarm->scanning))
+    if (!swarm_link_alone(&swarm->scanning) || swarm_import_is_due(swarm))
         update->again = true;
 }
 
-int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
-                      struct gossip_update *update)
+void swarm_begin_step(struct gossip_swarm *swarm, struct gossip_time time, struct gossip_update *update)
 {
-    const size_t answers_n = update->answers_n;
-    int rv;
-    if (event->time.now_ms > swarm->now_ms)
-        swarm->now_ms = event->time.now_ms;
+    if (time.now_ms > swarm->now_ms)
+        swarm->now_ms = time.now_ms;
     swarm->update = update;
-    swarm_report_event(swarm, event);
-    rv = dispatch(swarm, event, update);
+    swarm->answers_n = update->answers_n;
+}
+
+int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind)
+{
+    struct gossip_update *update = swarm->update;
     swarm_arrival_scan_some(swarm, update);
     swarm_deadline_tick(swarm, update);
     swarm_holder_search_due(swarm, update);
     swarm_holder_look_due(swarm, update);
-    if (event->kind == GOSSIP_SWARM_EVENT_WANT && !swarm_link_alone(&swarm->dirty))
+    swarm_import_pump(swarm, kind == GOSSIP_SWARM_EVENT_TIMER, update);
+    if (kind == GOSSIP_SWARM_EVENT_WANT && !swarm_link_alone(&swarm->dirty))
         update->again = true; /* more may be wanted before that: they share messages */
     else
         swarm_source_pump(swarm, update);
     swarm_news_tell_due(swarm, update);
     swarm_fetch_progress_due(swarm, update);
-    swarm_relay_take_answers(swarm, answers_n, update);
+    swarm_relay_take_answers(swarm, swarm->answers_n, update);
     swarm_serve_upload_some(swarm, update);
     swarm_turn_give(swarm, update);
     wake(swarm, update);
-    return swarm->no_memory ? REPLICA_E_NOMEM : rv;
+    return swarm->no_memory ? REPLICA_E_NOMEM : swarm->bucket_error;
+}
+
+int gossip_swarm_step(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
+                      struct gossip_update *update)
+{
+    int rv, failure;
+    swarm_begin_step(swarm, event->time, update);
+    swarm_report_event(swarm, event);
+    rv = dispatch(swarm, event, update);
+    failure = swarm_end_step(swarm, event->kind);
+    return failure != 0 ? failure : rv;
 }
 
 /* Showing */

@@ -86,6 +86,7 @@ enum swarm_message {
 /* Feature bits in CONNECT and MAP. */
 #define SWARM_FEATURE_TURNS   4u /* 1 stood for turns of single chunks; those nodes are served without turns */
 #define SWARM_FEATURE_FETCHES 2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
+#define SWARM_FEATURE_IMPORTS 8u /* the sender reads from the bucket what no peer has: swarm_import.h */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
 #define SWARM_WISHES_MAX 64
@@ -171,9 +172,12 @@ struct swarm_holder {
     bool gave_ids;      /* of a page, in this fetch */
     bool is_member;     /* it is asked as the owner or the deputy of a stripe (swarm_route.c) */
     bool reads_through; /* it is the owner, and fetches what it lacks */
+    bool imports;       /* It reads the content from the bucket. */
+    bool is_lessee;     /* The tracker has referred this node to it. */
     uint64_t zone;
     uint64_t wished_ms;
-    uint64_t heard_ms; /* when it last told what it has */
+    uint64_t heard_ms;  /* when it last told what it has */
+    uint64_t gained_ms; /* when it last reported a new chunk */
     /* When it was last told of news: how many of large->news it has heard of, and large->ids_low at that time */
     uint32_t news_told, ids_told;
     uint64_t news_ms;
@@ -287,6 +291,7 @@ struct swarm_fetch {
     struct swarm_holder *holders, *current; /* current: the one asked for a small content */
     struct swarm_large *large;              /* NULL: one chunk */
     struct swarm_tally *tally;              /* NULL: nothing to tell */
+    struct swarm_import *import;            /* NULL: no location of the content is known */
     struct swarm_link requests, waiters;
     uint64_t progress_ms;
     uint32_t wants;  /* WANTs without token */
@@ -387,9 +392,13 @@ struct gossip_swarm {
     struct replica_id self;
     struct gossip_random random;
     uint64_t now_ms;
-    struct gossip_update *update; /* of the running step, for directory.make_space */
-    uint64_t cache_bytes;         /* 0: unlimited */
-    bool no_memory;               /* an allocation failed: the step returns NOMEM */
+    struct gossip_update *update;  /* of the running step, for directory.make_space */
+    size_t answers_n;              /* in the update when the step began */
+    struct gossip_bucket *bucket;  /* NULL: no volume has one */
+    struct swarm_imports *imports; /* NULL before the first use of a bucket */
+    int bucket_error;              /* IO, CORRUPT or NOMEM of the module bucket, which the step returns */
+    uint64_t cache_bytes;          /* 0: unlimited */
+    bool no_memory;                /* an allocation failed: the step returns NOMEM */
 
     struct swarm_table fetches, peers, ledgers;
     struct replica_id *volumes;
@@ -439,6 +448,10 @@ struct swarm_run {
     uint8_t kind;
     uint32_t index, following;
 };
+
+/* swarm.c: a step consists of these calls and the handling of its event, which may be an answer of the module bucket. */
+void swarm_begin_step(struct gossip_swarm *swarm, struct gossip_time time, struct gossip_update *update);
+int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind);
 
 /* swarm_fetch.c: what is wanted */
 struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
@@ -529,6 +542,9 @@ void swarm_holder_ready_all(struct gossip_swarm *swarm, struct swarm_fetch *fetc
 /* Begins to ask: holders of the directory, connections. */
 void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                struct gossip_update *update);
+/* A small content has no location in a bucket, so the voters are asked. The fetch may be gone afterwards. */
+void swarm_holder_ask_directory(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                                struct gossip_update *update);
 /* A small content's current holder failed; or a large one has nobody left to ask: the next one, or a verdict
  * and a later search. */
 void swarm_holder_try_next(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
@@ -583,6 +599,8 @@ bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_
                 struct swarm_run *ret_run);
 /* Whether ids of chunks may have to be asked for, which nobody waits with until it is his turn. */
 bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* Whether the holder has the ids of that page's chunks. */
+bool swarm_pick_has_page(const struct swarm_holder *holder, uint32_t page);
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index);
 
 /* swarm_peer.c: other stores, and what was asked of them */
@@ -612,6 +630,9 @@ void swarm_source_pump(struct gossip_swarm *swarm, struct gossip_update *update)
 void swarm_source_measure(struct gossip_swarm *swarm, struct swarm_peer *peer, uint64_t asked_ms);
 void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                            struct gossip_update *update);
+/* A piece could not be stored, because of that error of the store. The fetch may be gone afterwards. */
+void swarm_source_on_unstored(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code,
+                              struct gossip_update *update);
 void swarm_source_on_refused(struct gossip_swarm *swarm, const struct replica_id *from,
                              const struct swarm_item *item, struct gossip_update *update);
 
@@ -642,6 +663,9 @@ void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
                     const struct replica_content_id *content, enum swarm_holding state,
                     const struct replica_id *others, size_t others_n, struct gossip_update *update);
+/* A MAP that offers all of a content that this voter relays from the bucket. It gives no turns. */
+void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
+                          const struct replica_content_id *content, struct gossip_update *update);
 /* These chunks are here; whole: all are. */
 void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
                      const uint32_t *chunks, uint32_t n, struct gossip_update *update);

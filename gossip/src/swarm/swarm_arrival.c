@@ -1,5 +1,5 @@
 /* What of a content is here: found when a fetch resumes, or arrived; and how a fetch ends. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -148,6 +148,21 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
     return true;
 }
 
+/* If no peer has the content, a failure of the bucket is the cause that the caller needs to know. */
+static void answer_failed(struct gossip_swarm *swarm, const struct swarm_waiter *waiter, int code,
+                          struct gossip_update *update)
+{
+    const char *reason = code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE
+                             ? swarm_import_failure(waiter->fetch, &code)
+                             : NULL;
+    replica_buffer_clear(&swarm->payload);
+    if (reason != NULL) {
+        replica_pack_array(&swarm->payload, 1);
+        replica_pack_cstr(&swarm->payload, reason);
+    }
+    gossip_update_answer(update, waiter->token, code, reason != NULL ? &swarm->payload : NULL, false);
+}
+
 bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code, uint32_t patience_ms,
                         struct gossip_update *update)
 {
@@ -159,7 +174,7 @@ bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, i
         next = link->next;
         if (swarm->now_ms < since + patience_ms)
             continue;
-        gossip_update_answer(update, waiter->token, code, NULL, false);
+        answer_failed(swarm, waiter, code, update);
         swarm_fetch_waiter_free(swarm, waiter);
     }
     return swarm_fetch_destroy_unwanted(swarm, fetch, update);

@@ -1,5 +1,5 @@
 /* What is wanted: fetches from the first WANT to the last answer. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -170,6 +170,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     while (!swarm_link_alone(&fetch->waiters))
         swarm_fetch_waiter_free(swarm, SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch));
     swarm_route_close(swarm, fetch);
+    swarm_import_end(swarm, fetch);
     while (fetch->holders != NULL) {
         struct swarm_holder *holder = fetch->holders;
         fetch->holders = holder->next;

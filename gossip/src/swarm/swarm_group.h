@@ -73,6 +73,8 @@ bool swarm_route_is_active(const struct swarm_fetch *fetch);
 bool swarm_route_is_queued(const struct swarm_fetch *fetch);
 /* The chunks of that word which an ordinary holder may be asked for. */
 uint64_t swarm_route_allowed(const struct swarm_holder *holder, size_t word);
+/* The chunks of that word which no member is asked for. */
+uint64_t swarm_route_direct(const struct swarm_fetch *fetch, size_t word);
 /* The next chunk to request from the source of a stripe. */
 bool swarm_route_pick(const struct swarm_holder *source, struct swarm_run *ret_run);
 /* The source of the chunk's stripe if it is that store, or NULL. */
@@ -90,12 +92,14 @@ void swarm_route_on_wait(struct gossip_swarm *swarm, const struct replica_id *fr
 
 /* swarm_relay.c */
 
-/* Starts to fetch a chunk that the peer may read, and that is not here. Errors: ABSENT (this node does not fetch it for the
+/* Starts to fetch a piece that the peer may read, and that is not here. Errors: ABSENT (this node does not fetch it for the
  * peer), BUSY (a limit is reached). */
 int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
                       struct gossip_update *update);
 /* Removes the answers for relays from the update, beginning at that index, and acts on them. */
 void swarm_relay_take_answers(struct gossip_swarm *swarm, size_t first, struct gossip_update *update);
+/* The fetch will not get its content soon, so the relays that wait for it are refused. */
+void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* The peer no longer wants the item, or with NULL anything. The chunks are still fetched, because this node owns them. */
 void swarm_relay_cancel(struct swarm_peer *peer, const struct swarm_item *item);
 void swarm_relay_close(struct gossip_swarm *swarm);

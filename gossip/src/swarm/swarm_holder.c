@@ -1,5 +1,5 @@
 /* Who may have a content, and what they have of it. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -76,6 +76,8 @@ bool swarm_holder_needs_connect(const struct swarm_holder *holder)
         holder->state == SWARM_LACKS || holder->state == SWARM_SILENT || holder->state == SWARM_BAD ||
         (holder->far && holder->fetch->large->awaits))
         return false;
+    if (holder->is_lessee)
+        return true;
     for (const struct swarm_holder *other = holder->fetch->holders; other != NULL; other = other->next) {
         near = near || !other->far;
         connected += other->zone == holder->zone && is_connected(other);
@@ -289,10 +291,12 @@ void swarm_holder_ready(struct gossip_swarm *swarm, struct swarm_holder *holder)
 
 void swarm_holder_ready_all(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    if (fetch->large != NULL)
+    if (fetch->large != NULL) {
         swarm_route_plan(swarm, fetch);
-    else if (fetch->current != NULL)
+        swarm_import_reconsider(swarm, fetch);
+    } else if (fetch->current != NULL) {
         swarm_holder_ready(swarm, fetch->current);
+    }
     for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
          holder = holder->next)
         swarm_holder_ready(swarm, holder);
@@ -365,6 +369,8 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
 {
     bool silent = false, hopeful = false;
     uint32_t patience_ms = 0;
+    if (swarm_import_resume(swarm, fetch, update))
+        return;
     if (add_former(swarm, fetch)) {
         swarm_holder_begin_asking(swarm, fetch, update);
         return;
@@ -395,6 +401,8 @@ static void start_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
         return;
     swarm_route_small(swarm, fetch);
     fetch->current = first_choice(swarm, fetch);
+    if (fetch->current == NULL && swarm_import_begin(swarm, fetch))
+        return;
     if (fetch->current == NULL && !fetch->searched) {
         add_directory(swarm, fetch);
         fetch->current = first_choice(swarm, fetch);
@@ -403,6 +411,13 @@ static void start_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
         exhausted(swarm, fetch, update);
     else
         swarm_holder_ready(swarm, fetch->current);
+}
+
+void swarm_holder_ask_directory(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                                struct gossip_update *update)
+{
+    add_directory(swarm, fetch);
+    swarm_holder_begin_asking(swarm, fetch, update);
 }
 
 void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
@@ -426,8 +441,10 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
         start_small(swarm, fetch, update);
         return;
     }
-    if (!fetch->searched)
+    if (!fetch->searched) {
+        (void)swarm_import_begin(swarm, fetch);
         add_directory(swarm, fetch);
+    }
     swarm_holder_ready_all(swarm, fetch);
     swarm_holder_look_later(swarm, fetch); /* looks soon whether anybody could be asked at all */
 }
@@ -501,6 +518,7 @@ void swarm_holder_search(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
     if (fetch->large != NULL)
         fetch->large->awaits = false; /* nobody is known who brings it into this zone */
     fetch->searched = fetch->searched_former = false;
+    swarm_import_reset(fetch);
     swarm_holder_begin_asking(swarm, fetch, update);
 }
 
@@ -588,7 +606,7 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
         return;
     swarm_zone_tell(swarm, fetch, update);
     swarm_route_cancel_stale(swarm, fetch);
-    if (!asked && is_queued(fetch))
+    if (!asked && is_queued(fetch) && !swarm_import_is_active(fetch))
         return;
     if (swarm_reader_is_ahead(swarm, fetch)) {
         if (swarm_reader_ahead_to(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
@@ -599,7 +617,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     if (!asked)
         doubt_wishes(swarm, fetch);
     if (!asked && !is_connecting(fetch) && !is_wishing(fetch) && !swarm_route_is_queued(fetch) &&
-        !swarm_zone_waits(swarm, fetch) && !large->lacks_space && !large->follows) {
+        !swarm_zone_waits(swarm, fetch) && !large->lacks_space && !large->follows &&
+        !swarm_import_is_active(fetch)) {
         if (swarm_arrival_finish_if_filled(swarm, fetch, update))
             return;
         if (++large->dry_rounds > 2) { /* the second look let it ask for everything */

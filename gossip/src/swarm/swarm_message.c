@@ -11,7 +11,8 @@
  *                                                   byte for each piece, the further chunks of its run. answers: it
  *                                                   answers a TURN. run: as in WISH. through: the owner in a cache
  *                                                   group is to fetch what it lacks
- *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it
+ *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it. Without pieces: the
+ *                                                   sender is still fetching what it relays from a bucket
  *   CANCEL   [[content, piece]…]                    no longer needed
  *   WISH     [volume, content, run, news, urgent]   "I would take runs of this length"; 0: "give me no turns"
  *   TURN     [content, runs, first, usual, run, news]
@@ -163,6 +164,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     holder = swarm_holder_find(fetch, &from->store); /* its place may have gone to another */
     if (holder != NULL) {
         holder->turns = swarm->options.turns && (features & SWARM_FEATURE_TURNS) != 0;
+        holder->imports = (features & SWARM_FEATURE_IMPORTS) != 0;
         swarm_zone_heard(swarm, fetch, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
         swarm_holder_set_wished(swarm, holder, false); /* it may have begun anew, and know of none */
         take_map(swarm, fetch, holder, (enum swarm_holding)state, bitmap, n, (uint32_t)ids, update);
@@ -212,6 +214,8 @@ static struct swarm_holder *take_news(struct gossip_swarm *swarm, const struct r
     if (holder->state != SWARM_PARTIAL || holder->bits == NULL)
         swarm_holder_learn(swarm, holder, SWARM_PARTIAL, NULL, 0, holder->ids);
     holder->heard_ms = swarm->now_ms;
+    if (news->n > 0)
+        holder->gained_ms = swarm->now_ms;
     for (size_t i = 0; i < news->n && holder->bits != NULL; i++)
         swarm_holder_set_chunk(holder, news->chunks[i], true);
     swarm_holder_ready(swarm, holder); /* a search goes on beside it until something comes */

@@ -3,7 +3,7 @@
  * The pages' and chunks' ids come first, as bytes cannot be verified without them; then what a reader waits
  * for and what he reads next, in order; then the chunks that fewest of the other receivers have. Of equally rare
  * ones a complete holder says which it has given least. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -95,8 +95,8 @@ static uint64_t coming(const struct gossip_swarm *swarm, const struct swarm_fetc
 static uint64_t useful(const struct gossip_swarm *swarm, const struct swarm_holder *holder, size_t word)
 {
     uint64_t chunks = offered(holder, word);
-    if (chunks != 0 && holder->far)
-        chunks &= swarm_zone_imports(holder, word);
+    if (chunks != 0 && holder->far) /* Each zone reads a bucket itself. */
+        chunks &= swarm_import_is_active(holder->fetch) ? 0 : swarm_zone_imports(holder, word);
     if (chunks != 0 && holder->turns && holder->state == SWARM_WHOLE)
         chunks &= ~coming(swarm, holder->fetch, word);
     return chunks;
@@ -135,7 +135,7 @@ static bool pick_rarest(const struct gossip_swarm *swarm, const struct swarm_hol
 }
 
 /* Whether the holder has the ids of the page's chunks: it said so, or has any of these. */
-static bool has_page(const struct swarm_holder *holder, uint32_t page)
+bool swarm_pick_has_page(const struct swarm_holder *holder, uint32_t page)
 {
     size_t first = (size_t)page * (REPLICA_PAGE_CHUNKS / 64),
            end = swarm_bit_words(holder->fetch->large->chunks);
@@ -151,14 +151,14 @@ static bool has_page(const struct swarm_holder *holder, uint32_t page)
 static bool has_any(const struct swarm_holder *holder)
 {
     for (uint32_t page = 0; page < holder->fetch->large->pages; page++)
-        if (has_page(holder, page))
+        if (swarm_pick_has_page(holder, page))
             return true;
     return false;
 }
 
 static bool pick_page(const struct swarm_holder *holder, uint32_t page, struct swarm_run *ret_run)
 {
-    if (swarm_bit(holder->fetch->large->pages_asked, page) || !has_page(holder, page))
+    if (swarm_bit(holder->fetch->large->pages_asked, page) || !swarm_pick_has_page(holder, page))
         return false;
     *ret_run = (struct swarm_run){REPLICA_PIECE_PAGE, page, 0};
     return true;

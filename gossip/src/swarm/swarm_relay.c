@@ -1,4 +1,5 @@
-/* An owner's side of a cache group. A *relay* is a member's request for a chunk that this node owns and lacks.
+/* A *relay* is a peer's request for a piece that this node lacks, and fetches for that peer. The owner of a stripe does so for
+ * the members of its cache group. A voter does so from the bucket, for nodes that cannot read the bucket themselves.
  *
  * A relay wants its chunk as a local reader does, with a token from a reserved range. So concurrent requests share one fetch,
  * and the chunk stays in the cache. Its answers never leave the swarm:
@@ -6,7 +7,7 @@
  *   fetching ──progress──▸ fetching, and the member gets a WAIT
  *       ├──the chunk is here──▸ uploaded
  *       └──the fetch fails, stalls or takes too long──▸ refused */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -31,13 +32,23 @@ static uint32_t size_of(const struct swarm_item *item)
     return swarm_piece_size(&item->content, item->kind, item->index);
 }
 
+static bool is_single_piece(const struct swarm_item *item)
+{
+    const uint64_t length = item->content.length;
+    if (item->following > 0 || length > REPLICA_CONTENT_SIZE_MAX)
+        return false;
+    if (item->kind == REPLICA_PIECE_CHUNK)
+        return item->index < replica_merkle_chunks(length);
+    if (item->kind == REPLICA_PIECE_PAGE)
+        return length > REPLICA_CHUNK_SIZE && item->index < replica_merkle_pages(length);
+    return replica_merkle_pages(length) > 1 && item->index == 0;
+}
+
 /* Members can make this node fetch only its own share, of volumes that it may read itself. */
 static bool is_own_duty(const struct gossip_swarm *swarm, const struct swarm_peer *peer,
                         const struct swarm_item *item)
 {
-    return item->kind == REPLICA_PIECE_CHUNK && item->following == 0 &&
-           item->content.length <= REPLICA_CONTENT_SIZE_MAX &&
-           item->index < replica_merkle_chunks(item->content.length) && swarm->member != NULL &&
+    return item->kind == REPLICA_PIECE_CHUNK && swarm->member != NULL &&
            gossip_group_has(swarm->member, &peer->store) &&
            !gossip_group_is_foreign(swarm->member, &item->content, item->index) &&
            swarm->directory.caches != NULL &&
@@ -100,7 +111,10 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
                                       .count = 1,
                                       .is_exact = true};
     uint32_t slot;
-    if (!is_own_duty(swarm, peer, item))
+    if (!is_single_piece(item) ||
+        !(item->reads_through
+              ? is_own_duty(swarm, peer, item)
+              : !item->turn && swarm_import_relays(swarm, &item->volume, &item->content, &peer->store)))
         return REPLICA_E_ABSENT;
     if (!is_within_limits(&swarm->group, peer, size_of(item)))
         return REPLICA_E_BUSY;
@@ -108,6 +122,8 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
         swarm->no_memory = true;
         return REPLICA_E_BUSY;
     }
+    if (item->kind == REPLICA_PIECE_PAGE) /* Ids arrive with the first chunk that they describe. */
+        want.first *= REPLICA_PAGE_CHUNKS;
     want.token = GOSSIP_SWARM_OWN_TOKEN + slot;
     swarm_fetch_on_want(swarm, &want, update);
     return 0;
@@ -117,29 +133,35 @@ static void end_relay(struct gossip_swarm *swarm, uint32_t slot, int code, struc
 {
     struct swarm_relay *relay = swarm->group.relays[slot];
     if (!relay->is_cancelled) {
-        relay->item.code =
-            code == 0 ? swarm_serve_add_upload(swarm, relay->peer, &relay->item, update) : REPLICA_E_ABSENT;
-        if (relay->item.code == 0)
+        const bool is_busy = code == REPLICA_E_BUSY && !relay->item.reads_through;
+        relay->item.code = code == 0 ? swarm_serve_add_upload(swarm, relay->peer, &relay->item, update)
+                           : is_busy ? REPLICA_E_BUSY
+                                     : REPLICA_E_ABSENT;
+        if (relay->item.code == 0 && relay->item.reads_through)
             swarm->group.status.relayed_bytes += size_of(&relay->item);
-        else
+        else if (relay->item.code != 0)
             swarm_send_refuse(swarm, &relay->peer->store, &relay->item, 1, NULL, 0, update);
     }
     free_relay(swarm, slot);
 }
 
-/* While anything arrives here, the voters are only busy. The member would add to their load if it asked them itself. */
+/* While anything arrives here, the voters are only busy. The member would add to their load if it asked them itself.
+ * An import ends by itself if the bucket stalls. Its peer may be too old to know WAIT, and gets an empty REFUSE instead. */
 static void on_progress(struct gossip_swarm *swarm, uint32_t slot, struct gossip_update *update)
 {
     const struct swarm_relay *relay = swarm->group.relays[slot];
     const uint64_t deadline_ms = swarm->options.request_ms_min, age_ms = swarm->now_ms - relay->began_ms;
     struct swarm_group_peer *member = &relay->peer->group;
-    if (age_ms >= DEADLINES_MAX * deadline_ms ||
-        (age_ms >= deadline_ms && swarm->now_ms >= swarm->group.arrival_ms + deadline_ms)) {
+    if (age_ms >= DEADLINES_MAX * deadline_ms || (relay->item.reads_through && age_ms >= deadline_ms &&
+                                                  swarm->now_ms >= swarm->group.arrival_ms + deadline_ms)) {
         swarm_fetch_cancel_token(swarm, GOSSIP_SWARM_OWN_TOKEN + slot, update);
-        end_relay(swarm, slot, REPLICA_E_UNAVAILABLE, update);
+        end_relay(swarm, slot, REPLICA_E_BUSY, update);
     } else if (!relay->is_cancelled && swarm->now_ms >= member->wait_sent_ms + SWARM_PROGRESS_MS / 2) {
         member->wait_sent_ms = swarm->now_ms;
-        swarm_send_wait(swarm, &relay->peer->store, update);
+        if (relay->item.reads_through)
+            swarm_send_wait(swarm, &relay->peer->store, update);
+        else
+            swarm_send_refuse(swarm, &relay->peer->store, NULL, 0, NULL, 0, update);
     }
 }
 
@@ -161,6 +183,19 @@ void swarm_relay_take_answers(struct gossip_swarm *swarm, size_t first, struct g
             on_progress(swarm, (uint32_t)slot, update);
     }
     update->answers_n = kept;
+}
+
+void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
+{
+    for (struct swarm_link *link = fetch->waiters.next, *next; link != &fetch->waiters; link = next) {
+        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+        const uint64_t slot = waiter->token - GOSSIP_SWARM_OWN_TOKEN;
+        next = link->next;
+        if (slot < SWARM_RELAYS_MAX && !swarm->group.relays[slot]->item.reads_through) {
+            gossip_update_answer(update, waiter->token, REPLICA_E_ABSENT, NULL, false);
+            swarm_fetch_waiter_free(swarm, waiter);
+        }
+    }
 }
 
 void swarm_relay_cancel(struct swarm_peer *peer, const struct swarm_item *item)

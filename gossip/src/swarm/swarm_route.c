@@ -298,17 +298,27 @@ bool swarm_route_is_queued(const struct swarm_fetch *fetch)
     return false;
 }
 
-/* Nodes that load the same content at once exchange any chunks. */
-uint64_t swarm_route_allowed(const struct swarm_holder *holder, size_t word)
+static uint64_t find_wanted(const struct swarm_fetch *fetch, size_t word, bool is_any_route)
 {
-    const struct swarm_routes *routes = holder->fetch->large->routes;
+    const struct swarm_routes *routes = fetch->large->routes;
     uint64_t chunks = 0;
     if (routes == NULL || !routes->is_active)
         return UINT64_MAX;
     for (uint32_t i = 0; i < routes->n; i++)
-        if (routes->items[i].first / 64 == word && (holder->fetches || is_direct(&routes->items[i])))
+        if (routes->items[i].first / 64 == word && (is_any_route || is_direct(&routes->items[i])))
             chunks |= routes->items[i].wanted;
     return chunks;
+}
+
+/* Nodes that load the same content at once exchange any chunks. */
+uint64_t swarm_route_allowed(const struct swarm_holder *holder, size_t word)
+{
+    return find_wanted(holder->fetch, word, holder->fetches);
+}
+
+uint64_t swarm_route_direct(const struct swarm_fetch *fetch, size_t word)
+{
+    return find_wanted(fetch, word, false);
 }
 
 bool swarm_route_pick(const struct swarm_holder *source, struct swarm_run *ret_run)

@@ -1,5 +1,5 @@
 /* Writing messages; what they look like is told in swarm_message.c. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -48,7 +48,8 @@ static void pack_features(struct gossip_swarm *swarm, const struct swarm_fetch *
     if (receiver != NULL)
         receiver->told = fetches;
     replica_pack_uint(&swarm->payload, (swarm->options.turns ? SWARM_FEATURE_TURNS : 0) |
-                                           (fetches ? SWARM_FEATURE_FETCHES : 0));
+                                           (fetches ? SWARM_FEATURE_FETCHES : 0) |
+                                           (swarm_import_is_active(fetch) ? SWARM_FEATURE_IMPORTS : 0));
 }
 
 void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
@@ -95,6 +96,20 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
     pack_others(swarm, others, others_n);
     pack_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
     replica_pack_uint(&swarm->payload, fetch != NULL && fetch->large != NULL ? fetch->large->ids_low : 0);
+    send(swarm, to, SWARM_MAP, update);
+}
+
+void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
+                          const struct replica_content_id *content, struct gossip_update *update)
+{
+    replica_buffer_clear(&swarm->payload);
+    replica_pack_array(&swarm->payload, 6);
+    replica_pack_content_id(&swarm->payload, content);
+    replica_pack_uint(&swarm->payload, SWARM_WHOLE);
+    pack_bits(swarm, NULL, 0);
+    pack_others(swarm, NULL, 0);
+    replica_pack_uint(&swarm->payload, 0); /* features */
+    replica_pack_uint(&swarm->payload, 0); /* ids */
     send(swarm, to, SWARM_MAP, update);
 }
 
@@ -277,7 +292,6 @@ void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
                        const struct swarm_item *items, size_t n, const struct replica_id *others,
                        size_t others_n, struct gossip_update *update)
 {
-    assert(n > 0);
     replica_buffer_clear(&swarm->payload);
     replica_pack_array(&swarm->payload, 2);
     replica_pack_array(&swarm->payload, n);

@@ -1,7 +1,7 @@
 /* Giving: whoever may read a volume gets the verified pieces of its contents that are here. A bounded number
  * is sent at once, receivers take turns, and what would wait too long is refused with the names of others
  * that may have it. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -58,6 +58,7 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     holder->connected = true;
     holder->turns = swarm->options.turns && (features & SWARM_FEATURE_TURNS) != 0;
     holder->fetches = fetches;
+    holder->imports = (features & SWARM_FEATURE_IMPORTS) != 0;
     swarm_holder_learn(swarm, holder, SWARM_PARTIAL, bitmap, n, ids);
     swarm_holder_ready(swarm, holder);
     return true;
@@ -71,6 +72,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     struct replica_id others[SWARM_OTHERS_MAX];
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     enum swarm_holding state = SWARM_LACKS;
+    const bool imports = (features & SWARM_FEATURE_IMPORTS) != 0;
     size_t others_n = 0;
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
@@ -79,10 +81,14 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
             state = SWARM_WHOLE;
         else if (here == REPLICA_CONTENTS_PARTIAL)
             state = SWARM_PARTIAL;
+        if (state != SWARM_WHOLE && !imports && swarm_import_relays(swarm, volume, content, &from->store)) {
+            swarm_send_relay_map(swarm, &from->store, content, update);
+            return;
+        }
         if (state != SWARM_WHOLE)
             report_miss(swarm, volume, content, update);
         others_n = swarm_ledger_others(swarm, content, &from->store, others);
-        if (state != SWARM_LACKS)
+        if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
     }
     /* Without a place for the asker it would never hear what arrives here: it had better ask the others. */
@@ -237,6 +243,15 @@ static bool has_piece(const struct gossip_swarm *swarm, const struct swarm_item 
                                                            : replica_merkle_chunks(item->content.length));
 }
 
+static int serve_missing(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
+                         struct gossip_update *update)
+{
+    const int rv = peer == NULL ? REPLICA_E_ABSENT : swarm_relay_begin(swarm, peer, item, update);
+    return rv == REPLICA_E_ABSENT && swarm_import_is_coming(swarm, &item->volume, &item->content)
+               ? REPLICA_E_BUSY
+               : rv;
+}
+
 /* What became of each item: queued or being fetched, ABSENT (not here, or none of the asker's business) or BUSY. */
 static void queue_items(struct gossip_swarm *swarm, const struct gossip_principal *from,
                         struct swarm_peer *peer, struct swarm_item *items, size_t n,
@@ -250,9 +265,7 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
         if (!allowed)
             items[i].code = REPLICA_E_ABSENT;
         else if (!has_piece(swarm, &items[i]))
-            items[i].code = items[i].reads_through && peer != NULL
-                                ? swarm_relay_begin(swarm, peer, &items[i], update)
-                                : REPLICA_E_ABSENT;
+            items[i].code = serve_missing(swarm, peer, &items[i], update);
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))
             items[i].code = REPLICA_E_BUSY;
@@ -436,13 +449,14 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         }
         if (upload->turn && (upload->following > 0 || upload->heard))
             swarm_pace_given(swarm, upload);
-    } else { /* unreadable is as good as absent; a full queue passes */
+    } else { /* unreadable is as good as absent; a full queue passes, and so does the eviction of a relayed chunk */
+        const bool passes =
+            event->code == REPLICA_E_NOSPACE || event->code == REPLICA_E_BUSY ||
+            (upload->following == 0 && swarm_import_is_active(swarm_fetch_find(swarm, &upload->content)));
         struct swarm_item item = {.content = upload->content,
                                   .kind = (uint8_t)upload->piece.kind,
                                   .index = upload->piece.index,
-                                  .code = event->code == REPLICA_E_NOSPACE || event->code == REPLICA_E_BUSY
-                                              ? REPLICA_E_BUSY
-                                              : REPLICA_E_ABSENT};
+                                  .code = passes ? REPLICA_E_BUSY : REPLICA_E_ABSENT};
         swarm_send_refuse(swarm, &event->source, &item, 1, NULL, 0, update);
     }
     swarm_serve_upload_end(swarm, upload);

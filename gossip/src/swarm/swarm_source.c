@@ -1,6 +1,7 @@
 /* Asking other stores for pieces, and what comes of it. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
+#include "gossip/bucket.h"
 #include "replica/error.h"
 
 #define WRONG_BYTES "sends bytes that do not match their hash"
@@ -69,6 +70,8 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
         return;
     if (swarm_holder_needs_connect(holder))
         connect_to(swarm, holder, update);
+    if (swarm_import_bypasses(swarm, holder))
+        holder->state = SWARM_LACKS;
     if (!swarm_holder_usable(swarm, holder)) {
         if (!holder->connecting)
             swarm_holder_try_next(swarm, fetch, update);
@@ -217,6 +220,18 @@ static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
 }
 
+void swarm_source_on_unstored(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code,
+                              struct gossip_update *update)
+{
+    if (code == REPLICA_E_NOSPACE && swarm_space_retries(swarm, fetch, update))
+        return;
+    swarm_arrival_note_room(fetch, code, update);
+    swarm_fetch_release(swarm, fetch);
+    fetch->begun = false; /* so it takes no turns, which others could have */
+    if (!swarm_arrival_fail(swarm, fetch, code, 0, update))
+        swarm_holder_search_later(swarm, fetch);
+}
+
 static void failed(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                    const struct gossip_swarm_event *event, bool asked, struct gossip_update *update)
 {
@@ -229,13 +244,7 @@ static void failed(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         swarm_arrival_restart(swarm, fetch, update);
         return;
     default: /* no space, or the disk fails: nobody else's bytes would do better now */
-        if (event->code == REPLICA_E_NOSPACE && swarm_space_retries(swarm, fetch, update))
-            return;
-        swarm_arrival_note_room(fetch, event->code, update);
-        swarm_fetch_release(swarm, fetch);
-        fetch->begun = false; /* so it takes no turns, which others could have */
-        if (!swarm_arrival_fail(swarm, fetch, event->code, 0, update))
-            swarm_holder_search_later(swarm, fetch);
+        swarm_source_on_unstored(swarm, fetch, event->code, update);
     }
 }
 
@@ -262,6 +271,10 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
     const struct swarm_run run = {(uint8_t)event->piece.kind, event->piece.index, event->following};
     struct swarm_request *request;
+    const bool is_imported = replica_id_equal(&event->source, &GOSSIP_BUCKET_SOURCE);
+    if (is_imported && event->code != 0) /* The result of the download reports it. */
+        return;
+    swarm_import_on_piece(swarm, fetch, is_imported);
     /* Pieces may go on arriving for seconds after their sender has gone. */
     if (swarm_holder_is_alive(swarm, &event->source))
         swarm_peer_heard(swarm, &event->source);

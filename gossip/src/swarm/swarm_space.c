@@ -3,7 +3,7 @@
  * may include chunks of contents that are being read, so a file of any size can pass through the cache.
  *
  * A refusal is noted while a run is picked, when the fetch must not end. The next look at the fetch reports it. */
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -139,7 +139,7 @@ static int admit_whole(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
     const bool is_prefetch = !is_demanded(fetch, run->index);
-    const uint64_t in_flight = bytes_in_flight(fetch);
+    const uint64_t in_flight = bytes_in_flight(fetch) + swarm_import_bytes_in_flight(swarm, fetch);
     int rv = reserve(swarm, fetch, in_flight + (run->following + 1) * REPLICA_CHUNK_SIZE, is_prefetch, true);
     if (rv != 0 && run->following > 0 && !is_prefetch) {
         run->following = 0;

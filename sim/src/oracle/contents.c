@@ -2,6 +2,7 @@
 #include "oracle/promises.h"
 
 #include "gossip/cache.h"
+#include "replica/catalog.h"
 #include "swarm/swarm.h"
 
 static bool has_chunk(struct replica_contents *contents, const struct replica_content_id *content,
@@ -44,6 +45,31 @@ static bool has_news(struct replica_contents *contents, const struct replica_con
     return has && (!whole || replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED);
 }
 
+static int is_location(void *context, const struct replica_location *location)
+{
+    (void)context, (void)location;
+    return 1;
+}
+
+/* A voter offers all of a content that it would read from the volume's bucket. */
+static bool may_relay(const struct gossip_peer *peer, const struct replica_content_id *content,
+                      struct replica_pack_reader reader)
+{
+    const struct gossip_control *control = gossip_peer_control(peer);
+    uint64_t holding = 0;
+    size_t reads = 0;
+    replica_pack_read_uint(&reader, SWARM_BAD, &holding);
+    for (size_t i = 0; holding == SWARM_WHOLE && i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *entry = gossip_control_volume_at(control, i);
+        const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
+        if (volume != NULL && entry->bucket.address[0] != '\0' &&
+            replica_catalog_locations(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,
+                                      content, &reads, is_location, NULL) == 1)
+            return true;
+    }
+    return false;
+}
+
 void contents_announced(struct world *world, size_t node, const struct gossip_send *send,
                         const uint8_t *bytes)
 {
@@ -59,6 +85,8 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
     replica_pack_reader_init(&reader, bytes, send->size);
     replica_pack_read_array(&reader, SWARM_ITEMS_MAX, &fields);
     replica_pack_read_content_id(&reader, &content);
+    if (send->type == SWARM_MAP && may_relay(world->nodes[node].peer, &content, reader))
+        return;
     if (!(send->type == SWARM_MAP ? has_mapped : has_news)(contents, &content, &reader) || reader.failed)
         world_fail(world, "node %zu says that it has what it has not verified", node);
 }

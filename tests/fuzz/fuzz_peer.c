@@ -6,7 +6,12 @@
  * of the world by number (ids, a delta record, …); a message that this node sent, sent back by somebody, with
  * a byte changed; time; a local request; a new life on what the last one left, or on that with a record of
  * its log damaged. The highest message types stand for well-formed messages about a group commit, because an attempt's id
- * is random. */
+ * is random.
+ *
+ * From BUCKET_FROM on, the first byte gives the volume a bucket, and may make this node its only voter. Then there are three
+ * more ops: a call of the module bucket or an answer to one, a result of an order, and a local request that concerns the bucket. */
+#include "bucket/bucket.h"
+#include "bucket_results.h"
 #include "control/control.h"
 #include "damage.h"
 #include "gossip/peer.h"
@@ -28,6 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 #define MEMBERS          5 /* this node is the first; 1 and 2 are voters, 3 a cache, 4 may only read */
 #define PIECES           21
 #define GROUP_FROM       224 /* A message type or a kind of request from here on is about a group commit. */
+#define BUCKET_FROM      192
+#define BUCKET_OPS_MAX   160 /* One upload or one recovery point takes a dozen results. */
 #define CONTENT_SIZE_HAD 70000
 
 struct sent {
@@ -50,6 +57,9 @@ struct world {
     struct sent sent[SENT_MAX];
     size_t sent_at;
     uint64_t now_ms, batch, synced, token, lives;
+    bool has_bucket, is_alone;
+    struct bucket_results results;
+    struct replica_content_id had;
     bool damaged; /* nothing is promised of what its records say */
 };
 
@@ -79,14 +89,16 @@ static void write_past(struct world *world, bool member)
     uint8_t attached[1 + REPLICA_ID_SIZE] = {'A'};
     assert(registry != NULL);
     volume.creator = world->principals[0].store;
-    volume.voters_wanted = 3;
     volume.index = 1;
     volume.features = GOSSIP_FEATURES;
     volume.configuration =
         (struct gossip_configuration){.epoch = 1, .phase = GOSSIP_PHASE_FINAL, .minting = 1};
     for (size_t i = 0; i < 3; i++)
         volume.configuration.voters[i] = world->principals[member ? i : i + 1].store;
-    volume.configuration.voters_n = 3;
+    volume.configuration.voters_n = world->is_alone ? 1 : 3;
+    volume.voters_wanted = (uint32_t)volume.configuration.voters_n;
+    if (world->has_bucket)
+        volume.bucket = (struct gossip_volume_bucket){.address = "s3://b/models", .epoch = 1};
     registry->index = 1;
     registry->members = volume.configuration;
     control_registry_write_volume(&volume, update);
@@ -162,6 +174,7 @@ static void make_pieces(struct world *world)
     memset(&image, 0, sizeof image);
     memset(wanted.root, 7, sizeof wanted.root);
     assert(replica_contents_ingest(world->contents, bytes, sizeof bytes, &had) == 0);
+    world->had = had;
     for (size_t i = 0; i < 3; i++, k++)
         replica_pack_id(&pieces[k], &world->principals[i].store);
     replica_pack_id(&pieces[k++], &(struct replica_id){.bytes = {0xcc}});
@@ -209,7 +222,10 @@ static void open_world(struct world *world, const uint8_t *data, size_t n)
     world->now_ms = 1;
     world->volume = id(0x77);
     world->view = id(0x99);
-    member = next(world) % 2 == 0;
+    const uint8_t first = next(world);
+    member = first % 2 == 0;
+    world->has_bucket = first >= BUCKET_FROM;
+    world->is_alone = world->has_bucket && first % 4 == 0;
     for (size_t i = 0; i < MEMBERS; i++) {
         world->principals[i].store = id((uint8_t)(i + 1));
         world->principals[i].role = i < 3 ? GOSSIP_ROLE_VOTER : GOSSIP_ROLE_CACHE;
@@ -241,6 +257,10 @@ static int make_peer(struct world *world)
     options.self.endpoint = "tcp://127.0.0.1:1000";
     options.directory = world->directory;
     options.seed = 1;
+    options.bucket.direct_bytes = 1;
+    options.bucket.url_ms = options.bucket.owner_ms = 5000;
+    options.bucket.collect_ms = options.bucket.grace_ms = 60000;
+    bucket_results_forget_orders(&world->results);
     return gossip_peer_new(&options, world->log, world->map, world->contents, &world->peer);
 }
 
@@ -266,6 +286,7 @@ static void check_state(const struct world *world)
 static void close_world(struct world *world)
 {
     gossip_peer_destroy(&world->peer);
+    bucket_results_close(&world->results);
     gossip_directory_destroy(&world->directory);
     gossip_update_close(&world->update);
     replica_contents_destroy(&world->contents);
@@ -326,6 +347,7 @@ static bool one_step(struct world *world, struct gossip_peer_event *event)
     if (update->map.count > 0)
         assert(replica_kv_write(world->map, &update->map) == 0);
     gossip_peer_check_invariants(world->peer);
+    bucket_results_take_orders(&world->results, update);
     return update->again;
 }
 
@@ -466,6 +488,17 @@ static void say_of_group(struct world *world, uint8_t type, size_t from, size_t 
     gossip_update_close(&update);
 }
 
+/* Up to n bytes of the input, with the pieces in their places. */
+static void read_payload(struct world *world, size_t n, struct replica_buffer *payload)
+{
+    for (size_t i = 0; i < n && world->at < world->n; i++) {
+        uint8_t byte = next(world);
+        const struct replica_buffer *piece = byte == 0xc1 ? &world->pieces[next(world) % PIECES] : NULL;
+        assert(replica_buffer_append(payload, piece != NULL ? piece->data : &byte,
+                                     piece != NULL ? piece->size : 1) == 0);
+    }
+}
+
 static void say(struct world *world)
 {
     enum gossip_module module = (enum gossip_module)(next(world) % GOSSIP_MODULE_N);
@@ -477,12 +510,7 @@ static void say(struct world *world)
         return;
     }
     replica_buffer_init(&payload);
-    for (size_t i = 0; i < n && world->at < world->n; i++) {
-        uint8_t byte = next(world);
-        const struct replica_buffer *piece = byte == 0xc1 ? &world->pieces[next(world) % PIECES] : NULL;
-        assert(replica_buffer_append(&payload, piece != NULL ? piece->data : &byte,
-                                     piece != NULL ? piece->size : 1) == 0);
-    }
+    read_payload(world, n, &payload);
     send(world, module, type, from, &payload);
     replica_buffer_close(&payload);
 }
@@ -548,6 +576,127 @@ static void request(struct world *world)
     step(world, &event);
 }
 
+/* Buckets */
+
+enum { BUCKET_ASK = 1, BUCKET_ANSWER };
+
+/* The payload of the newest message of the module bucket, or an empty reader. *ret_call is the id of its call. */
+static struct replica_pack_reader last_bucket_payload(const struct world *world, uint8_t type,
+                                                      struct replica_id *ret_call)
+{
+    struct replica_pack_reader reader = {.data = NULL};
+    for (size_t i = 1; i <= SENT_MAX; i++) {
+        const struct sent *sent = &world->sent[(world->sent_at - i) % SENT_MAX];
+        const uint8_t *payload;
+        size_t n;
+        if (sent->module != GOSSIP_MODULE_BUCKET || sent->type != type)
+            continue;
+        replica_pack_reader_init(&reader, sent->payload.data, sent->payload.size);
+        replica_pack_read_array(&reader, SIZE_MAX, &n);
+        replica_pack_skip(&reader);
+        replica_pack_read_id(&reader, ret_call);
+        replica_pack_skip(&reader);
+        assert(replica_pack_read_bin(&reader, SIZE_MAX, &payload, &n) == 0);
+        replica_pack_reader_init(&reader, payload, n);
+        break;
+    }
+    return reader;
+}
+
+/* A call with a sound envelope, or an answer to this node's last call. A call may repeat items of this node's last answer,
+ * such as a ticket. */
+static void say_of_bucket(struct world *world)
+{
+    const uint8_t how = next(world), number = next(world);
+    const bool answers = how % 2 == 1;
+    struct replica_id call = id(how), other;
+    struct replica_buffer payload = {.size = 0}, message = {.size = 0};
+    struct replica_pack_reader last =
+        last_bucket_payload(world, answers ? BUCKET_ASK : BUCKET_ANSWER, answers ? &call : &other);
+    read_payload(world, next(world), &payload);
+    if (how / 2 % 2 == 1 && last.size > 1) {
+        const size_t n = next(world) % last.size;
+        assert(replica_buffer_append(&payload, last.data + 1, n) == 0);
+        read_payload(world, next(world), &payload);
+    }
+    replica_pack_array(&message, 4);
+    replica_pack_id(&message, &world->volume);
+    replica_pack_id(&message, &call);
+    replica_pack_int(&message, answers ? (number < 128 ? 0 : 127 - number) : number % (BUCKET_METHODS_N + 1));
+    replica_pack_bin(&message, payload.size == 0 ? "" : (const char *)payload.data, payload.size);
+    send(world, GOSSIP_MODULE_BUCKET, answers ? BUCKET_ANSWER : BUCKET_ASK, 1 + how / 4u % (MEMBERS - 1),
+         &message);
+    replica_buffer_close(&payload);
+    replica_buffer_close(&message);
+}
+
+/* The oldest order ends honestly, fails, or has other data. */
+static void end_order(struct world *world)
+{
+    static const int codes[] = {
+        REPLICA_E_NOTFOUND, REPLICA_E_DENIED, REPLICA_E_NOSPACE,   REPLICA_E_UNAVAILABLE, REPLICA_E_MISMATCH,
+        REPLICA_E_ABSENT,   REPLICA_E_TOOBIG, REPLICA_E_CANCELLED, REPLICA_E_NOMEM,       REPLICA_E_IO};
+    const uint8_t how = next(world);
+    struct gossip_bucket_result result = {.reason = ""};
+    struct replica_buffer data = {.size = 0};
+    if (!bucket_results_next(&world->results, 1700000000000u + world->now_ms, &result, &data))
+        return;
+    if (how % 8 == 5)
+        result.code = codes[how / 8u % (sizeof codes / sizeof *codes)];
+    if (how % 8 == 6 && data.size > 0) {
+        const size_t at = ((size_t)(how / 8) << 8 | next(world)) % data.size;
+        data.data[at] ^= next(world);
+    }
+    if (how % 8 == 7) {
+        data.size = data.size == 0 ? 0 : next(world) % data.size;
+        read_payload(world, how / 8, &data);
+    }
+    uint8_t *exact = malloc(data.size > 0 ? data.size : 1); /* so that reading past the end is noticed */
+    assert(exact != NULL);
+    if (data.size > 0)
+        memcpy(exact, data.data, data.size);
+    result.data = exact;
+    result.size = result.code == 0 ? data.size : 0;
+    result.reason = result.code == 0 ? "" : "it \x1b[31m%s failed";
+    step(world, &(struct gossip_peer_event){.kind = GOSSIP_PEER_EVENT_BUCKET, .result = &result});
+    free(exact);
+    replica_buffer_close(&data);
+}
+
+static int put_content(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct world *world = context;
+    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
+                                        .mode = 0600,
+                                        .size = world->had.length,
+                                        .blob = {.kind = REPLICA_BLOB_CONTENT, .content = world->had}};
+    return replica_view_put(view, (struct replica_path){.text = "x", .size = 1}, &entry, log);
+}
+
+static void request_of_bucket(struct world *world)
+{
+    static const struct gossip_bucket_request asked[] = {
+        {.kind = GOSSIP_BUCKET_COLLECT},
+        {.kind = GOSSIP_BUCKET_STATUS},
+        {.kind = GOSSIP_BUCKET_FLUSH},
+        {.kind = GOSSIP_BUCKET_STOP},
+        {.kind = GOSSIP_BUCKET_PROBE, .address = "s3://b/other"}};
+    const size_t n = sizeof asked / sizeof *asked, kind = next(world) % (n + 1);
+    const struct gossip_peer_request request = {.kind = kind < n ? GOSSIP_PEER_BUCKET : GOSSIP_PEER_VIEW_EDIT,
+                                                .token = ++world->token,
+                                                .view = world->view,
+                                                .volume = world->volume,
+                                                .bucket = &asked[kind % n],
+                                                .edit = put_content,
+                                                .context = world};
+    step(world, &(struct gossip_peer_event){.kind = GOSSIP_PEER_EVENT_REQUEST, .request = &request});
+}
+
+static void use_bucket(struct world *world, uint8_t op)
+{
+    (op % 8 == 0 ? request_of_bucket : op % 8 == 1 ? say_of_bucket : end_order)(world);
+}
+
 /* The last life: it begins, or refuses to. */
 static void begin_from_damage(struct world *world)
 {
@@ -569,8 +718,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     static struct world world;
     open_world(&world, data, n);
-    for (size_t ops = 0; ops < OPS_MAX && world.at < world.n; ops++) {
-        switch (next(&world) % 12) {
+    for (size_t ops = 0; ops < (world.has_bucket ? BUCKET_OPS_MAX : OPS_MAX) && world.at < world.n; ops++) {
+        const uint8_t op = next(&world);
+        if (world.has_bucket && op >= 96) {
+            use_bucket(&world, op);
+            continue;
+        }
+        switch (op % 12) {
         case 0:
             pass_time(&world);
             break;

@@ -19,7 +19,7 @@ static size_t find_voter(struct place place)
     return 0;
 }
 
-static struct world_call *ask(struct place place, enum gossip_bucket_request_kind kind)
+static struct world_call *ask_voter(struct place place, enum gossip_bucket_request_kind kind)
 {
     struct world_call *call =
         world_bucket_ask(place.world, find_voter(place), &place_watched(place)->id, kind);
@@ -29,13 +29,13 @@ static struct world_call *ask(struct place place, enum gossip_bucket_request_kin
 
 static const char *why_not_flushed(struct place place)
 {
-    const int code = ask(place, GOSSIP_BUCKET_FLUSH)->code;
+    const int code = ask_voter(place, GOSSIP_BUCKET_FLUSH)->code;
     return code == 0 ? NULL : code == WORLD_GONE ? "its node is gone" : replica_error_text(code);
 }
 
 static const char *why_lagging(struct place place)
 {
-    const struct world_call *call = ask(place, GOSSIP_BUCKET_STATUS);
+    const struct world_call *call = ask_voter(place, GOSSIP_BUCKET_STATUS);
     struct replica_pack_reader reader;
     struct gossip_bucket_status status;
     replica_pack_reader_init(&reader, call->answer.data, call->answer.size);
@@ -84,7 +84,7 @@ static const char *why_too_large(struct place place)
     struct hash_table seen = {.key_size = sizeof(struct replica_content_id), .value_size = sizeof(uint64_t)};
     char prefix[WORLD_BUCKET_PATH_SIZE];
     uint64_t stored = 0, referenced = 0;
-    (void)ask(place, GOSSIP_BUCKET_COLLECT);
+    (void)ask_voter(place, GOSSIP_BUCKET_COLLECT);
     snprintf(prefix, sizeof prefix, "%s/" REPLICA_CATALOG_DATA, place_watched(place)->data.bucket.address);
     for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
         for (size_t i = 0; i < bucket->objects[at].body->extents_n; i++) {

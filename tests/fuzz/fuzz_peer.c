@@ -639,15 +639,18 @@ static void end_order(struct world *world)
     const uint8_t how = next(world);
     struct gossip_bucket_result result = {.reason = ""};
     struct replica_buffer data = {.size = 0};
+    /* A digest comes from the node's own shell, which is trusted. */
+    const bool is_trusted =
+        world->results.orders_n > 0 && world->results.orders[0]->operation == GOSSIP_BUCKET_DIGEST;
     if (!bucket_results_next(&world->results, 1700000000000u + world->now_ms, &result, &data))
         return;
     if (how % 8 == 5)
         result.code = codes[how / 8u % (sizeof codes / sizeof *codes)];
-    if (how % 8 == 6 && data.size > 0) {
+    if (how % 8 == 6 && !is_trusted && data.size > 0) {
         const size_t at = ((size_t)(how / 8) << 8 | next(world)) % data.size;
         data.data[at] ^= next(world);
     }
-    if (how % 8 == 7) {
+    if (how % 8 == 7 && !is_trusted) {
         data.size = data.size == 0 ? 0 : next(world) % data.size;
         read_payload(world, how / 8, &data);
     }

@@ -38,8 +38,10 @@ class Dashboards(unittest.TestCase):
         node = remora.Node(directory, "n1", remora.free_ports(1)[0], ["--metrics", f"127.0.0.1:{port}"]).start()
         node.wait_cluster()
         node.cli("volume", "create", "v")
-        cls.exported = {}  # name → label → values
-        for name, labels in re.findall(r"^([a-z_][a-z0-9_]*)(?:\{(.*)\})? ", get(port)[1], re.MULTILINE):
+        text = get(port)[1]
+        # name → label → values. The gauges of buckets have no series here, since the volume has no bucket.
+        cls.exported = {name: {"volume": set()} for name in re.findall(r"^# TYPE (remora_volume_bucket_\w+)", text, re.MULTILINE)}
+        for name, labels in re.findall(r"^([a-z_][a-z0-9_]*)(?:\{(.*)\})? ", text, re.MULTILINE):
             known = cls.exported.setdefault(name, {})
             for label, value in re.findall(r'([a-z]+)="([^"]*)"', labels):
                 known.setdefault(label, set()).add(value)

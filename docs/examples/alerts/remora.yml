@@ -101,6 +101,22 @@ groups:
           summary: "{{ $labels.instance }}: the cluster's log has no leader that it knows"
           description: "Volumes can be read and written, but none can be created, deleted or given other voters. Start the members of the log that `remora cluster status` names."
 
+  - name: remora-buckets
+    rules:
+      - alert: RemoraBucketLags
+        expr: max by (volume) (remora_volume_bucket_lag_seconds) > 300 unless max by (volume) (remora_volume_bucket_fenced) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "volume {{ $labels.volume }}: its bucket lags by {{ $value | humanizeDuration }}"
+          description: "The newer commits are only on the voters. `remora doctor` names the error, and `remora volume bucket` shows the backlog."
+      - alert: RemoraVolumeFenced
+        expr: max by (volume) (remora_volume_bucket_fenced) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "volume {{ $labels.volume }}: it is read-only, because another volume has taken over its bucket"
+          description: "Use the volume that was recovered from the bucket. Copy what you still need from this one, and delete it."
+
   - name: remora-transfers
     rules:
       - alert: RemoraTransferStandsStill

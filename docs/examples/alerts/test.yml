@@ -32,3 +32,15 @@ tests:
             exp_annotations:
               summary: "a: 2 contents do not get there: disk"
               description: "`remora cluster transfers` names the files, and for each cause what to do."
+  - interval: 1m
+    input_series:
+      - {series: 'remora_volume_bucket_lag_seconds{instance="a", volume="weights"}', values: "0+60x20"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RemoraBucketLags, exp_alerts: []}
+      - eval_time: 12m
+        alertname: RemoraBucketLags
+        exp_alerts:
+          - exp_labels: {severity: warning, volume: weights}
+            exp_annotations:
+              summary: "volume weights: its bucket lags by 12m 0s"
+              description: "The newer commits are only on the voters. `remora doctor` names the error, and `remora volume bucket` shows the backlog."

@@ -7,6 +7,7 @@
 
 #include "bucket/counters.h"
 #include "files/files.h"
+#include "gossip/bucket_status.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
 #include "replica/error.h"
@@ -174,12 +175,22 @@ static struct volume_figures figures_of(const struct node *node, const struct go
     return figures;
 }
 
-#define FIGURE(field) offsetof(struct volume_figures, field)
-static const struct {
+struct volume_gauge {
     const char *name;
-    size_t offset;
+    size_t offset; /* of its value in a struct of figures */
     const char *help;
-} VOLUME_GAUGES[] = {
+};
+
+static void write_volume_gauge(struct replica_buffer *page, const struct volume_gauge *family,
+                               const char *volume, const void *figures)
+{
+    uint64_t value;
+    memcpy(&value, (const char *)figures + family->offset, sizeof value);
+    say(page, "%s{volume=\"%s\"} %llu\n", family->name, volume, (unsigned long long)value);
+}
+
+#define FIGURE(field) offsetof(struct volume_figures, field)
+static const struct volume_gauge VOLUME_GAUGES[] = {
     {"remora_volume_size_bytes", FIGURE(bytes), "Of its files."},
     {"remora_volume_files", FIGURE(files), "Whatever is no directory."},
     {"remora_volume_log_bytes", FIGURE(log), "Of commits in the log of this node."},
@@ -213,12 +224,61 @@ static void write_volumes(struct replica_buffer *page, const struct node *node)
     gauge(page, "remora_volumes", "In the cluster. The first 1000 are told of one by one.", all);
     for (size_t g = 0; g < sizeof VOLUME_GAUGES / sizeof VOLUME_GAUGES[0]; g++) {
         begin_family(page, VOLUME_GAUGES[g].name, "gauge", VOLUME_GAUGES[g].help);
-        for (size_t i = 0; i < told; i++) {
-            uint64_t value;
-            memcpy(&value, (const char *)&figures[i] + VOLUME_GAUGES[g].offset, sizeof value);
-            say(page, "%s{volume=\"%s\"} %llu\n", VOLUME_GAUGES[g].name, volumes[i]->name,
-                (unsigned long long)value);
-        }
+        for (size_t i = 0; i < told; i++)
+            write_volume_gauge(page, &VOLUME_GAUGES[g], volumes[i]->name, &figures[i]);
+    }
+    free(figures);
+}
+
+/* Buckets */
+
+struct archive_figures {
+    const char *name;
+    uint64_t bytes, objects, backlog, lag_s, lag_commits, point_s, is_failing, is_fenced;
+};
+
+#define ARCHIVE_FIGURE(field) offsetof(struct archive_figures, field)
+static const struct volume_gauge ARCHIVE_GAUGES[] = {
+    {"remora_volume_bucket_size_bytes", ARCHIVE_FIGURE(bytes), "Size of the data objects in its bucket."},
+    {"remora_volume_bucket_objects", ARCHIVE_FIGURE(objects), "Data objects in its bucket."},
+    {"remora_volume_bucket_backlog_bytes", ARCHIVE_FIGURE(backlog),
+     "File data that is not in the bucket yet."},
+    {"remora_volume_bucket_lag_seconds", ARCHIVE_FIGURE(lag_s),
+     "Age of the oldest commit that no recovery point has."},
+    {"remora_volume_bucket_lag_commits", ARCHIVE_FIGURE(lag_commits), "Commits that no recovery point has."},
+    {"remora_volume_bucket_recovery_point_timestamp_seconds", ARCHIVE_FIGURE(point_s),
+     "Time of the newest recovery point; 0: there is none."},
+    {"remora_volume_bucket_failing", ARCHIVE_FIGURE(is_failing), "1 while the archiver reports an error."},
+    {"remora_volume_bucket_fenced", ARCHIVE_FIGURE(is_fenced),
+     "1 once another volume has taken over its prefix."},
+};
+
+/* Each volume is reported only by the voter that archives it. */
+static void write_archives(struct replica_buffer *page, const struct node *node)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    struct archive_figures *figures = calloc(VOLUMES_MAX, sizeof *figures);
+    struct gossip_bucket_status status;
+    size_t n = 0;
+    for (size_t i = 0; figures != NULL && n < VOLUMES_MAX && i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (!volume->deleted && volume->bucket.address[0] != '\0' &&
+            gossip_peer_bucket_status(node->peer, &volume->id, &status))
+            figures[n++] =
+                (struct archive_figures){.name = volume->name,
+                                         .bytes = status.bytes,
+                                         .objects = status.objects,
+                                         .backlog = status.backlog_bytes,
+                                         .lag_s = status.lag_ms / 1000,
+                                         .lag_commits = status.lag_commits,
+                                         .point_s = status.point_ms / 1000,
+                                         .is_failing = !status.is_fenced && status.error[0] != '\0',
+                                         .is_fenced = status.is_fenced};
+    }
+    for (size_t g = 0; g < sizeof ARCHIVE_GAUGES / sizeof ARCHIVE_GAUGES[0]; g++) {
+        begin_family(page, ARCHIVE_GAUGES[g].name, "gauge", ARCHIVE_GAUGES[g].help);
+        for (size_t i = 0; i < n; i++)
+            write_volume_gauge(page, &ARCHIVE_GAUGES[g], figures[i].name, &figures[i]);
     }
     free(figures);
 }
@@ -395,6 +455,7 @@ void node_metrics_write(void *context, struct replica_buffer *page)
             node->lost_total);
     write_outcomes(page, "reload", &node->reloads);
     write_volumes(page, node);
+    write_archives(page, node);
     write_store(page, node);
     write_cache(page, node);
     write_transfers(page, node);

@@ -10,6 +10,7 @@
 A node must run on the same machine (`remora node`). docs/python.md is the manual.
 """
 
+from .buckets import BucketStatus
 from .changes import Change, ChangedPaths, ChangeType, Watch
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
@@ -19,6 +20,7 @@ from .volume import Volume
 
 __version__ = "0.1.0"
 __all__ = [
+    "BucketStatus",
     "Change",
     "ChangeType",
     "ChangedPaths",

@@ -70,6 +70,7 @@ class VolumeInfo:
     history: timedelta | None = None  # the retention of earlier versions; None: each node's default
     free_history: bool = False  # full voters free the oldest history before they refuse a commit
     features: list[str] = field(default_factory=list)  # what the volume's voters must support
+    bucket: str | None = None  # s3://BUCKET/PREFIX
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -85,6 +86,7 @@ class VolumeInfo:
             history=None if volume.get("history_ms") is None else timedelta(milliseconds=volume["history_ms"]),
             free_history=volume.get("free_history", False),
             features=list(volume.get("features", ())),
+            bucket=(volume.get("bucket") or {}).get("url"),
         )
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from . import commits, entries
+from . import buckets, commits, entries
 from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
@@ -78,16 +78,17 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
         return _copy(target, source, [(str(path), str(path))], merge=False, message=message)
 
 
-def clone(self: Volume, name: str) -> Volume:
+def clone(self: Volume, name: str, *, bucket: buckets.Choice = None) -> Volume:
     """Creates a volume with the files of this volume or version, and returns it. The clone gets the same voters if
-    they are online, so no file data is transferred. It has neither the history nor the tags of its source.
+    they are online, so no file data is transferred. It has neither the history nor the tags of its source. If the
+    source has a bucket, the clone gets a prefix beside it, unless `bucket` is a URL or False.
 
         experiment = remora.Volume.from_name("weights@v1").clone("experiment")
     """
     with _source(self, self) as source:
         source_id = source.attach()[1]
         try:
-            call(self._socket, "volume.clone", source=source_id, name=name)
+            call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(self._socket, bucket))
         except Gone:
             raise Indeterminate(f"the node ended while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
     return type(self)(name, self._socket)

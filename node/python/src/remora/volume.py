@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import changes, commits, entries, groups, mounts, settings, streams, trees, writers
+from . import buckets, changes, commits, entries, groups, mounts, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .show import CommitDetails, details, message_parameters
@@ -83,12 +83,13 @@ class Volume:
 
     @staticmethod
     def from_name(
-        name: str, *, create_if_missing: bool = False, version: int | None = None, socket: str | None = None
+        name: str, *, create_if_missing: bool = False, version: int | None = None, bucket: buckets.Choice = None,
+        socket: str | None = None,
     ) -> Volume:
         """Returns the volume with this name. Raises FileNotFoundError if the volume does not exist and
         `create_if_missing` is false, and Conflict if it has a different `version`. `socket=PATH` selects the node's
         socket, here and in every call that needs no volume object. The default is REMORA_SOCKET, or else the default
-        socket.
+        socket. `bucket` applies with `create_if_missing`, as in `objects.create`.
 
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
@@ -97,7 +98,9 @@ class Volume:
         path = socket or default_socket()
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
-            known = call(path, "volume.create", name=name, if_missing=True, **wanted)
+            known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket))
+        elif bucket is not None:
+            raise Invalid("`bucket` needs create_if_missing=True; to give a volume a bucket, call volume.bucket(url)")
         else:
             known = call(path, "volume.info", name=volume_of(name), local=True)
             check_version(path, name)
@@ -480,6 +483,8 @@ class Volume:
         """
         call(self._socket, "volume.set", name=self.name, **settings.parameters(self._socket, history, free_history))
 
+    bucket = method(buckets.bucket)
+
     @method
     def free_history(self) -> int:
         """Frees the history on all voters now, like `remora volume gc --history`, and returns the bytes freed per voter.
@@ -552,14 +557,17 @@ class VolumeObjects:
     @method
     def create(
         self, name: str, *, version: int | None = None, allow_existing: bool = False,
-        history: settings.History = None, free_history: bool | None = None, socket: str | None = None,
+        history: settings.History = None, free_history: bool | None = None, bucket: buckets.Choice = None,
+        socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
+        `bucket` is the URL of its [bucket](buckets.md), or False for none even if the node has a default. Raises Conflict
+        if an existing volume does not have that URL.
 
         remora.Volume.objects.create("weights")
         """
         path = socket or default_socket()
-        wanted = settings.parameters(path, history, free_history)
+        wanted = {**settings.parameters(path, history, free_history), **buckets.parameters(path, bucket)}
         call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted)
 
     @method

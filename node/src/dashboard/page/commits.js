@@ -83,7 +83,7 @@ export function commits(store, name) {
     if (loading === before || (before === 0 && loading !== -1)) return;
     const mine = ++loads;
     loading = before;
-    const applied = statusOf(store, name)?.applied ?? -1;
+    const applied = statusOf(store, name)?.last_commit_seq ?? -1;
     try {
       const answer = await call("volume.log", { name, local: true, limit: PAGE, before: before || null });
       restorableFrom = answer.restorable_from;
@@ -128,7 +128,7 @@ export function commits(store, name) {
     title: `Commits of ${name}`,
     element: h("section", null, top.element, lost, list, more, message),
     update() {
-      const applied = statusOf(store, name)?.applied ?? seen;
+      const applied = statusOf(store, name)?.last_commit_seq ?? seen;
       top.update();
       // What somebody reads is not taken away from him.
       if (seen !== -1 && applied !== seen && list.querySelector("details[open]") === null && list.children.length <= PAGE) load(0);

@@ -54,7 +54,7 @@ export function file(store, volume, path, entry, placeOf) {
   const versions = table("Versions", [["Time"], ["Size", "number"], ["From"], ["Status"], ["Actions", "number"]]);
   const history = h("section", { hidden: true }, h("h3", null, "Versions"), h("div.wide", null, versions.element));
   let pictureUrl = "";
-  let seen = statusOf(store, volume)?.applied ?? -1;
+  let seen = statusOf(store, volume)?.last_commit_seq ?? -1;
   let lookedAt = Date.now();
   let looks = 0; // the newest counts, whichever is answered first
   let lists = 0;
@@ -176,7 +176,7 @@ export function file(store, volume, path, entry, placeOf) {
     element: h("article.file", null, title, about, get, looked, history),
     /** A new version appears in the list; what somebody reads stays. */
     update() {
-      const applied = statusOf(store, volume)?.applied ?? seen;
+      const applied = statusOf(store, volume)?.last_commit_seq ?? seen;
       if (applied === seen || Date.now() - lookedAt < AGAIN_MS) return;
       seen = applied;
       lookedAt = Date.now();

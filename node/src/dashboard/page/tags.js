@@ -32,7 +32,7 @@ export function tags(store, name) {
 
   async function load() {
     loading = true;
-    seen = statusOf(store, name)?.applied ?? -1;
+    seen = statusOf(store, name)?.last_commit_seq ?? -1;
     try {
       /** @type {any[]} */
       const all = [];
@@ -57,7 +57,7 @@ export function tags(store, name) {
     element: h("section", null, top.element, h("div.wide", null, element), message),
     update() {
       top.update();
-      if ((statusOf(store, name)?.applied ?? seen) !== seen && !loading && Date.now() - loadedAt > AGAIN_MS) load();
+      if ((statusOf(store, name)?.last_commit_seq ?? seen) !== seen && !loading && Date.now() - loadedAt > AGAIN_MS) load();
     },
   };
 }

@@ -1,4 +1,5 @@
 // A volume: its directories, and what stands at the end of a path.
+import { bucketLine } from "./bucket.js";
 import { each, h, say, sayMarked, table } from "./dom.js";
 import { file } from "./file.js";
 import { alive, lack, statusOf } from "./health.js";
@@ -24,6 +25,7 @@ export function crumbs(volume, path) {
 export function head(store, name, current) {
   const [base, version] = name.split("@");
   const facts = h("p.quiet");
+  const bucket = bucketLine(store, base);
   const element = h(
     "div.head",
     null,
@@ -36,6 +38,7 @@ export function head(store, name, current) {
       h("a", { href: `#/tags/${encode(base)}`, "aria-current": current === "tags" ? "page" : null }, "Tags"),
     ),
     facts,
+    bucket.element,
   );
   return {
     element,
@@ -43,6 +46,7 @@ export function head(store, name, current) {
       const volume = statusOf(store, name);
       if (version !== undefined) say(facts, `A read-only version of ${base}`);
       if (volume === null) return;
+      bucket.update(volume.bucket);
       const last = volume.last_commit_ms ? `, last commit ${ago(volume.last_commit_ms, store.now())}` : "";
       const voters = `${alive(volume.voters)} of ${plural(volume.voters.length, "voter")} alive${lack(volume) === "stopped" ? ": showing this node's local state" : ""}`;
       say(facts, volume.files === null ? voters : `${plural(volume.files, "file")}, ${bytes(volume.size)}${last}, ${voters}`);
@@ -102,7 +106,7 @@ export function volume(store, name, path) {
     if (on && loading === "asked") return;
     const mine = ++loads;
     loading = known ? "known" : "asked";
-    const applied = statusOf(store, base)?.applied ?? -1;
+    const applied = statusOf(store, base)?.last_commit_seq ?? -1;
     const from = jump.value === "" ? null : jump.value;
     try {
       const answer = await call("fs.list", { volume: name, path, limit: PAGE, after: on ? entries.at(-1).name : from, known });
@@ -156,7 +160,7 @@ export function volume(store, name, path) {
     title: path === "" ? name : `${shown(path.split("/").at(-1) ?? "")} in ${name}`,
     element: h("section.in-volume", null, top.element, path !== "" && crumbs(name, path), content),
     update() {
-      const applied = statusOf(store, base)?.applied ?? seen;
+      const applied = statusOf(store, base)?.last_commit_seq ?? seen;
       top.update();
       if (leaf !== null) {
         leaf.update();

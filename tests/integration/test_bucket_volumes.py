@@ -1,4 +1,4 @@
-"""Giving volumes a bucket: the probe, the default bucket, clones, and what users are shown."""
+"""Giving volumes a bucket: the probe, the default bucket, and clones."""
 import concurrent.futures
 import json
 import unittest

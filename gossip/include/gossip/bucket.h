@@ -79,8 +79,15 @@ struct gossip_bucket_result {
     size_t size;
 };
 
+/* What a round of garbage collection has done: as an array in this order. */
+struct gossip_bucket_collected {
+    uint64_t retired_objects, deleted_objects, deleted_bytes, repacked_bytes;
+    uint64_t waiting_bytes; /* in retired objects that are not deleted yet */
+};
+#define GOSSIP_BUCKET_COLLECTED_ITEMS 5
+
 enum gossip_bucket_request_kind {
-    /* volume: collects its garbage now → [objects retired, objects deleted, bytes deleted, bytes repacked] */
+    /* volume: collects its garbage now → struct gossip_bucket_collected */
     GOSSIP_BUCKET_COLLECT,
     /* address, and the volume unless it is new → nothing, if its voters can use the address. REFUSED: the prefix is in use. */
     GOSSIP_BUCKET_PROBE,

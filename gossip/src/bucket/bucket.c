@@ -2,6 +2,8 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_backlog.h"
+#include "bucket/bucket_audit.h"
+#include "bucket/bucket_collect.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_read.h"
@@ -17,9 +19,17 @@
 
 static const struct bucket_part *const PARTS[] = {
     /* In the order in which they tick and are closed. */
-    &bucket_owner_part,         &bucket_upload_part, &bucket_register_part,
-    &bucket_read_urls_part,     &bucket_probe_part,  &bucket_backlog_part,
-    &bucket_backlog_drain_part, &bucket_stage_part,  &bucket_job_part,
+    &bucket_owner_part,
+    &bucket_upload_part,
+    &bucket_register_part,
+    &bucket_read_urls_part,
+    &bucket_probe_part,
+    &bucket_backlog_part,
+    &bucket_backlog_drain_part,
+    &bucket_stage_part,
+    &bucket_audit_part,
+    &bucket_collect_part,
+    &bucket_job_part,
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 

@@ -6,6 +6,8 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_lease.h"
+#include "bucket/bucket_audit.h"
+#include "bucket/bucket_collect.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_read.h"
 #include "bucket/bucket_register.h"
@@ -39,6 +41,9 @@ static const struct method {
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
     [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},
     [BUCKET_METHOD_PROBE] = {IS_OPERATOR, bucket_probe_serve},
+    [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
+    [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},
+    [BUCKET_METHOD_AUDIT] = {HAS_SEAT, bucket_audit_method},
 };
 
 struct asking {

@@ -25,6 +25,7 @@ static const struct api_method METHODS[] = {
     {"volume.voters", api_volume_voters, NODE_RIGHT_READ, false, API_READS},
     {"volume.set", api_volume_set, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.bucket", api_volume_bucket, NODE_RIGHT_READ, false, API_READS},
+    {"volume.gc", api_volume_collect, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.free_history", api_volume_free_history, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.rename", api_volume_rename, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.delete", api_volume_delete, NODE_RIGHT_ALL, false, API_CHANGES},

@@ -156,6 +156,7 @@ void api_fs_write_set(struct api_call *call);
 void api_fs_put(struct api_call *call);
 
 /* volume_free_history.c */
+void api_volume_collect(struct api_call *call);
 void api_volume_free_history(struct api_call *call);
 
 /* volume_refresh.c */

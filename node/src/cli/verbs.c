@@ -361,12 +361,13 @@ const struct cli_verb CLI_VERBS[] = {
      "Compares the volume's map with its log, reads the log commit by commit, and then verifies all files\n"
      "as `volume verify` does.",
      VERIFY, 1, 1, cli_verb_volume_fsck},
-    {"volume gc", "", "delete unreferenced data and evict cached data on this node",
+    {"volume gc", "[NAME]", "delete unreferenced data on this node, or in a volume's bucket",
      "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"
      "vote for. Evicted data is fetched again when it is next read. With --history, the voters of a\n"
      "volume free its overwritten and deleted versions now, except for tagged data, lost versions and what\n"
-     "open views show. Freed versions cannot be restored.",
-     GC, 0, 0, cli_verb_volume_gc},
+     "open views show. Freed versions cannot be restored. With NAME, the command instead collects the\n"
+     "garbage in that volume's bucket now, as the voters do periodically.",
+     GC, 0, 1, cli_verb_volume_gc},
     {"volume clone", "VOL[@X] NEW", "create a volume as a copy of a volume or version, without copying data",
      "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
      "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"

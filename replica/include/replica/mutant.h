@@ -151,7 +151,11 @@
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \
     X(BUCKET_VERIFY_ANY_WRITER, "only a voter's locations are verified")                                     \
     X(BUCKET_TRUST_ANY_CLAIM, "a writer of new data does not rely on another node's claim")                  \
-    X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume")
+    X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume") \
+    X(BUCKET_DELETE_WHAT_IS_PREPARED, "an object stays while a proposal needs its data")                     \
+    X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
+    X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \
+    X(BUCKET_DELETE_BEFORE_POINT, "an object is deleted after a recovery point that does not need it")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")

@@ -70,6 +70,14 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_HEAR_LEADERS_ONLY] = "test_control_raft/who_does_not_hear_the_leader",
     [REPLICA_MUTANT_VOTE_AS_REMEMBERED] = "test_control_raft/who_may_have_forgotten_asks_first",
     [REPLICA_MUTANT_LEAVE_JOINT_AT_ONCE] = "test_control_members/old_and_new_agree",
+    [REPLICA_MUTANT_BUCKET_DELETE_WHAT_IS_PREPARED] =
+        "test_bucket_collect/an_object_stays_while_any_voter_has_prepared_a_commit_with_it",
+    [REPLICA_MUTANT_BUCKET_AUDIT_ALONE] =
+        "test_bucket_collect/an_object_stays_while_any_voter_has_prepared_a_commit_with_it",
+    [REPLICA_MUTANT_BUCKET_REPLACE_BY_CLAIM] =
+        "test_bucket_collect/a_false_claim_does_not_replace_a_true_one",
+    [REPLICA_MUTANT_BUCKET_DELETE_BEFORE_POINT] =
+        "test_bucket_collect/nothing_is_deleted_without_a_new_recovery_point",
     [REPLICA_MUTANT_TAKE_OVER_IN_SILENCE] =
         "test_world_takeover/former_voters_that_return_together_follow_the_survivor",
     [REPLICA_MUTANT_SEAT_WITHOUT_LOG] = "test_world_safeguards/who_does_not_get_the_log_gets_no_seat",

@@ -4,6 +4,7 @@
 #include "cli/output/json.h"
 #include "cli/patience.h"
 #include "cli/volume/bucket.h"
+#include "cli/volume/collect.h"
 #include "cli/volume/free_history.h"
 #include "cli/volume/settings.h"
 #include "replica/plural.h"
@@ -437,6 +438,8 @@ int cli_verb_volume_gc(struct cli *cli)
     char size[CLI_SIZE_TEXT];
     uint64_t contents;
     int code;
+    if (cli->args.words_n > 0)
+        return cli_collect_bucket(cli, cli->args.words[0]);
     if (cli_text(cli, "history") != NULL)
         return cli_free_history(cli, cli_text(cli, "history"));
     code = cli_connect(cli);

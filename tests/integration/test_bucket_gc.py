@@ -1,0 +1,44 @@
+"""`remora volume gc NAME` on a real bucket."""
+import json
+import os
+import tempfile
+import unittest
+
+import remora
+from bucket_cluster import BucketCluster
+
+SIZE = 20_000
+SHORT = ("--bucket-gc-grace", "3", "--bucket-url-lifetime", "2", "--bucket-direct-size", "64K")
+
+
+class Collect(unittest.TestCase):
+    def test_the_bucket_shrinks_to_what_is_referenced(self):
+        with BucketCluster(arguments=SHORT) as cluster, tempfile.TemporaryDirectory() as tree:
+            cluster.create("v")
+            files = {f"{folder}/{i}": os.urandom(SIZE) for folder in ("kept", "gone1", "gone2") for i in range(20)}
+            for name, data in files.items():
+                os.makedirs(os.path.dirname(f"{tree}/{name}"), exist_ok=True)
+                with open(f"{tree}/{name}", "wb") as file:
+                    file.write(data)
+            writer = cluster.add_cache("writer", *SHORT)
+            writer.cli("put", "v", f"{tree}/.", "/")
+            writer.cli("rm", "-r", "v", "/gone1", "/gone2")
+            writer.stop()
+            cluster[1].cli("volume", "gc", "--history", "v")
+            self.assertGreater(sum(cluster.objects("v/data/").values()), 60 * SIZE)
+
+            def has_shrunk():
+                json.loads(cluster[2].cli("volume", "gc", "v", "--json").stdout)
+                return sum(cluster.objects("v/data/").values()) <= 1.3 * 20 * SIZE
+
+            remora.wait_for("the bucket has shrunk", has_shrunk)
+            self.assertIn(b"deleted 0 objects", cluster[3].cli("volume", "gc", "v").stdout)
+            self.assertEqual(cluster.add_cache("reader").cli("cat", "v", "/kept/7").stdout, files["kept/7"])
+
+            cluster[1].cli("volume", "create", "plain")
+            self.assertIn(b"has no bucket", cluster[1].cli("volume", "gc", "plain", check=2).stderr)
+            self.assertIn(b"--dry-run", cluster[1].cli("volume", "gc", "v", "--dry-run", check=2).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,304 @@
+/* Garbage collection in a bucket (gossip/src/bucket/bucket_collect.h). */
+#include "bucket_support.h"
+
+#include "quorum/quorum.h"
+
+#include <stdio.h>
+
+#define VOTERS 3
+#define WRITER 3
+#define OTHER  4
+#define READER 5
+#define NODES  6
+#define LARGE  (3 * 1024 * 1024)
+#define SMALL  2000
+/* History expires, an object grows old enough to be retired, and its grace period passes. */
+#define CLEAN_MS (2 * TEST_BUCKET_GRACE_MS + 4 * TEST_BUCKET_COLLECT_MS)
+
+static void configure(void *context, size_t node, struct gossip_peer_options *options)
+{
+    test_bucket_configure(context, node, options);
+    test_forget_soon(context, node, options);
+}
+
+static void begin_cluster(struct test_bucket *test, uint64_t seed)
+{
+    struct world_options options;
+    world_options_default(&options);
+    options.seed = seed;
+    options.nodes = NODES;
+    options.founders = VOTERS;
+    options.commit_timeout_ms = 10 * CLEAN_MS;
+    options.configure = configure;
+    test_bucket_begin(test, &options);
+}
+
+static void end_cluster(struct test_bucket *test)
+{
+    test_sound(test->three.world);
+    test_bucket_end(test);
+}
+
+static void remove_file(struct test_bucket *test, const char *path)
+{
+    assert_int_equal(world_edit_remove(test->three.world, WRITER, &test->three.views[WRITER], path), 0);
+}
+
+static void commit_writer(struct test_bucket *test)
+{
+    assert_int_equal(world_view_commit(test->three.world, WRITER, &test->three.views[WRITER]), 0);
+}
+
+/* A view keeps what its snapshot shows. */
+static void reload_all(struct test_bucket *test)
+{
+    for (size_t i = 0; i < NODES; i++)
+        if (world_node_is_up(test->three.world, i))
+            assert_int_equal(world_view_reload(test->three.world, i, &test->three.views[i]), 0);
+}
+
+static uint64_t data_bytes(const struct test_bucket *test)
+{
+    return world_bucket_bytes(test->bucket, TEST_BUCKET_DATA);
+}
+
+static int collect_now(struct test_bucket *test)
+{
+    static const struct gossip_bucket_request COLLECT = {.kind = GOSSIP_BUCKET_COLLECT};
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_BUCKET, .volume = test->three.volume, .bucket = &COLLECT};
+    return world_call_wait(test->three.world, world_call_request(test->three.world, READER, &request));
+}
+
+/* The node with that seat among the volume's voters. Seat 0 is the archiver while it is alive. */
+static size_t node_of_seat(struct test_bucket *test, size_t seat)
+{
+    const struct gossip_volume *entry = gossip_control_volume(
+        gossip_peer_control(world_peer(test->three.world, READER)), &test->three.volume);
+    for (size_t node = 0;; node++) {
+        const struct replica_id store = world_store(test->three.world, node);
+        if (replica_id_equal(&store, &entry->configuration.voters[seat]))
+            return node;
+    }
+}
+
+static bool counts_any(void *context, const struct replica_location *location)
+{
+    (void)context;
+    (void)location;
+    return true;
+}
+
+static void a_removed_file_goes_after_the_grace_period_and_others_stay(void **state)
+{
+    struct replica_content_id removed;
+    struct test_bucket test;
+    (void)state;
+    begin_cluster(&test, 1);
+    removed = test_bucket_publish(&test, WRITER, "removed", LARGE, 1);
+    test_bucket_publish(&test, WRITER, "kept", LARGE, 2);
+    remove_file(&test, "removed");
+    commit_writer(&test);
+    reload_all(&test);
+    world_run_for(test.three.world, 2 * TEST_BUCKET_GRACE_MS - 1000);
+    assert_true(data_bytes(&test) > 2 * LARGE);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_in_range(data_bytes(&test), LARGE, LARGE + 1000);
+    assert_false(test_bucket_covers(&test, 0, &removed, counts_any));
+    world_node_crash(test.three.world, WRITER, false);
+    test_bucket_see(&test, READER, "kept", LARGE, 2);
+    end_cluster(&test);
+}
+
+static void an_abandoned_upload_goes_and_a_foreign_object_stays(void **state)
+{
+    char path[WORLD_BUCKET_PATH_SIZE] = TEST_BUCKET "/";
+    struct replica_id id = {{1}};
+    struct test_bucket test;
+    (void)state;
+    begin_cluster(&test, 2);
+    id = replica_catalog_object_id(&id, world_time(test.three.world, 0).wall_ms);
+    replica_catalog_object_key(&id, path + strlen(path));
+    world_bucket_write(test.bucket, path, "abandoned", 9);
+    world_bucket_write(test.bucket, TEST_BUCKET_DATA "notes.txt", "foreign", 7);
+    assert_int_equal(collect_now(&test), 0);
+    assert_int_equal(data_bytes(&test), 9 + 7);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(data_bytes(&test), 7);
+    world_bucket_write(test.bucket, path, "abandoned", 9); /* The PUT arrives a second time. */
+    assert_int_equal(collect_now(&test), 0);
+    assert_int_equal(data_bytes(&test), 7);
+    end_cluster(&test);
+}
+
+static const char *name_file(unsigned i, char ret_path[32])
+{
+    snprintf(ret_path, 32, "tree/%u", i);
+    return ret_path;
+}
+
+static void a_sparse_pack_is_repacked(void **state)
+{
+    const unsigned files_n = 100, step = 4; /* Every fourth file stays. */
+    struct test_bucket test;
+    char path[32];
+    (void)state;
+    begin_cluster(&test, 3);
+    for (unsigned i = 0; i < files_n; i++)
+        test_bucket_put(&test, WRITER, name_file(i, path), SMALL, i);
+    commit_writer(&test);
+    for (unsigned i = 0; i < files_n; i++)
+        if (i % step != 0)
+            remove_file(&test, name_file(i, path));
+    commit_writer(&test);
+    reload_all(&test);
+    world_node_crash(test.three.world, WRITER, false);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_in_range(data_bytes(&test), files_n / step * SMALL, files_n / step * SMALL * 13 / 10);
+    for (unsigned i = 0; i < files_n; i += step)
+        test_bucket_see(&test, READER, name_file(i, path), SMALL, i);
+    end_cluster(&test);
+}
+
+static void many_small_objects_are_merged(void **state)
+{
+    const unsigned files_n = 70;
+    struct test_bucket test;
+    char path[32];
+    (void)state;
+    begin_cluster(&test, 4);
+    for (unsigned i = 0; i < files_n; i++)
+        test_bucket_publish(&test, WRITER, name_file(i, path), TEST_BUCKET_DIRECT_BYTES + 1, i);
+    assert_true(world_bucket_count(test.bucket, TEST_BUCKET_DATA) >= files_n);
+    world_node_crash(test.three.world, WRITER, false);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_in_range(world_bucket_count(test.bucket, TEST_BUCKET_DATA), 1, 10);
+    test_bucket_see(&test, READER, name_file(7, path), TEST_BUCKET_DIRECT_BYTES + 1, 7);
+    end_cluster(&test);
+}
+
+/* The writer stalls after two voters are ready. The archiver never hears of its proposal, nor that it wants its objects kept. */
+static int stall_writer(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    const size_t archiver = *(const size_t *)context;
+    if (from != WRITER)
+        return 0;
+    return (to == archiver && module != GOSSIP_MODULE_MEMBER) ||
+           (module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT);
+}
+
+static void an_object_stays_while_any_voter_has_prepared_a_commit_with_it(void **state)
+{
+    struct replica_content_id content;
+    struct test_bucket test;
+    struct world_call *commit;
+    size_t archiver;
+    (void)state;
+    begin_cluster(&test, 5);
+    archiver = node_of_seat(&test, 0);
+    world_network_set_filter(test.three.world, stall_writer, &archiver);
+    content = test_bucket_put(&test, WRITER, "file", LARGE, 1);
+    commit = world_view_commit_start(test.three.world, WRITER, &test.three.views[WRITER]);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(world_call_code(commit), WORLD_PENDING);
+    assert_false(test_bucket_covers(&test, archiver, &content, replica_catalog_is_usable));
+    assert_true(data_bytes(&test) > LARGE);
+    world_network_set_filter(test.three.world, NULL, NULL);
+    assert_int_equal(world_call_wait(test.three.world, commit), 0);
+    world_node_crash(test.three.world, WRITER, false);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_true(test_bucket_covers(&test, archiver, &content, replica_catalog_is_verified));
+    assert_in_range(data_bytes(&test), LARGE, LARGE + 1000);
+    test_bucket_see(&test, READER, "file", LARGE, 1);
+    end_cluster(&test);
+}
+
+/* Either claim may be the one that the collector prefers, so the writers swap roles. */
+static void a_false_claim_does_not_replace_a_true_one(void **state)
+{
+    (void)state;
+    for (size_t liar = WRITER; liar <= OTHER; liar++) {
+        const size_t honest = WRITER + OTHER - liar;
+        struct test_bucket test;
+        begin_cluster(&test, 6);
+        world_bucket_set_liar(test.three.world, liar, true);
+        test_bucket_publish(&test, liar, "false", LARGE, 1);
+        test_bucket_publish(&test, honest, "true", LARGE, 1);
+        world_node_crash(test.three.world, liar, false);
+        world_node_crash(test.three.world, honest, false);
+        world_run_for(test.three.world, 2 * CLEAN_MS);
+        test_bucket_see(&test, READER, "true", LARGE, 1);
+        assert_in_range(data_bytes(&test), LARGE, LARGE + 1000);
+        end_cluster(&test);
+    }
+}
+
+static void make_garbage(struct test_bucket *test)
+{
+    test_bucket_publish(test, WRITER, "removed", LARGE, 1);
+    remove_file(test, "removed");
+    commit_writer(test);
+    reload_all(test);
+}
+
+static void nothing_is_deleted_while_a_voter_is_away(void **state)
+{
+    struct test_bucket test;
+    size_t away;
+    (void)state;
+    begin_cluster(&test, 7);
+    make_garbage(&test);
+    away = node_of_seat(&test, 1);
+    world_node_crash(test.three.world, away, false);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(collect_now(&test), REPLICA_E_UNAVAILABLE);
+    assert_true(data_bytes(&test) > LARGE);
+    world_node_boot(test.three.world, away);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(data_bytes(&test), 0);
+    end_cluster(&test);
+}
+
+static int refuse_points(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    (void)node;
+    return order->operation == GOSSIP_BUCKET_PUT && strncmp(order->key, "points/", 7) == 0
+               ? REPLICA_E_UNAVAILABLE
+               : 0;
+}
+
+/* The newest point in the bucket still has the file. */
+static void nothing_is_deleted_without_a_new_recovery_point(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin_cluster(&test, 8);
+    test_bucket_publish(&test, WRITER, "removed", LARGE, 1);
+    world_run_for(test.three.world, 3 * TEST_BUCKET_ARCHIVE_MS);
+    world_bucket_set_filter(test.three.world, refuse_points, NULL);
+    remove_file(&test, "removed");
+    commit_writer(&test);
+    reload_all(&test);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_true(data_bytes(&test) > LARGE);
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(data_bytes(&test), 0);
+    end_cluster(&test);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_removed_file_goes_after_the_grace_period_and_others_stay),
+        cmocka_unit_test(an_abandoned_upload_goes_and_a_foreign_object_stays),
+        cmocka_unit_test(a_sparse_pack_is_repacked),
+        cmocka_unit_test(many_small_objects_are_merged),
+        cmocka_unit_test(an_object_stays_while_any_voter_has_prepared_a_commit_with_it),
+        cmocka_unit_test(a_false_claim_does_not_replace_a_true_one),
+        cmocka_unit_test(nothing_is_deleted_while_a_voter_is_away),
+        cmocka_unit_test(nothing_is_deleted_without_a_new_recovery_point),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

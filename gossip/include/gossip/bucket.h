@@ -99,12 +99,14 @@ enum gossip_bucket_request_kind {
     /* This node is about to stop → nothing, once a recovery point has every commit of the volume that this voter has. The
      * last voter also withdraws the sign of life. Without a seat, the answer comes at once. */
     GOSSIP_BUCKET_STOP,
+    GOSSIP_BUCKET_RECOVER, /* recovery: gossip/bucket_recover.h */
 };
 
 /* Of a GOSSIP_PEER_BUCKET request, which has the token, the volume and the timeout. A failure is answered with [reason]. */
 struct gossip_bucket_request {
     enum gossip_bucket_request_kind kind;
-    const char *address; /* s3://BUCKET/PREFIX */
+    const char *address;                           /* s3://BUCKET/PREFIX */
+    const struct gossip_bucket_recovery *recovery; /* borrowed for the step */
 };
 
 #endif

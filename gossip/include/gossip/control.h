@@ -147,6 +147,9 @@ struct gossip_control_request {
     /* SET, and CREATE if it makes a new volume. There, frees_history needs no feature and is off unless set. */
     uint32_t features;
     struct gossip_settings settings;
+    /* CREATE with a bucket: the id of a replica that this store has recovered, and of which it becomes the only voter for
+     * now. Zero: the volume is empty. */
+    struct replica_id recovered;
     /* DECIDE */
     struct replica_id attempt; /* random, not zero */
     uint64_t base;             /* a gossip_control_index at which the attempt was known to be undecided */

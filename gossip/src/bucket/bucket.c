@@ -1,12 +1,13 @@
 /* The volumes that have a bucket, and the routing of timers, notes and local requests to the module's parts. */
 #include "bucket/bucket.h"
 
-#include "bucket/bucket_backlog.h"
 #include "bucket/bucket_audit.h"
+#include "bucket/bucket_backlog.h"
 #include "bucket/bucket_collect.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_read.h"
+#include "bucket/bucket_recover.h"
 #include "bucket/bucket_register.h"
 #include "bucket/bucket_stage.h"
 #include "bucket/bucket_upload.h"
@@ -19,17 +20,12 @@
 
 static const struct bucket_part *const PARTS[] = {
     /* In the order in which they tick and are closed. */
-    &bucket_owner_part,
-    &bucket_upload_part,
-    &bucket_register_part,
-    &bucket_read_urls_part,
-    &bucket_probe_part,
-    &bucket_backlog_part,
-    &bucket_backlog_drain_part,
-    &bucket_stage_part,
-    &bucket_audit_part,
-    &bucket_collect_part,
-    &bucket_job_part,
+    &bucket_owner_part,         &bucket_upload_part,
+    &bucket_register_part,      &bucket_read_urls_part,
+    &bucket_probe_part,         &bucket_backlog_part,
+    &bucket_backlog_drain_part, &bucket_stage_part,
+    &bucket_audit_part,         &bucket_collect_part,
+    &bucket_job_part,           &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
@@ -231,6 +227,8 @@ int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_reques
         return bucket_probe_request(bucket, request);
     case GOSSIP_BUCKET_COLLECT:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_COLLECT, NULL);
+    case GOSSIP_BUCKET_RECOVER:
+        return bucket_recover_request(bucket, request->token, request->bucket->recovery);
     case GOSSIP_BUCKET_STATUS:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_STATUS, NULL);
     case GOSSIP_BUCKET_FLUSH:

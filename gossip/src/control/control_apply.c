@@ -38,6 +38,16 @@ static void apply_settings(const struct control_proposal *proposal, struct gossi
         volume->frees_history = proposal->settings.frees_history;
 }
 
+/* A recovered volume is on its first voter alone. It starts in the middle of a change to all of them. */
+static void let_voters_learn(struct gossip_configuration *configuration)
+{
+    configuration->epoch++;
+    configuration->phase = GOSSIP_PHASE_LEARNING;
+    configuration->next_n = configuration->voters_n;
+    memcpy(configuration->next, configuration->voters, sizeof configuration->next);
+    configuration->voters_n = 1;
+}
+
 static struct effect create(struct gossip_control *control, uint64_t index,
                             const struct control_proposal *proposal, struct gossip_update *update)
 {
@@ -68,6 +78,8 @@ static struct effect create(struct gossip_control *control, uint64_t index,
     memcpy(volume.name, proposal->name, sizeof volume.name);
     volume.configuration.voters_n = proposal->voters_n;
     memcpy(volume.configuration.voters, proposal->voters, sizeof volume.configuration.voters);
+    if (proposal->settings.bucket.epoch > 1 && proposal->voters_n > 1)
+        let_voters_learn(&volume.configuration);
     apply_settings(proposal, &volume);
     write_change(control, &volume, update);
     return (struct effect){0, volume.id};

@@ -65,6 +65,7 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         return REPLICA_E_INVALID;
     memcpy(proposal.name, request->name, strlen(request->name));
     if (request->kind == GOSSIP_CONTROL_CREATE) {
+        proposal.volume = request->recovered;
         proposal.voters_n = request->voters_n;
         memcpy(proposal.voters, request->voters, sizeof proposal.voters);
     }
@@ -229,6 +230,18 @@ static bool in_log(const struct gossip_control *control, const struct replica_id
     return false;
 }
 
+/* Only the creator has a recovered volume, so it has to be the first voter. */
+static void place_recovered(const struct gossip_control *control, struct control_proposal *proposal)
+{
+    proposal->voters_n = 1;
+    proposal->voters[0] = proposal->creator;
+    control_place(control, proposal);
+    if (proposal->voters_n > 0 && replica_id_equal(&proposal->voters[0], &proposal->creator))
+        return;
+    proposal->voters_n = 1;
+    proposal->voters[0] = proposal->creator;
+}
+
 /* Appends the proposal to this leader's own log. The caller is told when the entry is applied.
  * Errors: BUSY: it is tried again; REFUSED by the upgrade rule, because of *ret_older. */
 static int propose(struct gossip_control *control, const struct control_proposal *given,
@@ -245,7 +258,10 @@ static int propose(struct gossip_control *control, const struct control_proposal
     rv = control_feature_check(control, &proposal, ret_older);
     if (rv != 0)
         return rv;
-    if (proposal.kind == CONTROL_CREATE) {
+    if (proposal.kind == CONTROL_CREATE && proposal.settings.bucket.address[0] != '\0' &&
+        !replica_id_is_zero(&proposal.volume)) {
+        place_recovered(control, &proposal);
+    } else if (proposal.kind == CONTROL_CREATE) {
         gossip_random_id(&control->random, &proposal.volume);
         if (proposal.settings.has_frees_history && proposal.settings.frees_history)
             control_record_mark_frees_history(&proposal.volume);

@@ -2,6 +2,7 @@
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
+#include "bucket/bucket_recover.h"
 #include "bucket/bucket_stage.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
@@ -259,6 +260,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
         if (peer->edits[i].token == event->request->token)
             peer->edits[i].token = 0;
     bucket_remote_cancel(peer->bucket, event->request->token);
+    bucket_recover_cancel(peer->bucket, event->request->token);
     peer_pins_cancel(peer, event->request->token);
     subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);

@@ -145,7 +145,9 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
         attached->trim.older_reader_ms = 0;
     else if (attached->trim.older_reader_ms == 0)
         attached->trim.older_reader_ms = event->time.now_ms;
-    if (image_is_coming(attached) || replica_volume_state(attached->volume)->map_lost ||
+    if (replication_configuration(replication, attached) ==
+            NULL /* It is being recovered, or will be erased. */
+        || image_is_coming(attached) || replica_volume_state(attached->volume)->map_lost ||
         update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     floor_promise(replication, attached, event->time, update);

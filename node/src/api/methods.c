@@ -19,6 +19,7 @@ static const struct api_method METHODS[] = {
     {"dashboard.link", api_dashboard_link, NODE_RIGHT_NONE, false, API_READS},
     {"volume.create", api_volume_create, NODE_RIGHT_NONE, false, API_GROWS},
     {"volume.clone", api_volume_clone, NODE_RIGHT_NONE, false, API_GROWS},
+    {"volume.recover", api_volume_recover, NODE_RIGHT_ALL, false, API_GROWS},
     {"volume.list", api_volume_list, NODE_RIGHT_NONE, false, API_READS},
     {"volume.info", api_volume_info, NODE_RIGHT_READ, false, API_READS},
     {"volume.check", api_volume_check, NODE_RIGHT_READ, false, API_READS},

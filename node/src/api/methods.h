@@ -47,6 +47,9 @@ void api_volume_rename(struct api_call *call);
 void api_volume_delete(struct api_call *call);
 void api_volume_undelete(struct api_call *call);
 
+/* volume_recover.c */
+void api_volume_recover(struct api_call *call);
+
 /* volume_settings.c */
 #define API_VOLUME_SETTINGS_KEYS 4 /* that api_volume_settings_pack adds to a map */
 void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_volume *volume);

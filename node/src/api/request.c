@@ -10,7 +10,8 @@ struct api_request {
     struct api_call *call;
     struct api_request *next;
     uint64_t token;
-    bool cancelable; /* no pointer of ours is with the peer */
+    bool cancelable;  /* no pointer of ours is with the peer */
+    bool is_recovery; /* The peer has copied it once it reports progress. */
     api_done_fn done;
     void *context;
 };
@@ -67,6 +68,7 @@ static void on_progress(struct api_request *request, const uint8_t *result, size
     }
     if (items >= 4 && replica_pack_read_uint(&reader, UINT32_MAX, &arrived) == 0) /* of a group commit */
         request->call->arrived = (uint32_t)arrived;
+    request->cancelable = request->cancelable || request->is_recovery;
     api_call_progress_now(request->call, bytes, total);
 }
 
@@ -109,6 +111,7 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
         request->kind == GOSSIP_PEER_FETCH ||
         (request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH) ||
         (request->kind == GOSSIP_PEER_PIN && request->held);
+    item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
 }

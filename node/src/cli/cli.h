@@ -156,6 +156,7 @@ int cli_verb_bench(struct cli *cli);
 int cli_verb_bucket_check(struct cli *cli);
 int cli_verb_volume_create(struct cli *cli);
 int cli_verb_volume_clone(struct cli *cli);
+int cli_verb_volume_recover(struct cli *cli);
 int cli_verb_volume_list(struct cli *cli);
 int cli_verb_volume_info(struct cli *cli);
 int cli_verb_volume_set(struct cli *cli);

@@ -83,6 +83,14 @@ static const struct cli_option VOLUME_CLONE[] = {
 };
 static const struct cli_option VOLUME_BUCKET[] = {
     {0, "wait", CLI_FLAG, NULL, "wait until the bucket has every commit that has returned"}, END};
+static const struct cli_option VOLUME_RECOVER[] = {
+    {0, "from", CLI_TEXT, "URL", "the volume's prefix, as s3://BUCKET/PREFIX (required)"},
+    {0, "at", CLI_TEXT, "TIME",
+     "recover the state at this time, such as 20270131T120000Z, and discard later commits"},
+    {0, "force", CLI_FLAG, NULL,
+     "take the prefix over although its owner is alive, which may fork the volume"},
+    END,
+};
 static const struct cli_option VOLUME_LIST[] = {
     {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
 static const struct cli_option VOLUME_VOTERS[] = {
@@ -381,6 +389,12 @@ const struct cli_verb CLI_VERBS[] = {
      "The volume can be undeleted for one day. Asks for confirmation unless -y is given.", VOLUME_DELETE, 1,
      1, cli_verb_volume_delete},
     {"volume undelete", "NAME", "restore a deleted volume", NULL, NULL, 1, 1, cli_verb_volume_undelete},
+    {"volume recover", "NAME", "recover a volume from its bucket",
+     "Creates the volume, with its tags and history, from the newest recovery point. File data is fetched "
+     "when it\n"
+     "is read. Run it on a voter that has the bucket's credentials. A former owner of the prefix becomes "
+     "read-only.",
+     VOLUME_RECOVER, 1, 1, cli_verb_volume_recover},
     {"ls", "VOL [PATH]", "list a directory",
      "Prints only paths, one per line, if standard output is not a terminal.", LS, 1, 2, cli_verb_ls},
     {"put", "VOL LOCAL [REMOTE]", "upload a file or directory to a volume, as one commit",

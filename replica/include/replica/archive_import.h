@@ -42,11 +42,20 @@ int replica_archive_import_part(struct replica_archive_import *import, struct re
                                 const uint8_t *part, size_t n, size_t *reads, struct replica_kv_batch *log,
                                 struct replica_kv_batch *map);
 
-/* After the last part: adds a last commit, with the ops of a finished list that is not empty. It is stamped above all of the
+/* After the last part: the archive has grown by increments, whose parts follow. */
+void replica_archive_import_extend(struct replica_archive_import *import,
+                                   const struct replica_archive *archive);
+/* Whether until_ms has left out all of the users' commits so far. */
+bool replica_archive_import_is_too_early(const struct replica_archive_import *import);
+
+/* There are no more parts. AGAIN until 0. Errors: as above. */
+int replica_archive_import_end_parts(struct replica_archive_import *import, struct replica_volume *volume,
+                                     struct replica_kv_batch *log, struct replica_kv_batch *map);
+/* Then adds a last commit, with the ops of a finished list that is not empty. It is stamped above all of the
  * archive, so later commits are too. AGAIN, with the same arguments, until 0. Errors: as above. */
 int replica_archive_import_seal(struct replica_archive_import *import, struct replica_volume *volume,
                                 const struct replica_id *commit, const struct replica_op_list *list,
-                                struct replica_kv_batch *log, struct replica_kv_batch *map);
+                                struct replica_kv_batch *log);
 
 /* Once all deltas are applied and a checkpoint covers them: the store holds the volume, and the history that had expired
  * when the archive was written is expired here too. Errors: TOOBIG. */

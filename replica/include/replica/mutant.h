@@ -146,12 +146,16 @@
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
 #define REPLICA_MUTANT_TABLE_BUCKET(X)                                                                       \
+    X(RECOVER_FROM_LIVE_OWNER, "a recovery without force leaves a live owner alone")                         \
+    X(RECOVER_OLDER_POINT, "a recovery looks for a newer point after its claim")                             \
+    X(RECOVER_ANNOUNCED_OBJECTS, "a recovery retires the objects whose deletion is announced")               \
+    X(RECOVER_BEFORE_SYNC, "a recovered volume is registered only when its replica is durable")              \
     X(BUCKET_REGISTER_ANY_SIZE, "an object is registered only if the bucket has it with the right size")     \
     X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \
     X(BUCKET_VERIFY_ANY_WRITER, "only a voter's locations are verified")                                     \
     X(BUCKET_TRUST_ANY_CLAIM, "a writer of new data does not rely on another node's claim")                  \
-    X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume") \
+    X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume")                            \
     X(BUCKET_DELETE_WHAT_IS_PREPARED, "an object stays while a proposal needs its data")                     \
     X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
     X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \

@@ -26,6 +26,7 @@ struct replica_archive_import {
     uint64_t seq;         /* places that the volume has so far */
     uint64_t expired_seq; /* All commits up to this place are at or below archive.oldest. */
     uint64_t last_commit_ms;
+    bool has_user_commit;
     /* The op list of the next commit */
     struct replica_buffer ops;
     uint64_t ops_n;
@@ -115,6 +116,7 @@ static int take_start(struct step *step, const struct replica_stamp *stamp)
     if (import->seq > 0)
         return REPLICA_E_MALFORMED;
     import->snapshot.places_n = import->snapshot.kept_places = 1;
+    import->has_user_commit = !replica_stamp_is_zero(stamp);
     place_commit(import, stamp);
     volume_places_begin_with(step->volume, stamp, step->log);
     return 0;
@@ -133,6 +135,7 @@ static int take_place(struct step *step, struct replica_delta *commit)
         return 0;
     import->snapshot.kept_places++;
     import->last_commit_ms = commit->time_ms;
+    import->has_user_commit = import->has_user_commit || commit->tag.action != REPLICA_TAG_CATALOG;
     place_commit(import, &stamp);
     note_time(step, stamp.hlc);
     commit->volume = step->volume->state.id;
@@ -296,6 +299,7 @@ static int take_commit(struct step *step, struct replica_delta *commit)
         const int rv = mint(step, &import->ops, commit);
         if (rv != 0)
             return rv;
+        import->has_user_commit = import->has_user_commit || commit->tag.action != REPLICA_TAG_CATALOG;
         note_time(step, commit->stamp_hlc);
     }
     step->items += COMMIT_COST;
@@ -349,33 +353,57 @@ int replica_archive_import_part(struct replica_archive_import *import, struct re
     return log->failed || map->failed ? REPLICA_E_NOMEM : rv;
 }
 
+void replica_archive_import_extend(struct replica_archive_import *import,
+                                   const struct replica_archive *archive)
+{
+    assert(replica_archive_import_retains(archive, import->options.until_ms));
+    import->options.archive = *archive;
+}
+
+bool replica_archive_import_is_too_early(const struct replica_archive_import *import)
+{
+    return import->options.until_ms != REPLICA_ARCHIVE_NEWEST && !import->has_user_commit;
+}
+
+int replica_archive_import_end_parts(struct replica_archive_import *import, struct replica_volume *volume,
+                                     struct replica_kv_batch *log, struct replica_kv_batch *map)
+{
+    struct step step = {.import = import, .volume = volume, .log = log, .map = map};
+    return import->ops_n > 0 ? REPLICA_E_MALFORMED : enter_stage(&step, ARCHIVE_OPS);
+}
+
 int replica_archive_import_seal(struct replica_archive_import *import, struct replica_volume *volume,
                                 const struct replica_id *commit, const struct replica_op_list *list,
-                                struct replica_kv_batch *log, struct replica_kv_batch *map)
+                                struct replica_kv_batch *log)
 {
     const uint64_t cut_hlc = import->options.archive.stamp.hlc;
     const uint64_t hlc = (volume->state.hlc_high > cut_hlc ? volume->state.hlc_high : cut_hlc) + 1;
-    struct step step = {.import = import, .volume = volume, .log = log, .map = map};
+    struct step step = {.import = import, .volume = volume, .log = log};
     struct replica_delta delta = {.commit = *commit,
                                   .node = volume->store,
                                   .time_ms = replica_hlc_to_ms(hlc),
                                   .op_count = list->op_count,
                                   .tag = list->tag,
                                   .stamp_hlc = hlc};
-    const int rv = import->ops_n > 0 ? REPLICA_E_MALFORMED : enter_stage(&step, ARCHIVE_OPS);
+    assert(import->stage == ARCHIVE_OPS);
     assert(list->op_count > 0);
-    return rv != 0 ? rv : mint(&step, &list->bytes, &delta);
+    return mint(&step, &list->bytes, &delta);
 }
 
 int replica_archive_import_finish(const struct replica_archive_import *import, struct replica_volume *volume,
                                   struct replica_kv_batch *log)
 {
     struct replica_volume_state *state = &volume->state;
+    int rv;
     assert(state->checkpoint_seq == import->seq);
     state->swept_seq = volume->swept_contents_seq = import->expired_seq;
     volume->sweep_unfinished = import->expired_seq > 0;
     volume->horizon.expired_hlc = import->options.archive.oldest.hlc;
     volume_history_write(volume, log);
     volume_horizon_write(volume, log);
-    return replica_volume_hold_all(volume, &state->applied);
+    rv = replica_volume_hold_all(volume, &state->applied);
+    /* Otherwise a restart would have to learn the volume, and would give up its history. */
+    replica_volume_set_durable(volume, &state->held);
+    replica_volume_write_head(volume, log);
+    return rv;
 }

@@ -123,6 +123,13 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",
+    [REPLICA_MUTANT_RECOVER_FROM_LIVE_OWNER] =
+        "test_bucket_recover/a_live_owner_needs_force_and_loses_nothing_archived",
+    [REPLICA_MUTANT_RECOVER_OLDER_POINT] =
+        "test_bucket_recover/a_live_owner_needs_force_and_loses_nothing_archived",
+    [REPLICA_MUTANT_RECOVER_ANNOUNCED_OBJECTS] =
+        "test_bucket_recover/an_object_whose_deletion_is_announced_is_retired",
+    [REPLICA_MUTANT_RECOVER_BEFORE_SYNC] = "test_bucket_recover/power_is_lost_at_any_moment",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights/a_voters_word_needs_a_voters_credential",
 };

@@ -26,7 +26,7 @@ def check_version(socket_path: str, name: str) -> None:
         view.close()
 
 
-def _format_time(time: datetime) -> str:
+def format_time(time: datetime) -> str:
     if time.utcoffset() is None:
         raise Invalid(f"the time {time} has no time zone; use `astimezone()` if it is a local time")
     utc = time.astimezone(timezone.utc)
@@ -42,7 +42,7 @@ def at(self: Volume, version: str | datetime) -> Volume:
         with volume.at("production").open("config.json") as file:
             config = json.load(file)
     """
-    name = f"{volume_of(self.name)}@{_format_time(version) if isinstance(version, datetime) else version}"
+    name = f"{volume_of(self.name)}@{format_time(version) if isinstance(version, datetime) else version}"
     check_version(self._socket, name)
     return type(self)(name, self._socket, self._mount_options)
 

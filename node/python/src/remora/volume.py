@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import buckets, changes, commits, entries, groups, mounts, settings, streams, trees, writers
+from . import buckets, changes, commits, entries, groups, mounts, recovery, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
 from .show import CommitDetails, details, message_parameters
@@ -66,6 +66,7 @@ class Volume:
     objects: VolumeObjects
     rename = Call(_rename)
     delete = Call(_delete)
+    recover = Call(recovery.recover)
 
     def __init__(self, name: str, socket: str, mount_options: dict[str, Any] | None = None) -> None:
         """Use `from_name`."""

@@ -1,0 +1,28 @@
+/* The request GOSSIP_BUCKET_RECOVER, which makes a new volume from the newest recovery point below a prefix.
+ * docs/protocol-buckets.md, "Recovery", describes its steps.
+ *
+ * Progress answers are [bytes of metadata that were read, their total], at least once a second. The final answer is [the volume's id, its epoch, the
+ * time of the point in ms since 1970, whether the former owner was alive, the voters that it wants]. Errors:
+ *   INVALID    The name is invalid, or the time lies outside the retained history.
+ *   DENIED     This node may not vote or choose a bucket, or the bucket refuses its credentials.
+ *   EXISTS     The name is taken, or a rival has claimed the prefix.
+ *   REFUSED    The former owner is alive, and `force` is not set; or the cluster cannot have this volume.
+ *   BUSY       This node is already recovering that name or prefix, or too many volumes.
+ *   NOTFOUND   The prefix has no recovery point.
+ *   MISMATCH, MALFORMED   Metadata in the bucket is missing or damaged.
+ *   VERSION    A newer release has written it.
+ * Other codes are those of the bucket and of the control log. Only after INDETERMINATE may the volume exist. */
+#ifndef GOSSIP_BUCKET_RECOVER_H
+#define GOSSIP_BUCKET_RECOVER_H
+
+#include "gossip/control.h"
+
+struct gossip_bucket_recovery {
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
+    bool has_time;
+    uint64_t time_ms; /* Commits after this millisecond are left out. */
+    bool force;
+};
+
+#endif

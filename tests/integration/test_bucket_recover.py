@@ -1,0 +1,169 @@
+"""`volume recover`, and reading a bucket without Remora."""
+import contextlib
+import datetime
+import json
+import os
+import random
+import subprocess
+import sys
+import unittest
+
+import bucket_cluster
+import buckets
+import remora
+from test_tree_copies import info, write
+
+MIB = 1 << 20
+URL = "s3://bucket/v"
+LARGE = random.Random(1).randbytes(5 * MIB + 7) + bytes(3 * MIB) + b"end"  # Its writer uploads it, and it has a hole.
+
+
+def log(node, volume):
+    return [{key: commit[key] for key in ("commit", "time_ms", "message", "paths", "bytes", "tag")}
+            for commit in json.loads(node.cli("log", volume, "--json").stdout)["commits"]]
+
+
+def cat(node, *arguments):
+    return node.cli("cat", *arguments).stdout
+
+
+def time_after():
+    """A time after all commits so far, and before the next one."""
+    now = datetime.datetime.now(datetime.timezone.utc)
+    text = f"{now:%Y%m%dT%H%M%S}.{now.microsecond // 1000:03}Z"
+    remora.wait_for("the next millisecond", lambda: datetime.datetime.now(datetime.timezone.utc) - now > datetime.timedelta(milliseconds=2))
+    return text
+
+
+def tree(directory):
+    found = {}
+    for parent, directories, files in os.walk(directory):
+        for path in (os.path.join(parent, name) for name in directories + files):
+            data = os.readlink(path) if os.path.islink(path) else None if os.path.isdir(path) else buckets.read(path)
+            found[os.path.relpath(path, directory)] = os.lstat(path).st_mode, data
+    return found
+
+
+class Recovery(unittest.TestCase):
+    def setUp(self):
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.server = self.stack.enter_context(buckets.Minio())
+
+    def cluster(self, n):
+        return bucket_cluster.BucketCluster(n, server=self.server)
+
+    def new_node(self):
+        """A node without any configuration but AWS's variables."""
+        directory = self.stack.enter_context(remora.scratch())
+        node = remora.Node(directory, "new", remora.free_ports(1)[0], [], self.server.environment()).start()
+        node.wait_cluster()
+        return node
+
+    def recover(self, node, name, url=URL, *options):
+        """The sign of life of a cluster that was killed has to expire first."""
+        def succeeds():
+            result = node.cli("volume", "recover", name, "--from", url, *options, check=None)
+            assert result.returncode == 0 or b"is alive" in result.stderr, result.stderr
+            return result.returncode == 0
+        remora.wait_for("the recovery", succeeds)
+
+    def lose(self, cluster, *volumes):
+        for volume in volumes:
+            cluster[1].cli("volume", "bucket", volume, "--wait")
+        for node in cluster.nodes:
+            node.kill()
+
+    def test_everything_comes_back_twice(self):
+        with self.cluster(1) as cluster:
+            node = cluster[1]
+            cluster.create("v", "--history", "2d")
+            write(cluster.add_cache("c1"), "v", {"large": LARGE, "note": b"first" * 100})
+            first, then = log(node, "v")[0]["commit"], time_after()
+            node.cli("tag", "v", "release")
+            node.cli("put", "-f", "-m", "why", "v", "-", "note", input=b"second" * 100)
+            node.cli("volume", "clone", "v", "copy")
+            copy_url, commits, before = info(node, "copy")["bucket"]["url"], log(node, "v"), info(node, "v")
+            self.lose(cluster, "v", "copy")
+
+        with self.cluster(3) as cluster:
+            self.recover(cluster[2], "w")
+            remora.wait_for("three voters", lambda: len(info(cluster[2], "w")["voters"]) == 3)
+            for node in cluster.nodes:
+                self.assertEqual(log(node, "w"), commits)
+                self.assertEqual(cat(node, f"w@{first}", "note"), b"first" * 100)
+            after = info(cluster[1], "w")
+            self.assertNotEqual(after["id"], before["id"])
+            for key in ("size", "files", "history_ms", "free_history", "version"):
+                self.assertEqual(after[key], before[key])
+            cluster[3].cli("mv", "w", "large", "moved")
+            cluster[1].cli("tag", "w", "later")
+            commits = log(cluster[2], "w")
+            self.lose(cluster, "w")
+
+        node = self.new_node()
+        self.recover(node, "v")
+        self.assertEqual(log(node, "v"), commits)
+        self.assertEqual(cat(node, "v@later", "moved"), LARGE)
+        for source in (("v@release",), (f"v@{first}",), (f"v@{then}",), ("--at", first, "v")):
+            self.assertEqual(cat(node, *source, "note"), b"first" * 100)
+        node.cli("restore", "v@release")
+        self.assertEqual(cat(node, "v", "large"), LARGE)
+        self.recover(node, "copy", copy_url)
+        self.assertEqual(cat(node, "copy", "large"), LARGE)
+
+    def test_force_and_an_earlier_time(self):
+        with self.cluster(1) as cluster:
+            cluster.create("v")
+            write(cluster[1], "v", {"note": b"first" * 100})
+            then = time_after()
+            write(cluster[1], "v", {"note": b"second" * 100})
+            cluster[1].cli("volume", "bucket", "v", "--wait")
+            node, claims = self.new_node(), cluster.objects("v/owners/")
+            for options, code, words in (
+                (("--from", URL), 2, "is alive"),
+                (("--from", URL, "--force", "--at", "20000101T000000Z"), 2, "before the first commit"),
+                (("--from", URL, "--force", "--at", "yesterday"), 2, "is not a time"),
+                (("--from", "s3://bucket/other"), 1, "has no recovery point"),
+                (("--from", "bucket/v"), 2, "s3://BUCKET/PREFIX"),
+                ((), 2, "--from is missing"),
+            ):
+                self.assertIn(words, node.cli("volume", "recover", "v", *options, check=code).stderr.decode())
+            self.assertEqual(cluster.objects("v/owners/"), claims)
+            result = node.cli("volume", "recover", "v", "--from", URL, "--force", "--at", then, "--json")
+            self.assertIn(b"may be a fork", result.stderr)
+            self.assertEqual(json.loads(result.stdout)["bucket_epoch"], 2)
+            self.assertEqual(cat(node, "v", "note"), b"first" * 100)
+
+    def test_a_script_extracts_the_files(self):
+        """The second commit replaces and removes some of what the first one wrote."""
+        with self.cluster(1) as cluster:
+            node, at = cluster[1], cluster.directory
+            cluster.create("v")
+            os.makedirs(f"{at}/local/empty")
+            for name, data in {"large": LARGE, "none": b"", "gone": b"x", os.fsdecode(b"\xff"): b"y" * 300}.items():
+                with open(f"{at}/local/{name}", "wb") as file:
+                    file.write(data)
+            os.chmod(f"{at}/local/large", 0o700)
+            os.symlink("large", f"{at}/local/link")
+            node.cli("put", "v", f"{at}/local", "/dir")
+            node.cli("tag", "v", "release")
+            write(node, "v", {"dir/gone": None, "dir/none": b"z" * 70000, "dir/link": None})
+            node.cli("volume", "bucket", "v", "--wait")
+            for version, name in (("v", "newest"), ("v@release", "release")):
+                node.cli("get", version, "/dir", f"{at}/{name}")
+            node.stop()
+            for key in cluster.objects("v/"):
+                os.makedirs(os.path.dirname(f"{at}/{key}"), exist_ok=True)
+                with open(f"{at}/{key}", "wb") as file:
+                    file.write(self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read())
+            script = os.path.join(os.path.dirname(__file__), "extract_bucket.py")
+            for name, tag in (("newest", ()), ("release", ("release",))):
+                subprocess.run([sys.executable, script, f"{at}/v", f"{at}/{name}-extracted", *tag], check=True)
+                self.assertEqual(os.listdir(f"{at}/{name}-extracted"), ["dir"])
+                self.assertEqual(tree(f"{at}/{name}-extracted/dir"), tree(f"{at}/{name}"))
+                self.assertEqual(buckets.read(f"{at}/{name}-extracted/dir/large"), LARGE)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -149,7 +149,7 @@ static void on_flushed(struct api_call *call, void *context, int code, const uin
         request_from_archiver(call, &reporting->volume, &STATUS, on_status);
 }
 
-static void report(struct api_call *call)
+static void flush_and_report(struct api_call *call)
 {
     const struct reporting *reporting = call->state;
     if (reporting->waits) {
@@ -166,7 +166,7 @@ static void on_set(struct api_call *call, void *context, int code, const uint8_t
     if (code != 0)
         api_call_fail_answer(call, ((const struct reporting *)call->state)->name, code, result, n);
     else
-        report(call);
+        flush_and_report(call);
 }
 
 static void set_bucket(struct api_call *call)
@@ -212,7 +212,7 @@ void api_volume_bucket(struct api_call *call)
     memcpy(reporting->name, volume->name, sizeof reporting->name);
     if (reporting->choice.address[0] == '\0' ||
         strcmp(reporting->choice.address, volume->bucket.address) == 0)
-        report(call);
+        flush_and_report(call);
     else if (api_volume_bucket_need_operator(call) != 0)
         return;
     else if (volume->bucket.address[0] != '\0')

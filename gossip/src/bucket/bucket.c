@@ -5,6 +5,7 @@
 #include "bucket/bucket_backlog.h"
 #include "bucket/bucket_collect.h"
 #include "bucket/bucket_owner.h"
+#include "bucket/bucket_point.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_read.h"
 #include "bucket/bucket_recover.h"
@@ -20,12 +21,10 @@
 
 static const struct bucket_part *const PARTS[] = {
     /* In the order in which they tick and are closed. */
-    &bucket_owner_part,         &bucket_upload_part,
-    &bucket_register_part,      &bucket_read_urls_part,
-    &bucket_probe_part,         &bucket_backlog_part,
-    &bucket_backlog_drain_part, &bucket_stage_part,
-    &bucket_audit_part,         &bucket_collect_part,
-    &bucket_job_part,           &bucket_recover_part, /* last, because it writes to the map */
+    &bucket_owner_part,     &bucket_points_part, &bucket_upload_part,  &bucket_register_part,
+    &bucket_read_urls_part, &bucket_probe_part,  &bucket_backlog_part, &bucket_backlog_drain_part,
+    &bucket_stage_part,     &bucket_audit_part,  &bucket_collect_part, &bucket_job_part,
+    &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
@@ -232,8 +231,9 @@ int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_reques
     case GOSSIP_BUCKET_STATUS:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_STATUS, NULL);
     case GOSSIP_BUCKET_FLUSH:
-    case GOSSIP_BUCKET_STOP:
         return forward_to_archiver(bucket, request, BUCKET_METHOD_FLUSH, NULL);
+    case GOSSIP_BUCKET_STOP:
+        return bucket_point_stop(bucket, request);
     }
     return 0;
 }

@@ -9,6 +9,7 @@
 
 #include "bucket/bucket_record.h"
 #include "peer/peer.h"
+#include "replica/mutant.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,7 +117,8 @@ int bucket_owner_announce(struct gossip_bucket *bucket, struct bucket_volume *vo
     gossip_random_id(&bucket->random, &key.id);
     replica_buffer_init(&record);
     bucket_record_pack_announcement(&record, keys);
-    return bucket_job_put(bucket, job, &key, &record, check_claims);
+    return bucket_job_put(bucket, job, &key, &record,
+                          REPLICA_MUTANT(ANNOUNCE_WITHOUT_CHECK) ? bucket_job_succeed : check_claims);
 }
 
 /* Signs of life */

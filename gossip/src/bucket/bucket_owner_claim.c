@@ -8,6 +8,7 @@
  * winner from yielding to a loser's claim later. */
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_record.h"
+#include "replica/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -84,7 +85,8 @@ static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bu
     if (claim->has_claimed)
         return put_claim(bucket, claim, BUCKET_KEY_OWNER, claim->on_won);
     claim->has_claimed = true;
-    return put_claim(bucket, claim, BUCKET_KEY_CLAIM, list_claims);
+    return put_claim(bucket, claim, BUCKET_KEY_CLAIM,
+                     REPLICA_MUTANT(CLAIM_WITHOUT_LIST) ? judge_claims : list_claims);
 }
 
 static int list_claims(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)

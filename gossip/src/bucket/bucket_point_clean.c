@@ -11,6 +11,7 @@
 #include "bucket/bucket_point_state.h"
 
 #include "bucket/bucket_owner.h"
+#include "replica/mutant.h"
 
 #include <stdlib.h>
 
@@ -170,7 +171,7 @@ static int on_listed(struct gossip_bucket *bucket, void *job, const struct bucke
         points->needs_base = true;
     if (cleaning->keys_n == 0)
         return bucket_job_succeed(bucket, job, answer);
-    if (!cleaning->has_parts)
+    if (!cleaning->has_parts || REPLICA_MUTANT(CLEAN_WITHOUT_POINT))
         return announce_batch(bucket, job, answer);
     return bucket_point_make(bucket, points->volume, bucket_job_then(job, announce_batch), job);
 }

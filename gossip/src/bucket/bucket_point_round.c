@@ -18,6 +18,7 @@
 #include "bucket/bucket_backlog.h"
 #include "bucket/bucket_owner.h"
 #include "peer/peer.h"
+#include "replica/mutant.h"
 
 #include <stdlib.h>
 
@@ -72,6 +73,8 @@ static int check_owner(struct gossip_bucket *bucket, void *job, const struct buc
     if (round->is_base)
         round->points->needs_base = false;
     bucket_point_set_last(bucket, round->points, &round->point);
+    if (REPLICA_MUTANT(POINT_WITHOUT_CHECK))
+        return bucket_job_succeed(bucket, job, answer);
     return bucket_owner_check(bucket, round->points->volume, bucket_job_then(job, bucket_job_succeed), job);
 }
 
@@ -214,7 +217,7 @@ static void visit_later_point(struct gossip_bucket *bucket, void *job, const str
     struct point_round *round = job;
     const struct bucket_key own = bucket_record_point_key(&round->points->last);
     (void)bucket;
-    round->is_base |= bucket_key_has_newer_base(&listed->key, &own);
+    round->is_base |= bucket_key_has_newer_base(&listed->key, &own) && !REPLICA_MUTANT(POINT_ON_STALE_BASE);
 }
 
 static int export_as_listed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
@@ -240,6 +243,13 @@ static int choose_export(struct gossip_bucket *bucket, void *job, const struct b
 
 /* The cut */
 
+static int drain_then(struct gossip_bucket *bucket, struct point_round *round, bucket_done_fn *step)
+{
+    if (REPLICA_MUTANT(POINT_BEFORE_DATA))
+        return step(bucket, round, NULL);
+    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, step), round);
+}
+
 static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_round *round = job;
@@ -250,9 +260,7 @@ static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucke
         return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
                                "this voter lacks the commit that marks the recovery point; try again");
     round->cut.commit = round->mark;
-    return rv != 0 ? rv
-                   : bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(job, choose_export),
-                                          job);
+    return rv != 0 ? rv : drain_then(bucket, round, choose_export);
 }
 
 static int reload_volume(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
@@ -268,6 +276,8 @@ static int reload_volume(struct gossip_bucket *bucket, void *job, const struct b
     replica_pack_read_array(&reader, SIZE_MAX, &items);
     replica_pack_skip(&reader); /* the token */
     replica_pack_read_id(&reader, &round->mark);
+    if (REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
+        return drain_cut(bucket, job, answer);
     return bucket_call_peer(bucket, &request, bucket_job_then(job, drain_cut), job);
 }
 
@@ -293,8 +303,7 @@ static int drain_backlog(struct gossip_bucket *bucket, struct point_round *round
 {
     if (!round->is_forced && !bucket_point_is_due(bucket, round->points))
         return bucket_job_succeed(bucket, round, NULL);
-    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, commit_mark),
-                                round);
+    return drain_then(bucket, round, commit_mark);
 }
 
 /* A point that is missing or cannot be decoded is superseded by a new base. */

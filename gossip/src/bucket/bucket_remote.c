@@ -5,9 +5,10 @@
  *   ANSWER   volume, call id, code, payload (with a code: the reason) */
 #include "bucket/bucket.h"
 
-#include "bucket/bucket_lease.h"
 #include "bucket/bucket_audit.h"
 #include "bucket/bucket_collect.h"
+#include "bucket/bucket_lease.h"
+#include "bucket/bucket_point.h"
 #include "bucket/bucket_probe.h"
 #include "bucket/bucket_read.h"
 #include "bucket/bucket_register.h"
@@ -40,6 +41,9 @@ static const struct method {
     [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
     [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},
+    [BUCKET_METHOD_STATUS] = {MAY_READ, bucket_point_status},
+    [BUCKET_METHOD_FLUSH] = {MAY_WRITE, bucket_point_flush},
+    [BUCKET_METHOD_STOP_STATE] = {HAS_SEAT, bucket_point_stop_state},
     [BUCKET_METHOD_PROBE] = {IS_OPERATOR, bucket_probe_serve},
     [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
     [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},

@@ -15,7 +15,7 @@ struct node;
  * failure what is wrong and what to do. */
 int node_new(const struct node_config *config, struct node **ret_node, char **ret_message);
 /* Serves until SIGTERM or SIGINT, then commits every AUTO view within the shutdown timeout. *ret_unfinished:
- * how many views could not be committed. again: the node takes the place of one in this process that
+ * how many views could not be committed, and volumes not be flushed to their buckets. again: the node takes the place of one in this process that
  * node_is_to_reopen said of, so nobody is told once more that it is ready. */
 int node_run(struct node *node, bool again, size_t *ret_unfinished);
 /* After node_run: whether the node is to be destroyed and another made in its place, in this process. Its

@@ -1,7 +1,9 @@
 /* Logs and counts the volumes whose history on this node differs from the cluster's, and the rescued copies
  * that the node has kept of them (replica/rewind.h). A rescued copy is logged once per start, until it is
- * discarded. */
+ * discarded. So is a volume that has lost its prefix in a bucket. */
 #include "shell/node_internal.h"
+
+#include "gossip/bucket_status.h"
 
 #include <string.h>
 
@@ -48,6 +50,22 @@ static void log_rescued(struct node *node, struct replica_buffer *found)
     }
 }
 
+/* Only the archiver knows which volume has taken the prefix. */
+static void log_fenced(struct node *node, struct replica_buffer *found)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        struct gossip_bucket_status status;
+        if (volume->bucket.address[0] == '\0' || volume->deleted ||
+            !gossip_peer_bucket_status(node->peer, &volume->id, &status) || !status.is_fenced)
+            continue;
+        (void)replica_buffer_append(found, &volume->id, sizeof volume->id);
+        if (!is_logged(&node->history.logged, &volume->id))
+            node_log(NODE_LOG_ERROR, "volume_fenced", "volume=%s text=\"%s\"", volume->name, status.error);
+    }
+}
+
 void node_history_look(struct node *node)
 {
     struct replica_buffer found;
@@ -55,6 +73,7 @@ void node_history_look(struct node *node)
     node->history.diverged = node->history.rescued = 0;
     log_diverged(node, &found);
     log_rescued(node, &found);
+    log_fenced(node, &found);
     replica_buffer_close(&node->history.logged);
     node->history.logged = found;
 }

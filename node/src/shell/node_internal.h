@@ -28,6 +28,7 @@
  *   node_uncommitted.c  locally written data, which a cache keeps beside its size
  *   node_full.c      reports that this voter refuses commits for lack of space
  *   node_tick.c      what is looked after every second
+ *   node_bucket_wait.c  the wait for buckets at shutdown
  *   node_shutdown.c  signals, the last commits */
 #ifndef NODE_NODE_INTERNAL_H
 #define NODE_NODE_INTERNAL_H
@@ -350,6 +351,7 @@ struct node {
     bool stopping, ending; /* ending: no step any more, only collecting what threads still post */
     size_t last_commits;   /* asked at shutdown, not answered yet */
     size_t unfinished;
+    struct node_bucket_wait *bucket_wait; /* NULL until the last commits have ended */
 };
 
 /* node.c */
@@ -519,6 +521,12 @@ void node_lost_close(struct node *node);
 /* node_tick.c */
 int node_tick_start(struct node *node);
 void node_tick_close(struct node *node);
+
+/* node_bucket_wait.c */
+/* The first call begins the wait. Returns whether it is over. */
+bool node_bucket_wait_continue(struct node *node);
+/* Gives up waiting. Returns the number of volumes whose bucket may lack commits, each of which has been logged. */
+size_t node_bucket_wait_end(struct node *node);
 
 /* node_shutdown.c */
 int node_shutdown_init(struct node *node);

@@ -5,7 +5,10 @@
  *                          │ all are gone
  *                          ▾
  *                       last commits, of all AUTO views that have changes
- *                          │ each has its answer, or the shutdown timeout is over
+ *                          │ each has its answer
+ *                          ▾
+ *                       a voter waits until its volumes' buckets have all commits
+ *                          │ they have, or the shutdown timeout is over
  *                          ▾
  *                       leaving: the other nodes are told ──LEAVE_MS──▸ the loop stops
  *
@@ -13,6 +16,7 @@
  * commit needs the other nodes. A second signal ends the process at once. */
 #include "shell/node_internal.h"
 
+#include "gossip/bucket_status.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -79,12 +83,14 @@ static void finish_commits(struct node *node)
                  "views=%zu text=\"what they hold is kept in the store and can be committed after the next "
                  "start\"",
                  node->unfinished);
+    node->unfinished += node_bucket_wait_end(node);
     leave(node);
 }
 
 static void finish_if_done(struct node *node)
 {
-    if (node->stopping && !node->leaving && node->last_commits == 0 && node->commits_open == 0)
+    if (node->stopping && !node->leaving && node->last_commits == 0 && node->commits_open == 0 &&
+        node_bucket_wait_continue(node))
         finish_commits(node);
 }
 
@@ -144,6 +150,7 @@ void node_shutdown(struct node *node)
     if (node->stopping)
         return;
     node->stopping = true;
+    gossip_peer_bucket_begin_stop(node->peer);
     node_log(NODE_LOG_INFO, "stopping", "views=%zu", count_unfinished(node));
     sd_notify(0, "STOPPING=1");
     node_api_stop_accepting(node->api);
@@ -201,4 +208,6 @@ void node_shutdown_close(struct node *node)
     node_loop_timer_destroy(&node->deadline);
     node_loop_timer_destroy(&node->tick);
     node_loop_timer_destroy(&node->left);
+    free(node->bucket_wait);
+    node->bucket_wait = NULL;
 }

@@ -160,6 +160,14 @@
     X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
     X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \
     X(BUCKET_DELETE_BEFORE_POINT, "an object is deleted after a recovery point that does not need it")
+#define REPLICA_MUTANT_TABLE_POINTS(X)                                                                       \
+    X(POINT_WITHOUT_RELOAD, "a recovery point has all commits that had returned before its cut")             \
+    X(POINT_BEFORE_DATA, "a recovery point is written after its data")                                       \
+    X(POINT_ON_STALE_BASE, "no increment extends a base that a later one has superseded")                    \
+    X(POINT_WITHOUT_CHECK, "a recovery point counts only if no later epoch is listed after it")              \
+    X(CLEAN_WITHOUT_POINT, "a superseded base is deleted only after another point")                          \
+    X(CLAIM_WITHOUT_LIST, "a claim wins only if no rival is listed after it")                                \
+    X(ANNOUNCE_WITHOUT_CHECK, "the claims are listed between an announcement and its deletion")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
@@ -173,6 +181,7 @@
     REPLICA_MUTANT_TABLE_MEMBER(X)                                                                           \
     REPLICA_MUTANT_TABLE_STORE(X)                                                                            \
     REPLICA_MUTANT_TABLE_BUCKET(X)                                                                           \
+    REPLICA_MUTANT_TABLE_POINTS(X)                                                                           \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

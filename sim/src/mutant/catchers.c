@@ -120,6 +120,15 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_reclaim/an_old_view_keeps_what_it_shows_and_nothing_else",
     [REPLICA_MUTANT_FREE_WHAT_CHANGES_NEED] =
         "test_world_reclaim/an_uncommitted_rename_keeps_its_data_across_reloads",
+    [REPLICA_MUTANT_POINT_WITHOUT_RELOAD] = "test_bucket_points/a_point_with_done_has_the_shards",
+    [REPLICA_MUTANT_POINT_BEFORE_DATA] = "test_bucket_points/a_point_waits_for_its_data",
+    [REPLICA_MUTANT_POINT_ON_STALE_BASE] = "test_bucket_points/a_stale_archiver_does_no_harm",
+    [REPLICA_MUTANT_POINT_WITHOUT_CHECK] = "test_bucket_owner/a_point_after_a_recovery_does_not_count",
+    [REPLICA_MUTANT_CLEAN_WITHOUT_POINT] =
+        "test_bucket_points/an_old_base_stays_until_there_is_a_later_point",
+    [REPLICA_MUTANT_CLAIM_WITHOUT_LIST] = "test_bucket_owner/of_two_claims_at_once_at_most_one_wins",
+    [REPLICA_MUTANT_ANNOUNCE_WITHOUT_CHECK] =
+        "test_bucket_owner/the_old_owner_deletes_nothing_after_a_recovery",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

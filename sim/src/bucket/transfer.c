@@ -365,7 +365,7 @@ static void receive(struct transfer *transfer)
     end_with(transfer, transfer->code);
 }
 
-static void report(struct transfer *transfer)
+static void report_result(struct transfer *transfer)
 {
     struct transfer **link = &node_of(transfer)->bucket.transfers;
     const int code = transfer->code;
@@ -455,7 +455,7 @@ void transfer_event(struct world *world, const struct event *event)
                                                                  [SENDING] = send_body,
                                                                  [ARRIVING] = arrive,
                                                                  [RECEIVING] = receive,
-                                                                 [ENDING] = report};
+                                                                 [ENDING] = report_result};
     struct transfer *transfer = node_at(world, event->node)->bucket.transfers;
     while (transfer != NULL && transfer->serial != event->batch)
         transfer = transfer->next;

@@ -52,17 +52,6 @@ static int list(const struct world_bucket *bucket, const struct request *request
     return 0;
 }
 
-static void delete_one(struct world_bucket *bucket, const char *path, size_t address_size)
-{
-    const struct object *object = objects_find(bucket, path);
-    if (object == NULL)
-        return;
-    struct body *body = objects_body_share(object->body);
-    (void)objects_remove(bucket, path);
-    oracle_bucket_request_deleted(bucket, path, address_size, body);
-    objects_body_release(&body);
-}
-
 static int delete_all(struct world_bucket *bucket, const struct request *request)
 {
     struct replica_pack_reader reader;
@@ -74,7 +63,8 @@ static int delete_all(struct world_bucket *bucket, const struct request *request
          i++) {
         char path[WORLD_BUCKET_PATH_SIZE];
         snprintf(path, sizeof path, "%.*s%.*s", (int)request->address_size, request->path, (int)size, key);
-        delete_one(bucket, path, request->address_size);
+        if (objects_remove(bucket, path))
+            oracle_bucket_request_deleted(bucket, path, request->address_size);
     }
     return reader.failed ? REPLICA_E_IO : 0;
 }

@@ -72,30 +72,21 @@ bool oracle_bucket_is_located(const struct world_bucket *bucket, const char *add
     return covers(replica, content, is_backed, &(struct prefix){bucket, address});
 }
 
-/* The end of the longest extent of the body that has that slot; the slot itself if none has. */
-static uint32_t reach_from(const struct body *body, const struct replica_content_id *content, uint32_t slot)
+/* Searches all locations that were ever committed. */
+static bool was_located(struct place place, const struct replica_content_id *content)
 {
-    uint32_t end = slot;
-    for (size_t i = 0; i < body->extents_n && !body->is_false; i++) {
-        const struct replica_extent *extent = &body->extents[i];
-        if (extent->first <= slot && extent->first + extent->count > end &&
-            replica_content_id_equal(&extent->content, content))
-            end = extent->first + extent->count;
-    }
-    return end;
-}
-
-/* Searches all objects. */
-static bool is_in_objects(const struct world_bucket *bucket, const char *address,
-                          const struct replica_content_id *content)
-{
-    char prefix[WORLD_BUCKET_PATH_SIZE];
+    const struct data_watched *data = &place_watched(place)->data;
+    struct prefix prefix = {place.world->options.bucket, data->bucket.address};
     uint32_t end = 0, before;
-    snprintf(prefix, sizeof prefix, "%s/" REPLICA_CATALOG_DATA, address);
     do {
         before = end;
-        for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
-            end = reach_from(bucket->objects[at].body, content, end);
+        for (size_t i = 0; i < data->locations_n; i++) {
+            const struct replica_extent *extent = &data->locations[i].extent;
+            if (extent->first <= end && extent->first + extent->count > end &&
+                replica_content_id_equal(&extent->content, content) &&
+                is_backed(&prefix, &data->locations[i]))
+                end = extent->first + extent->count;
+        }
     } while (end > before);
     return end == replica_extent_slots(content->length);
 }
@@ -131,7 +122,7 @@ bool oracle_bucket_is_safe(struct place place, const struct replica_content_id *
         if (replica != NULL && oracle_bucket_is_located(bucket, address, replica, content))
             return true;
     }
-    return is_on_majority(place, content) || is_in_objects(bucket, address, content);
+    return is_on_majority(place, content) || was_located(place, content);
 }
 
 bool oracle_bucket_is_retained(struct place place, const struct replica_content_id *content)
@@ -219,6 +210,19 @@ static bool has_extent(const struct body *body, const struct replica_extent *wan
     return false;
 }
 
+/* A location may be inherited from another content that has the same chunks. */
+static bool has_chunks(const struct world *world, const struct body *body,
+                       const struct replica_extent *extent)
+{
+    const uint8_t *written = oracle_written_as(world, &extent->content);
+    const struct replica_piece first = replica_extent_piece(extent->content.length, extent->first);
+    const uint64_t size = replica_extent_size(extent);
+    if (written == NULL || body->bytes.size < body->size)
+        return true;
+    return first.kind == REPLICA_PIECE_CHUNK && extent->offset + size <= body->size &&
+           memcmp(body->bytes.data + extent->offset, written + first.index * REPLICA_CHUNK_SIZE, size) == 0;
+}
+
 static void check_location(const struct committed *committed, const struct replica_op *op)
 {
     struct world *world = committed->place.world;
@@ -231,9 +235,17 @@ static void check_location(const struct committed *committed, const struct repli
         return;
     const bool is_claim = !replica_id_is_zero(&location.claimant);
     const struct body *body = find_body(&prefix, &location.object);
+    struct data_watched *data = &place_watched(committed->place)->data;
+    data->locations =
+        world_grow(data->locations, data->locations_n, &data->locations_capacity, sizeof location);
+    data->locations[data->locations_n++] = location;
+    if (body != NULL && body->is_false)
+        (void)hash_table_put(&prefix.bucket->oracle->lied, &location.extent.content);
     oracle_mark(world, is_claim ? WORLD_MARK_BUCKET_CLAIMED : WORLD_MARK_BUCKET_VERIFIED);
     if (!is_claim && body != NULL && body->extents_n > 0 && !prefix.bucket->is_tampered &&
-        !location.extent.is_hole && (body->is_false || !has_extent(body, &location.extent)))
+        !location.extent.is_hole &&
+        (body->is_false ||
+         !(has_extent(body, &location.extent) || has_chunks(world, body, &location.extent))))
         world_fail(world, "a location counts as verified, but its object has other bytes there");
 }
 
@@ -346,6 +358,7 @@ void oracle_bucket_unwatch(struct volume_watched *watched, size_t nodes)
 {
     hash_table_close(&watched->data.winners);
     hash_table_close(&watched->data.files);
+    free(watched->data.locations);
     for (size_t i = 0; i < nodes; i++)
         free(watched->nodes[i].backlog.contents);
 }

@@ -77,24 +77,47 @@ static bool is_referenced(struct place place, const struct replica_content_id *c
     return refers;
 }
 
+struct sum {
+    struct place place;
+    struct replica_content_id last;
+    uint64_t bytes;
+};
+
+static int add_referenced(void *context, const struct replica_location *location)
+{
+    struct sum *sum = context;
+    const struct replica_content_id *content = &location->extent.content;
+    if (!replica_content_id_equal(content, &sum->last) && is_referenced(sum->place, content))
+        sum->bytes += content->length;
+    sum->last = *content;
+    return 0;
+}
+
+static uint64_t sum_referenced(struct place place)
+{
+    const struct replica_volume *replica = oracle_replica(place.world, find_voter(place), place.volume);
+    struct replica_buffer position = {.size = 0};
+    struct sum sum = {.place = place};
+    if (replica != NULL)
+        (void)replica_catalog_scan_locations(replica_volume_map(replica),
+                                             replica_volume_state(replica)->applied_seq, &position, SIZE_MAX,
+                                             &(size_t){0}, add_referenced, &sum);
+    replica_buffer_close(&position);
+    return sum.bytes;
+}
+
 /* Indexes count on neither side, because the files of a simulation are tiny. */
 static const char *why_too_large(struct place place)
 {
     const struct world_bucket *bucket = place.world->options.bucket;
-    struct hash_table seen = {.key_size = sizeof(struct replica_content_id), .value_size = sizeof(uint64_t)};
     char prefix[WORLD_BUCKET_PATH_SIZE];
-    uint64_t stored = 0, referenced = 0;
+    uint64_t stored = 0;
     (void)ask_voter(place, GOSSIP_BUCKET_COLLECT);
     snprintf(prefix, sizeof prefix, "%s/" REPLICA_CATALOG_DATA, place_watched(place)->data.bucket.address);
     for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
-        for (size_t i = 0; i < bucket->objects[at].body->extents_n; i++) {
-            const struct replica_extent *extent = &bucket->objects[at].body->extents[i];
-            stored += replica_extent_size(extent);
-            if (hash_table_get(&seen, &extent->content) == NULL && is_referenced(place, &extent->content))
-                referenced += extent->content.length;
-            (void)hash_table_put(&seen, &extent->content);
-        }
-    hash_table_close(&seen);
+        for (size_t i = 0; i < bucket->objects[at].body->extents_n; i++)
+            stored += replica_extent_size(&bucket->objects[at].body->extents[i]);
+    const uint64_t referenced = sum_referenced(place);
     world_trace(place.world, "the bucket has %llu bytes of data, and %llu are referenced",
                 (unsigned long long)stored, (unsigned long long)referenced);
     return stored * 100 <= referenced * (100 + GARBAGE_PERCENT) ? NULL : "it has too much garbage";

@@ -105,18 +105,18 @@ void oracle_bucket_request_written(struct world_bucket *bucket, const struct req
 
 static void check_unneeded(struct place place, const void *context)
 {
-    const struct body *body = context;
-    for (size_t i = 0; i < body->extents_n && !place_watched(place)->data.is_taken_over; i++) {
-        const struct replica_content_id *content = &body->extents[i].content;
-        if (!oracle_bucket_is_exempt(place.world->options.bucket, content) &&
+    const struct data_watched *data = &place_watched(place)->data;
+    for (size_t i = 0; i < data->locations_n && !data->is_taken_over; i++) {
+        const struct replica_content_id *content = &data->locations[i].extent.content;
+        if (replica_id_equal(&data->locations[i].object, context) &&
+            !oracle_bucket_is_exempt(place.world->options.bucket, content) &&
             oracle_bucket_is_retained(place, content) && !oracle_bucket_is_safe(place, content))
             oracle_bucket_request_fail(place.world->options.bucket,
                                        "a DELETE removes data that the volume retains, and has nowhere else");
     }
 }
 
-void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size,
-                                   const struct body *body)
+void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size)
 {
     const struct name name = split_path(path, address_size);
     struct bucket_key newest;
@@ -126,7 +126,7 @@ void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path
         mark_all(bucket, WORLD_MARK_BUCKET_DELETED);
         if (hash_table_get(&bucket->oracle->announced, &name.object) == NULL)
             oracle_bucket_request_fail(bucket, "a DELETE removes a data object without an announcement");
-        each_volume(bucket, name.address, check_unneeded, body);
+        each_volume(bucket, name.address, check_unneeded, &name.object);
     }
     if (name.is_record && name.record.kind == BUCKET_KEY_POINT &&
         (oracle_bucket_point_newest(bucket, name.address, &newest) == NULL ||

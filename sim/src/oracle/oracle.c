@@ -139,8 +139,7 @@ void oracle_sent(struct world *world, size_t node, const struct gossip_send *sen
         contents_announced(world, node, send, bytes);
 }
 
-/* The bytes that got this id when they were written; NULL: no put of this world wrote them. */
-static const uint8_t *written_as(const struct world *world, const struct replica_content_id *content)
+const uint8_t *oracle_written_as(const struct world *world, const struct replica_content_id *content)
 {
     for (size_t i = 0; i < world->calls_n; i++)
         if (world->calls[i]->bytes != NULL && replica_content_id_equal(&world->calls[i]->content, content))
@@ -151,7 +150,7 @@ static const uint8_t *written_as(const struct world *world, const struct replica
 void oracle_read(struct world *world, size_t node, const struct replica_content_id *content,
                  const uint8_t *bytes, size_t n)
 {
-    const uint8_t *written = written_as(world, content);
+    const uint8_t *written = oracle_written_as(world, content);
     struct replica_content_id read;
     replica_merkle_content(bytes, n, &read);
     if (!replica_content_id_equal(&read, content) || (written != NULL && memcmp(bytes, written, n) != 0))
@@ -161,7 +160,7 @@ void oracle_read(struct world *world, size_t node, const struct replica_content_
 void oracle_read_range(struct world *world, size_t node, const struct replica_content_id *content,
                        uint64_t offset, const uint8_t *bytes, size_t n)
 {
-    const uint8_t *written = written_as(world, content);
+    const uint8_t *written = oracle_written_as(world, content);
     if (written != NULL && memcmp(bytes, written + offset, n) != 0)
         world_fail(world, "node %zu shows a reader other bytes than were written", node);
 }

@@ -57,8 +57,7 @@ void oracle_bucket_destroy(struct oracle_bucket **oracle);
 /* After a PUT or COPY has stored an object, and after a DELETE has removed one. */
 void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
                                    const struct body *body);
-void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size,
-                                   const struct body *body);
+void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size);
 /* Whether a content is exempt from the promises, because a liar has uploaded it or a test has changed the bucket. */
 bool oracle_bucket_is_exempt(const struct world_bucket *bucket, const struct replica_content_id *content);
 /* `recovered` has a state that the volume had in the world `origin`, with all that a FLUSH has confirmed there. */

@@ -20,6 +20,7 @@
 #include "sim/marks.h"
 #include "world/inside.h"
 
+#include "replica/catalog.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -63,7 +64,9 @@ struct data_watched {
     size_t voters_min;                  /* the fewest that it has had */
     struct hash_table winners;          /* target → its newest committed version */
     struct hash_table files;            /* content id → how many of those reference it */
-    struct replica_vector flushed;      /* what FLUSH has confirmed */
+    struct replica_location *locations; /* all that were committed */
+    size_t locations_n, locations_capacity;
+    struct replica_vector flushed; /* what FLUSH has confirmed */
 };
 
 /* What one node was last seen to have of a volume. */
@@ -134,6 +137,8 @@ struct oracle {
 };
 
 /* oracle.c */
+/* The bytes that got this id when they were written; NULL: no put of this world wrote them. */
+const uint8_t *oracle_written_as(const struct world *world, const struct replica_content_id *content);
 bool oracle_is_voter(const struct world *world, size_t node, size_t volume);
 /* As that node, which is up, knows it. What is under way in a deleted volume stays so: it may be undeleted. */
 bool oracle_is_deleted(const struct world *world, size_t node, const struct replica_id *volume);

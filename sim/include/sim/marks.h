@@ -55,6 +55,8 @@ struct world;
     X(BUCKET_LIED, "a writer uploaded wrong bytes")                                                          \
     X(BUCKET_POINT, "a recovery point was imported and compared")                                            \
     X(BUCKET_DELETED, "a data object was deleted")                                                           \
+    X(BUCKET_RECOVERED, "a lost cluster's volume was recovered from its bucket")                             \
+    X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

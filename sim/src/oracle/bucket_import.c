@@ -75,14 +75,18 @@ static int apply_all(struct importing *importing)
     return rv;
 }
 
+/* part is NULL after the last one. */
 static int import_part(struct importing *importing, const struct replica_buffer *part)
 {
+    struct replica_volume *volume = importing->imported->volume;
     int rv = REPLICA_E_AGAIN, applied = 0;
     while (rv == REPLICA_E_AGAIN && applied == 0) {
         importing->reads = 0;
-        rv = write_out(importing, replica_archive_import_part(importing->import, importing->imported->volume,
-                                                              part->data, part->size, &importing->reads,
-                                                              &importing->log, &importing->map));
+        rv = part == NULL ? replica_archive_import_end_parts(importing->import, volume, &importing->log,
+                                                             &importing->map)
+                          : replica_archive_import_part(importing->import, volume, part->data, part->size,
+                                                        &importing->reads, &importing->log, &importing->map);
+        (void)write_out(importing, rv);
         applied = apply_all(importing);
     }
     return applied != 0 ? applied : rv;
@@ -106,7 +110,8 @@ static const char *import_parts(const struct world_bucket *bucket, const char *a
         if (rv != 0)
             return replica_error_text(rv);
     }
-    return NULL;
+    const int rv = import_part(importing, NULL);
+    return rv == 0 ? NULL : replica_error_text(rv);
 }
 
 const char *oracle_bucket_import(struct world_bucket *bucket, const char *address,

@@ -44,6 +44,7 @@ static void hash_proposal(const struct replica_delta *delta, struct replica_hash
     struct replica_buffer record;
     memset(&proposal.dot, 0, sizeof proposal.dot);
     memset(&proposal.node, 0, sizeof proposal.node);
+    memset(&proposal.proof, 0, sizeof proposal.proof);
     proposal.stamp_hlc = 0;
     proposal.carried_n = 0;
     replica_buffer_init(&record);

@@ -67,8 +67,8 @@ void plan_bucket_set_faults(struct run *run)
 
 /* The end */
 
-bool plan_bucket_end(struct run *run, struct world *world)
+bool plan_bucket_end(struct run *run)
 {
     /* The age of an object is judged by wall clocks, and one that was ahead delays its collection by as much. */
-    return run->bucket == NULL || oracle_bucket_end(world, !plan_has_step(run->plan, STEP_CLOCK));
+    return run->bucket == NULL || oracle_bucket_end(run->world, !plan_has_step(run->plan, STEP_CLOCK));
 }

@@ -50,6 +50,7 @@
 #define GROUP_MS         400 /* from the last rank's arrival to the answer, with slow disks */
 #define CHURN_MAX        30  /* rounds of work on a volume with a bucket */
 #define FILLS            4 /* Its files have so few different contents that dead data is often written again. */
+#define RECOVERY_PERCENT 40 /* of the plans with a bucket end with another cluster */
 
 enum stream {
     STREAM_SETTINGS = 300,
@@ -676,6 +677,11 @@ static void draw_bucket(struct drawing *drawing)
         plan_add(drawing->plan, &step);
     }
     draw_bucket_faults(drawing);
+    if (chance(drawing, RECOVERY_PERCENT)) {
+        struct plan_step step = {.kind = chance(drawing, 50) ? STEP_LOSE : STEP_TAKEOVER};
+        step.at_ms = draw(drawing, drawing->at_ms / 2, drawing->at_ms);
+        plan_add(drawing->plan, &step);
+    }
 }
 
 /* A drawn bound gives way to a fixed one. */

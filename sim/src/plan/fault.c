@@ -292,6 +292,8 @@ bool fault_begin(struct run *run, size_t at)
 {
     assert(plan_is_fault(run->plan->steps[at].kind));
     assert(!run->active[at]);
+    if (run->plan->steps[at].kind == STEP_LOSE || run->plan->steps[at].kind == STEP_TAKEOVER)
+        return plan_recovery_begin(run, &run->plan->steps[at]);
     return !silences(run, run->plan->steps[at].kind) && change(run, at, true);
 }
 

@@ -1,4 +1,4 @@
-/* The inside of a run: run.c goes through the steps; work.c, fault.c, network.c and bucket.c carry them out, within
+/* The inside of a run: run.c goes through the steps; work.c, fault.c, network.c, bucket.c and recovery.c carry them out, within
  * what atlas.h allows. */
 #ifndef SIM_PLAN_INSIDE_H
 #define SIM_PLAN_INSIDE_H
@@ -26,6 +26,8 @@ struct run {
     const struct plan_watch *watch;
     struct world *world;
     struct world_bucket *bucket; /* NULL: the plan has none */
+    struct recovery *recovery;   /* NULL: no step of the plan recovers a volume */
+    bool is_lost;                /* All nodes are, so no further step takes place. */
     struct world_link link;      /* as all are while nothing is wrong */
     struct world_disk disk;
     size_t nodes;
@@ -69,7 +71,19 @@ void plan_bucket_configure(const struct plan *plan, struct gossip_bucket_options
 void plan_bucket_address(size_t volume, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1]);
 /* Sets what all faults of the bucket that go on do. */
 void plan_bucket_set_faults(struct run *run);
-/* The buckets of that world's volumes catch up and shrink. False: see world_failure. */
-bool plan_bucket_end(struct run *run, struct world *world);
+/* The volumes' buckets catch up and shrink. False: see world_failure. */
+bool plan_bucket_end(struct run *run);
+
+/* For world_options.configure; the context is a run. */
+void plan_run_configure(void *context, size_t node, struct gossip_peer_options *options);
+
+/* Starts a second cluster, if a step needs one. False: it does not begin. */
+bool plan_recovery_prepare(struct run *run);
+void plan_recovery_close(struct run *run);
+/* Only the first such step of a plan takes place. */
+bool plan_recovery_begin(struct run *run, const struct plan_step *step);
+bool plan_recovery_has_begun(const struct run *run);
+/* Takes the place of the liveness phase. */
+void plan_recovery_end(struct run *run);
 
 #endif

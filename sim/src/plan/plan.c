@@ -47,7 +47,7 @@ bool plan_is_fault(enum plan_kind kind)
 
 bool plan_is_bucket_fault(enum plan_kind kind)
 {
-    return kind >= STEP_OUTAGE && kind <= STEP_LIE;
+    return kind >= STEP_OUTAGE && kind <= STEP_TAKEOVER;
 }
 
 bool plan_lasts(enum plan_kind kind)

@@ -158,6 +158,8 @@ enum plan_field {
       FIELD_LOSS, FIELD_DOUBLE, FIELD_LATE, FIELD_MORE, FIELD_FOR)                                           \
     X(GARBLE, "garble", "per cent of the bucket's responses are cut or wrong", FIELD_LOSS, FIELD_FOR)        \
     X(LIE, "lie", "a node that may not vote uploads wrong bytes", FIELD_NODE, FIELD_FOR)                     \
+    X(LOSE, "lose", "all nodes are lost for good, and another cluster recovers the volume", FIELD_VOLUME)    \
+    X(TAKEOVER, "takeover", "another cluster recovers the volume by force", FIELD_VOLUME)                    \
     X(CUT, "cut", "nothing gets from these nodes to those", FIELD_FROM, FIELD_TO, FIELD_FOR)                 \
     X(CLOG, "clog", "what these send to those arrives only afterwards", FIELD_FROM, FIELD_TO, FIELD_FOR)     \
     X(FAR, "far", "what these send to those takes so much longer", FIELD_FROM, FIELD_TO, FIELD_MORE,         \

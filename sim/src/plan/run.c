@@ -120,10 +120,10 @@ static void run_steps(struct run *run)
     size_t n, begun = 0;
     struct moment *moments = line_up(run->plan, &n);
     run->began_ms = world_now(run->world);
-    for (size_t i = 0; i < n && world_failure(run->world) == NULL; i++) {
+    for (size_t i = 0; i < n && world_failure(run->world) == NULL && !run->is_lost; i++) {
         run_moment(run, &moments[i]);
         begun += !moments[i].ends;
-        if (begun == run->plan->n && !moments[i].ends)
+        if (begun == run->plan->n && !moments[i].ends && !run->is_lost)
             recover_without(run, find_outsiders(run));
     }
     free(moments);
@@ -142,7 +142,7 @@ static void after_step(void *context, size_t node)
 }
 
 /* What takes minutes and more and more as shipped takes seconds, or no run would see it. */
-static void configure(void *context, size_t node, struct gossip_peer_options *options)
+void plan_run_configure(void *context, size_t node, struct gossip_peer_options *options)
 {
     const int64_t *settings = ((const struct run *)context)->plan->settings;
     (void)node;
@@ -180,7 +180,7 @@ static struct world *make_world(struct run *run)
     options.candidates = (size_t)settings[SETTING_CANDIDATES];
     options.bucket = run->bucket;
     options.context = run;
-    options.configure = configure;
+    options.configure = plan_run_configure;
     options.trace = run->watch->trace == NULL ? NULL : trace;
     options.after_step = run->watch->record == NULL ? NULL : after_step;
     run->link = options.link;
@@ -197,7 +197,7 @@ static bool begin_run(struct run *run)
     for (size_t volume = 0; volume < (size_t)run->plan->settings[SETTING_VOLUMES]; volume++)
         if (!work_add_volume(run, volume))
             return false;
-    return true;
+    return plan_recovery_prepare(run);
 }
 
 /* The safety phase, then the liveness phase. */
@@ -213,10 +213,14 @@ static void run_phases(struct run *run)
     run_steps(run);
     run->healed_ms = world_now(run->world);
     record->healed_s = (double)run->healed_ms / 1000;
+    if (plan_recovery_has_begun(run)) {
+        plan_recovery_end(run);
+        return;
+    }
     if (!world_converge(run->world, CONVERGE_MS))
         return;
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
-    if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run, run->world))
+    if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
         read_back(run);
     world_range_await_reads(run->world, CONVERGE_MS);
 }
@@ -255,6 +259,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     sum_up(run.world, ret_result);
     if (run.watch->record != NULL)
         plan_record_end(run.watch->record);
+    plan_recovery_close(&run);
     world_destroy(&run.world);
     world_bucket_destroy(&run.bucket);
     free(run.active);

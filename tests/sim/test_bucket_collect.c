@@ -19,6 +19,7 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
 {
     test_bucket_configure(context, node, options);
     test_forget_soon(context, node, options);
+    options->replication.floor_ms = 10 * CLEAN_MS; /* A stalled commit does not expire. */
 }
 
 static void begin_cluster(struct test_bucket *test, uint64_t seed)

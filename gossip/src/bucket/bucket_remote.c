@@ -229,6 +229,8 @@ static int receive_answer(struct gossip_bucket *bucket, const struct gossip_prin
         return REPLICA_E_DENIED;
     remote->asking[at].to = from->store;
     remote->asking[at].heard_ms = bucket->time.now_ms;
+    if (code == REPLICA_E_AGAIN && remote->asking[at].token != 0) /* The caller's own timeout is about silence. */
+        gossip_update_progress(bucket->update, remote->asking[at].token, NULL);
     if (code == REPLICA_E_AGAIN)
         return 0;
     if (code == 0)

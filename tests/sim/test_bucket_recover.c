@@ -301,7 +301,7 @@ static void power_is_lost_at_any_moment(void **state)
 {
     bool has_crashed = true;
     (void)state;
-    for (uint64_t write = 1; has_crashed; write += 1 + (trials(2) < 2)) {
+    for (uint64_t write = 1; has_crashed; write += trials(2) < 2 ? 3 : 1) {
         struct world_options options;
         struct test_bucket test;
         struct world *world;

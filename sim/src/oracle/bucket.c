@@ -283,7 +283,16 @@ void oracle_bucket_held(struct world *world, size_t node, size_t volume,
                         const struct replica_content_id *content)
 {
     struct backlog_seen *backlog = &world->oracle->volumes[volume].nodes[node].backlog;
-    if (world->options.bucket == NULL || !has_bytes(&world->nodes[node], content) ||
+    bool is_kept = true;
+    if (world->options.bucket == NULL)
+        return;
+    /* Bytes that have outlived their versions are only cached. */
+    (void)replica_map_refers(world->nodes[node].disk.map, &world->oracle->volumes[volume].id, content,
+                             &is_kept);
+    for (size_t i = backlog->n; i > 0 && !is_kept; i--)
+        if (replica_content_id_equal(&backlog->contents[i - 1], content))
+            backlog->contents[i - 1] = backlog->contents[--backlog->n];
+    if (!has_bytes(&world->nodes[node], content) ||
         oracle_bucket_covers(oracle_replica(world, node, volume), content))
         return;
     backlog->contents = world_grow(backlog->contents, backlog->n, &backlog->capacity, sizeof *content);

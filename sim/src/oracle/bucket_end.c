@@ -67,14 +67,32 @@ static const char *why_unlocated(struct place place)
     return rv == 0 ? NULL : "a file is not in the bucket";
 }
 
+/* Need records do not count, because no commit is in flight. */
 static bool is_referenced(struct place place, const struct replica_content_id *content)
 {
+    const struct replica_id *id = &place_watched(place)->id;
     bool refers = false;
-    for (size_t at = 0; at < place.world->options.nodes && !refers; at++)
-        if (world_node_is_up(place.world, at) && oracle_is_voter(place.world, at, place.volume))
-            (void)replica_map_refers(place.world->nodes[at].disk.map, &place_watched(place)->id, content,
-                                     &refers);
+    for (size_t at = 0; at < place.world->options.nodes && !refers; at++) {
+        const struct node *node = &place.world->nodes[at];
+        if (node->peer == NULL || !oracle_is_voter(place.world, at, place.volume))
+            continue;
+        (void)replica_map_refers(node->disk.map, id, content, &refers);
+        if (!refers)
+            (void)replica_view_table_refers(gossip_peer_views(node->peer), id, content, &refers);
+    }
     return refers;
+}
+
+/* A deletion needs every voter, so none may be lost. */
+static bool has_all_voters(struct place place)
+{
+    const struct gossip_peer *peer = world_peer(place.world, find_voter(place));
+    const struct gossip_volume *entry =
+        gossip_control_volume(gossip_peer_control(peer), &place_watched(place)->id);
+    size_t n = 0;
+    for (size_t at = 0; at < place.world->options.nodes; at++)
+        n += world_node_is_up(place.world, at) && oracle_is_voter(place.world, at, place.volume);
+    return entry != NULL && n == entry->configuration.voters_n;
 }
 
 struct sum {
@@ -143,7 +161,7 @@ bool oracle_bucket_end(struct world *world, bool shrinks)
             continue;
         await(place, "take a FLUSH", why_not_flushed);
         await(place, "catch up", why_lagging);
-        if (shrinks)
+        if (shrinks && has_all_voters(place))
             await(place, "shrink", why_too_large);
         await(place, "get all data", why_unlocated);
     }

@@ -116,11 +116,22 @@ static void look_for_rescues(struct world *world, size_t node)
             world_fail(world, "node %zu gives up a history that was not lost", node);
 }
 
+/* The ledger has to see a recovered volume's deltas before its first change of voters. */
+static void watch_recovered(struct world *world, size_t node)
+{
+    const struct gossip_control *control = gossip_peer_control(world->nodes[node].peer);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++)
+        if (gossip_control_volume_at(control, i)->bucket.epoch > 1)
+            (void)oracle_watch(world, &gossip_control_volume_at(control, i)->id);
+}
+
 void oracle_after_step(struct world *world, size_t node)
 {
     if (world->oracle->history_lost)
         return;
     look_for_rescues(world, node);
+    if (world->options.bucket != NULL)
+        watch_recovered(world, node);
     oracle_control_look(world, node);
     for (size_t i = 0; i < world->oracle->volumes_n; i++) {
         oracle_bucket_look(world, node, i);

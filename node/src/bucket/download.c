@@ -151,21 +151,30 @@ static struct replica_extent slot_at(const struct download *download, struct slo
     return replica_extent_part(extent, extent->first + cursor.slot, 1);
 }
 
-/* Returns whether the store has the piece now. */
-static bool store_piece(struct download *download, struct slot_cursor cursor, const void *bytes, size_t n)
+/* Nobody else would end a content that is begun here. What has arrived stays, and further pieces can be added. */
+static int write_to_absent(struct replica_contents *contents, const struct replica_content_id *content,
+                           struct replica_piece piece, const void *bytes, size_t n)
+{
+    int rv = replica_contents_begin(contents, content);
+    if (rv == 0)
+        rv = replica_contents_write(contents, content, piece, bytes, n);
+    replica_contents_end(contents, content);
+    return rv;
+}
+
+static void store_piece(struct download *download, struct slot_cursor cursor, const void *bytes, size_t n)
 {
     struct replica_contents *contents = download->task->orders->host.contents;
     const struct replica_extent slot = slot_at(download, cursor);
     struct stored_run run = {
         .extent = cursor.extent, .piece = replica_extent_piece(slot.content.length, slot.first), .bytes = n};
     int rv;
-    if (replica_contents_has(contents, &slot.content, run.piece))
-        return true;
-    rv = replica_contents_write(contents, &slot.content, run.piece, bytes, n);
-    if (rv == REPLICA_E_ABSENT &&
-        replica_contents_state(contents, &slot.content) == REPLICA_CONTENTS_ABSENT &&
-        (rv = replica_contents_begin(contents, &slot.content)) == 0)
+    if (replica_contents_state(contents, &slot.content) == REPLICA_CONTENTS_ABSENT)
+        rv = write_to_absent(contents, &slot.content, run.piece, bytes, n);
+    else if (!replica_contents_has(contents, &slot.content, run.piece))
         rv = replica_contents_write(contents, &slot.content, run.piece, bytes, n);
+    else
+        return;
     if (rv == 0) {
         run.is_filled = replica_contents_state(contents, &slot.content) == REPLICA_CONTENTS_FILLED;
         rv = add_run(download, &run);
@@ -176,7 +185,6 @@ static bool store_piece(struct download *download, struct slot_cursor cursor, co
     } else if (rv != 0 && rv != REPLICA_E_MISMATCH && rv != REPLICA_E_ABSENT && rv != REPLICA_E_NOSPACE) {
         download->code = rv;
     }
-    return rv == 0;
 }
 
 /* Moves the cursor past holes and past the end of its extent. False: no slot is left. */
@@ -213,7 +221,7 @@ static int receive_bytes(void *context, uint64_t at, const void *data, size_t n)
                 break;
             bytes = piece->data;
         }
-        (void)store_piece(download, download->next, bytes, (size_t)size);
+        store_piece(download, download->next, bytes, (size_t)size);
         download->next.slot++;
         piece->size = 0;
     }
@@ -236,8 +244,8 @@ static void store_holes(struct node_job *job)
     for (size_t i = 0; i < task->order->extents_n && download->code == 0 && !atomic_load(&task->is_cancelled);
          i++)
         if (is_lone_hole(&task->order->extents[i]))
-            (void)store_piece(download, (struct slot_cursor){.extent = i}, zeros,
-                              (size_t)task->order->extents[i].content.length);
+            store_piece(download, (struct slot_cursor){.extent = i}, zeros,
+                        (size_t)task->order->extents[i].content.length);
     free(zeros);
 }
 

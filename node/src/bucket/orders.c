@@ -62,6 +62,8 @@ static void start_client(struct node_job *job)
 {
     struct node_bucket_orders *orders = (struct node_bucket_orders *)job;
     const unsigned threads = (unsigned)node_resources_clamp(node_resources_cpus(), THREADS_MIN, THREADS_MAX);
+    /* An upload begins with a burst of digests. One core stays free to send the objects whose digests are ready. */
+    const unsigned hashers = threads - 1;
     struct s3_error *error = &orders->start_error;
     struct http_options *http = &orders->settings.http;
     orders->is_starting = false;
@@ -69,7 +71,7 @@ static void start_client(struct node_job *job)
     http->threads = threads;
     http->stall_ms = http->retry_ms = OUTAGE_MS;
     if (error->cause == S3_OK && orders->hashers == NULL &&
-        node_workers_new(orders->host.loop, "bucket-hasher", threads, &orders->hashers) != 0)
+        node_workers_new(orders->host.loop, "bucket-hasher", hashers, &orders->hashers) != 0)
         s3_error_no_memory(error);
     if (error->cause == S3_OK)
         (void)s3_client_new(orders->host.loop, &orders->settings, &orders->client, error);

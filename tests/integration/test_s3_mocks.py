@@ -369,6 +369,15 @@ class Credentials(MockTest):
         self.assertEqual(self.used(client), "B")
 
     @buckets.moves_clock
+    def test_a_rotated_file_is_read_again_after_a_minute_without_any_rejection(self):
+        client = self.client(**KEYLESS, **{**remora.faketime(0), "FAKETIME": None}, FAKETIME_TIMESTAMP_FILE=self.write("clock", "+0m"), FAKETIME_NO_CACHE="1",
+                             AWS_SHARED_CREDENTIALS_FILE=self.write("credentials", "[default]\naws_access_key_id=A\naws_secret_access_key=a\n"))
+        self.assertEqual(self.used(client), "A")
+        self.write("credentials", "[default]\naws_access_key_id=B\naws_secret_access_key=b\n")
+        os.replace(self.write("next", "+2m"), f"{self.at}/clock")
+        remora.wait_for("the new key", lambda: self.used(client) == "B")
+
+    @buckets.moves_clock
     def test_renewal_starts_15_minutes_early_and_delays_no_request(self):
         def move_clock(minutes):
             os.replace(self.write("next", f"+{minutes}m"), f"{self.at}/clock")

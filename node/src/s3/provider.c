@@ -10,6 +10,8 @@
 #define RETIRE_BEFORE_MS (60 * 1000)      /* for a request's way to the server, and small clock differences */
 #define PAUSE_MS         1000             /* at least this long between fetches that are not forced */
 #define FAILURE_PAUSE_MS 10000            /* before a failed renewal is repeated */
+/* A file may be rotated. A process that only presigns URLs never sees the server reject the old key. */
+#define REREAD_MS 60000
 
 struct s3_provider {
     struct node_job job; /* first */
@@ -74,6 +76,8 @@ static void fetch_done(struct node_job *job)
         provider->credentials = provider->next.credentials;
         provider->generation++;
         provider->renew_at_ms = ahead_of_expiry(provider->credentials.expires_ms, RENEW_BEFORE_MS, 2);
+        if (provider->origin.kind == S3_SOURCE_PROFILE)
+            provider->renew_at_ms = node_wall_ms() + REREAD_MS;
         provider->retire_at_ms = ahead_of_expiry(provider->credentials.expires_ms, RETIRE_BEFORE_MS, 4);
     } else {
         provider->renew_at_ms = node_wall_ms() + FAILURE_PAUSE_MS;

@@ -2,7 +2,7 @@
  *
  * Nothing is fetched until credentials are needed. Temporary ones are renewed in the background when they are used in
  * their last 15 minutes, or in the second half of a shorter life. If that fails, they stay in use until they expire.
- * Every fetch reads AWS's files again. */
+ * Every fetch reads AWS's files again, and keys from these files are fetched again after a minute. */
 #ifndef S3_PROVIDER_H
 #define S3_PROVIDER_H
 

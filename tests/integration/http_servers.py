@@ -131,6 +131,14 @@ class Proxy(Server):
         assert all(fault is None or fault in self.FAULTS for fault in faults)
         self.faults[method].extend(faults)
 
+    @contextlib.contextmanager
+    def unlimited(self):
+        """Lifts the rate limits, to prepare a measurement. Connections that begin meanwhile stay without their own limit."""
+        rates = self.connection_rate, self.total.rate
+        self.connection_rate = self.total.rate = None
+        yield
+        self.connection_rate, self.total.rate = rates
+
     def finish_request(self, request, client_address):
         self.local.pace = Pace(self.connection_rate)
         with contextlib.closing(http.client.HTTPConnection(self.upstream.hostname, self.upstream.port)) as self.local.connection:

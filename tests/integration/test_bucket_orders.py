@@ -132,10 +132,11 @@ class AnyServer(WithShells):
         for operation in (GET, HEAD):
             self.voter(operation, "p/0", "NOTFOUND")
         self.assertEqual(self.voter.counters["errors"], 0)
-        self.voter(COPY, "p/5", "NOTFOUND", other_bucket=self.voter.bucket, other_key="p/0")
+        code = "IO" if self.SERVER is buckets.SeaweedFs else "NOTFOUND"  # It reports a missing source as InvalidArgument.
+        self.voter(COPY, "p/5", code, other_bucket=self.voter.bucket, other_key="p/0")
 
     def test_a_missing_bucket_is_not_a_missing_object(self):
-        for operation in (GET, HEAD, PUT, PRESIGN_GET):
+        for operation in (GET, HEAD, LIST, PRESIGN_GET):  # SeaweedFS creates a bucket upon a PUT
             self.assertIn("the bucket does not exist", self.voter(operation, "key", "IO", bucket="s3://absent/p"))
 
     def test_an_upload_that_is_damaged_in_transit_is_refused_and_repeated(self):

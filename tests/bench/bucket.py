@@ -1,0 +1,203 @@
+"""Volumes in a bucket beside s5cmd and JuiceFS, on MinIO. They need `sh tests/s3_servers.sh full`; JuiceFS needs `juicefs` and
+`redis-server` in PATH."""
+import contextlib
+import filecmp
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+
+import remora
+from measure import GIB, Speed
+from object_store import LINK
+from warm_memory import WarmMemory
+from yardsticks import make_file, make_files, remove
+
+S5CMD_SETTINGS = [(8, 8), (32, 8)]  # connections, and MiB in a part; the faster one counts
+SMALL_FILES, SMALL_SIZE = 10_000, 16 << 10
+
+
+@contextlib.contextmanager
+def bucket_cluster(server, endpoint=None):
+    """One voter with the default settings, and the volume v."""
+    from bucket_cluster import BucketCluster  # only these rows need botocore
+    with BucketCluster(1, ["--bucket-archive-interval", "5", "--bucket-owner-interval", "20"], server, endpoint) as cluster:
+        cluster.create("v")
+        yield cluster
+
+
+@contextlib.contextmanager
+def cold_caches(cluster, n):
+    """Caches that take their data with them at the end, so that the next ones find it in the bucket only."""
+    caches = [cluster.add_cache(f"cache{len(cluster.nodes)}") for _ in range(n)]
+    for cache in caches:
+        cache.cli("ls", "v")
+    yield caches
+    for cache in caches:
+        cache.stop()
+        shutil.rmtree(cache.data)
+
+
+def warm(cluster, size):
+    """Memory for the copies that a run leaves in the tmpfs."""
+    return contextlib.closing(WarmMemory(size, cluster.directory))
+
+
+def is_installed(row, *names):
+    import buckets
+    try:
+        return all(buckets.program(name) for name in names)
+    except unittest.SkipTest as reason:
+        print(f"{row} is skipped: {reason}", file=sys.stderr)
+        return False
+
+
+def run_s5cmd(work, cluster, url, source, target):
+    import buckets
+    for connections, part in S5CMD_SETTINGS:
+        with warm(cluster, work.size), work.yardstick(f"s5cmd -c {connections} -p {part}"):
+            subprocess.run([buckets.program("s5cmd"), "--endpoint-url", url, "cp", "-c", str(connections), "-p", str(part), source, target],
+                           env=cluster.server.environment(url), check=True, stdout=subprocess.DEVNULL)
+        if not target.startswith("s3://"):
+            os.remove(target)
+
+
+def keep_fastest(work):
+    name = min(work.yardsticks, key=lambda name: sum(work.yardsticks[name]))
+    work.yardstick_cpu_times = work.yardstick_cpu_times[list(work.yardsticks).index(name) :: len(work.yardsticks)]
+    work.yardsticks = {name: work.yardsticks[name]}
+
+
+@contextlib.contextmanager
+def behind_link():
+    import buckets
+    from http_servers import Proxy
+    with buckets.Minio() as server, Proxy(server.url, **LINK) as proxy, bucket_cluster(server, proxy.url) as cluster:
+        yield cluster, proxy
+
+
+def bucket_write(bench):
+    """put of 1 GiB from a cache into a volume in a bucket, beside s5cmd; 30 ms latency, 20 MB/s per connection, 1 Gbit/s in all"""
+    size = bench.scaled(GIB)
+    if not is_installed("bucket-write", "minio", "s5cmd"):
+        return
+    with behind_link() as (cluster, proxy), bench.work("bucket: put of a large file", Speed(0.9), size=size) as work:
+        for i in work.pairs():
+            source = make_file(f"{cluster.directory}/source", size)
+            with cold_caches(cluster, 1) as [writer], warm(cluster, 2 * size), work.ours(cluster[1], writer):
+                writer.cli("put", "v", source, f"/f{i}")
+            assert sum(cluster.objects("v/data/").values()) >= (i + 1) * size
+            run_s5cmd(work, cluster, proxy.url, source, "s3://bucket/whole")
+        keep_fastest(work)
+
+
+def bucket_read(bench):
+    """get of 1 GiB by a cold cache from a volume in a bucket, beside s5cmd; the same link"""
+    size = bench.scaled(GIB)
+    if not is_installed("bucket-read", "minio", "s5cmd"):
+        return
+    with behind_link() as (cluster, proxy), bench.work("bucket: cold get of a large file", Speed(0.9), size=size) as work:
+        source, copy = make_file(f"{cluster.directory}/source", size), f"{cluster.directory}/copy"
+        with proxy.unlimited(), cold_caches(cluster, 1) as [writer], open(source, "rb") as file:
+            writer.cli("put", "v", source, "/file")
+            cluster.server.s3.put_object(Bucket="bucket", Key="whole", Body=file)
+        for _ in work.pairs():
+            with cold_caches(cluster, 1) as [reader], warm(cluster, 2 * size), work.ours(cluster[1], reader):
+                reader.cli("get", "v", "/file", copy)
+            assert filecmp.cmp(source, copy, shallow=False)
+            os.remove(copy)
+            run_s5cmd(work, cluster, proxy.url, "s3://bucket/whole", copy)
+        keep_fastest(work)
+
+
+class JuiceFs:
+    """A JuiceFS volume in the server's bucket, with default settings. Redis has its metadata, and syncs each change as a voter does."""
+
+    def __init__(self, stack, server, directory):
+        self.directory, self.mounts_n, self.env = directory, 0, server.environment()
+        port = remora.free_ports(1)[0]
+        self.url = f"redis://127.0.0.1:{port}/1"
+        redis = subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--appendonly", "yes", "--appendfsync", "always"],
+                                 stdout=subprocess.DEVNULL)
+        stack.callback(redis.wait)
+        stack.callback(redis.kill)
+        command = ["juicefs", "format", "--no-agent", "--storage", "minio", "--bucket", f"{server.url}/bucket", self.url, "juicefs"]
+        keys = {"ACCESS_KEY": self.env["AWS_ACCESS_KEY_ID"], "SECRET_KEY": self.env["AWS_SECRET_ACCESS_KEY"]}
+        self.env["MINIO_REGION"] = server.region
+        remora.wait_for("juicefs format", lambda: subprocess.run(command, env={**self.env, **keys}, capture_output=True, check=False).returncode == 0)
+
+    @contextlib.contextmanager
+    def mounted(self):
+        """A client with an empty cache."""
+        self.mounts_n += 1
+        top, cache = f"{self.directory}/juicefs{self.mounts_n}", f"{self.directory}/juicefs-cache{self.mounts_n}"
+        command = ["juicefs", "mount", "--no-usage-report", "--no-agent", "--backup-meta", "0", "--cache-dir", cache, "--metrics", "127.0.0.1:0", self.url, top]
+        with subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+            try:
+                remora.wait_for("juicefs mount", lambda: os.path.ismount(top))
+                yield top
+            finally:
+                if subprocess.run(["umount", "-l", top], check=False).returncode != 0:
+                    process.terminate()
+        remove(cache)
+
+
+@contextlib.contextmanager
+def remora_mounts(cluster, n):
+    with cold_caches(cluster, n) as caches, contextlib.ExitStack() as stack:
+        for cache in caches:
+            os.mkdir(f"{cache.data}.mount")
+            cache.cli("mount", "v", f"{cache.data}.mount", "--commit", "manual")
+            stack.callback(subprocess.run, ["umount", "-l", f"{cache.data}.mount"], check=False)
+        yield caches, [f"{cache.data}.mount" for cache in caches]
+
+
+def read_everywhere(tops, name, size):
+    """Every mount reads the whole tree, all at once."""
+    readers = [subprocess.Popen(f"tar -b 2048 -C {top} -cf - {name} | wc -c", shell=True, stdout=subprocess.PIPE) for top in tops]
+    assert all(int(reader.communicate()[0]) >= size for reader in readers)
+
+
+def beside_juicefs(bench, what, make, size):
+    import buckets
+    if not (shutil.which("juicefs") and shutil.which("redis-server")):
+        print("the rows beside JuiceFS are skipped: juicefs or redis-server is not in PATH", file=sys.stderr)
+        return
+    if not is_installed("the rows beside JuiceFS", "minio"):
+        return
+    with buckets.Minio() as server, bucket_cluster(server) as cluster, contextlib.ExitStack() as stack:
+        juicefs, source = JuiceFs(stack, server, cluster.directory), f"{cluster.directory}/source"
+        with bench.work(f"bucket: {what}, written durably", Speed(1), size=size) as work:
+            for i in work.pairs():
+                make(source)
+                with remora_mounts(cluster, 1) as ([writer], [top]), work.ours(cluster[1], writer):
+                    subprocess.run(["cp", "-r", source, f"{top}/t{i}"], check=True)
+                    writer.cli("commit", top)
+                with juicefs.mounted() as top, work.yardstick("JuiceFS"):
+                    subprocess.run(["cp", "-r", source, f"{top}/t{i}"], check=True)  # its close waits for the upload
+                remove(source)
+        for n in (1, 4):
+            with bench.work(f"bucket: {what}, read on {n} cold", Speed(1), size=size) as work:
+                for _ in work.pairs():
+                    with remora_mounts(cluster, n) as (readers, tops), work.ours(cluster[1], *readers):
+                        read_everywhere(tops, "t0", size)
+                    with contextlib.ExitStack() as mounts:
+                        tops = [mounts.enter_context(juicefs.mounted()) for _ in range(n)]
+                        with work.yardstick("JuiceFS"):
+                            read_everywhere(tops, "t0", size)
+
+
+def juicefs_large(bench):
+    """1 GiB written durably through a mount, then read on one cold node and on four, beside JuiceFS on the same MinIO"""
+    size = bench.scaled(GIB)
+    beside_juicefs(bench, "a large file", lambda path: make_file(path, size), size)
+
+
+def juicefs_small(bench):
+    """the same with 10,000 files of 16 KiB"""
+    count = bench.scaled(SMALL_FILES)
+    beside_juicefs(bench, "small files", lambda path: make_files(path, count, SMALL_SIZE), count * SMALL_SIZE)
+
+
+ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}

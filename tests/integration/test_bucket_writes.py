@@ -28,7 +28,7 @@ class Writes(unittest.TestCase):
         source = os.path.join(self.cluster.directory, "source")
         with open(source, "wb") as file:
             file.write(data)
-        self.writer.cli("put", volume, source, path)
+        self.writer.cli("put", "-f", volume, source, path)
 
     def expect(self, volume, path, data):
         self.assertTrue(self.reader.cli("cat", volume, path).stdout == data)

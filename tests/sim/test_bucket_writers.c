@@ -13,7 +13,7 @@
 #define LINK_BYTES_PER_S 12500000
 #define SHARD_BYTES      ((uint64_t)32 << 20)
 #define SHARD_MS         (SHARD_BYTES * 1000 / LINK_BYTES_PER_S)
-#define OBJECTS          8
+#define OBJECTS          4
 #define OBJECT_BYTES     8192
 
 struct writer {
@@ -84,8 +84,11 @@ static void all_writers_take_about_as_long_as_one(void **state)
     const uint64_t began_ms = world_now(world), received_before = received_by_voters(world);
     for (size_t i = 0; i < n; i++)
         writers[i].call = world_view_commit_start(world, VOTERS + i, &writers[i].view);
-    for (size_t i = 0; i < n; i++)
-        assert_int_equal(world_call_wait(world, writers[i].call), 0);
+    for (size_t i = 0; i < n; i++) {
+        const int rv = world_call_wait(world, writers[i].call);
+        test_sound(world);
+        assert_int_equal(rv, 0);
+    }
     const uint64_t took_ms = world_now(world) - began_ms,
                    received = received_by_voters(world) - received_before;
     printf("%zu writers: %.2f shard times; the voters received %.3f %% of the data\n", n,

@@ -15,6 +15,9 @@
 /* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
 #define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 
+#define CROWD_WRITERS 100 /* that wait for one voter at once */
+#define CROWD_BITS    1024
+
 struct bucket_registrar {
     struct registration *first, **end; /* in the order of their arrival */
     size_t queued;                     /* their locations */
@@ -71,6 +74,20 @@ void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registratio
     bucket_register_batch_remove(registration);
 }
 
+/* Writers with the same hash count once. */
+static bool is_crowded(const struct bucket_registrar *registrar)
+{
+    bool is_seen[CROWD_BITS] = {false};
+    size_t writers = 0;
+    for (const struct registration *at = registrar->first; at != NULL && writers < CROWD_WRITERS;
+         at = at->next) {
+        const size_t bit = gossip_mix(replica_u64_decode(at->caller.store.bytes)) % CROWD_BITS;
+        writers += !is_seen[bit];
+        is_seen[bit] = true;
+    }
+    return writers == CROWD_WRITERS;
+}
+
 /* Answers all registrations of the commit that has ended. dot: NULL if there was nothing to commit. */
 static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, int code,
                       const char *reason, const struct replica_dot *dot)
@@ -82,8 +99,9 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
         reason = "the volume's voters are changing";
     }
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
+    replica_pack_array(&payload, 2);
     replica_vector_pack(&payload, &vector);
+    replica_pack_bool(&payload, is_crowded(volume->registrar));
     for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
         next = at->next;
         if (at->stage != REGISTRATION_COMMITTING)

@@ -12,6 +12,7 @@
  * written is covered within its deps only with the help of another node's claims. */
 #include "bucket/bucket_stage.h"
 
+#include "bucket/bucket_collect.h"
 #include "peer/peer.h"
 #include "replica/mutant.h"
 #include "swarm/swarm_table.h"
@@ -20,8 +21,10 @@
 #include <stdlib.h>
 
 /* After a failed upload, commits go to the voters without trying the bucket. The pause doubles with each failure. */
-#define PAUSE_MS_MIN       10000
-#define PAUSE_MS_MAX       120000
+#define PAUSE_MS_MIN 10000
+#define PAUSE_MS_MAX 120000
+#define KEEP_AFTER_SHARE                                                                                     \
+    4 /* The collector hears of uploads that have lasted for this fraction of grace_ms. */
 #define INSIST_MS          10000
 #define WRITTEN_MAX        (1 << 19) /* more than one commit has; the oldest are forgotten */
 #define OFFERS_RUNNING_MAX 4         /* stages of offers; further offers collect in the next one */
@@ -49,22 +52,25 @@ struct stage {
     size_t at, kept;    /* SCANNING and PLANNING: the next item; SCANNING: how many stay */
     uint64_t new_bytes; /* of the items that stay, or of the offers so far */
     bool has_claimed;   /* An item that stays is claimed by others. */
-    bool has_deferred;  /* Another stage is uploading one of them. */
-    uint64_t releases;  /* of the volume, when the scan began */
+    bool
+        is_ahead; /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
+    bool has_deferred; /* Another stage is uploading one of them. */
+    uint64_t releases; /* of the volume, when the scan began */
     uint64_t check_at_ms;
+    uint64_t began_ms; /* wall time of its first upload, or of that of its offers; 0: none */
     struct stage_planner planner;
     uint32_t fetched_chunks;            /* The ids of the source's chunks below this one have been fetched. */
     size_t spans_before, reused_before; /* the plan's lengths before the planner's content */
     struct bucket_plan plan;
-    struct replica_vector registered; /* covers the commits of its uploads */
     struct bucket_stage_status status;
     char *reason;
 };
 
 struct written {
     struct swarm_node
-        node; /* Its hash stands for the content. A collision causes an unnecessary upload at worst. */
+        node; /* Its hash stands for the content. After a collision, data takes the slower way. */
     struct written *newer;
+    uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
 };
 
 struct bucket_stages {
@@ -73,6 +79,12 @@ struct bucket_stages {
     uint64_t releases;            /* how often items have left that table */
     struct swarm_table written;
     struct written *oldest, *newest;
+    /* The uploads of the current generation, whose locations this node may not have applied yet. */
+    struct replica_vector unapplied;
+    uint64_t generation;
+    uint64_t
+        offered_ms; /* wall time: when the oldest upload began whose offers no commit has taken; 0: none */
+    uint64_t last_offered_ms; /* when the newest such upload began */
     uint64_t pause_ms, paused_until_ms, insist_until_ms;
 };
 
@@ -85,17 +97,20 @@ static struct bucket_stages *open_stages(struct bucket_volume *volume)
 {
     if (volume->stages == NULL)
         volume->stages = calloc(1, sizeof *volume->stages);
+    if (volume->stages != NULL && volume->stages->generation == 0)
+        volume->stages->generation = 1;
     return volume->stages;
 }
 
 /* Written contents */
 
-static bool is_written(const struct bucket_stages *stages, const struct replica_content_id *content)
+static struct written *find_written(const struct bucket_stages *stages,
+                                    const struct replica_content_id *content)
 {
-    const struct swarm_node *node = swarm_table_chain(&stages->written, hash_content(content));
+    struct swarm_node *node = swarm_table_chain(&stages->written, hash_content(content));
     while (node != NULL && node->hash != hash_content(content))
         node = node->next;
-    return node != NULL;
+    return node == NULL ? NULL : SWARM_ITEM(node, struct written, node);
 }
 
 static void forget_oldest(struct bucket_stages *stages)
@@ -110,7 +125,7 @@ int bucket_stage_note_written(struct bucket_volume *volume, const struct replica
 {
     struct bucket_stages *stages = open_stages(volume);
     struct written *written;
-    if (stages != NULL && is_written(stages, content))
+    if (stages != NULL && find_written(stages, content) != NULL)
         return 0;
     written = stages == NULL ? NULL : calloc(1, sizeof *written);
     if (written == NULL || swarm_table_add(&stages->written, &written->node, hash_content(content)) != 0) {
@@ -155,6 +170,9 @@ static void release_items(struct gossip_bucket *bucket, struct stage *stage, boo
     for (size_t i = 0; i < stage->n; i++) {
         struct item *item = &stage->items[i];
         const bool stays = !is_uploaded || !item->is_planned;
+        struct written *written = stays ? NULL : find_written(stages, &item->content);
+        if (written != NULL)
+            written->uploaded_in = stages->generation;
         if (item->owner != NULL)
             swarm_table_remove(&stages->uploading, &item->node);
         item->owner = NULL;
@@ -265,14 +283,16 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
     struct replica_vector registered;
     release_items(bucket, stage, answer->code == 0);
     if (answer->code != 0) {
+        replica_vector_clear(&stage->status.deps);
         begin_scan(bucket, stage);
         return note_failure(bucket, stage, answer);
     }
     stages->pause_ms = stages->paused_until_ms = 0;
     memcpy(&registered, answer->data, sizeof registered);
     /* If a vector overflows, the voters fetch the data. */
-    (void)replica_vector_join(&stage->registered, &registered);
+    (void)replica_vector_join(&stages->unapplied, &registered);
     (void)replica_vector_join(&stage->status.deps, &registered);
+    stage->is_ahead = true;
     stage->phase = stage->has_deferred ? WAITING : DONE;
     return 0;
 }
@@ -387,7 +407,8 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
 {
     const struct gossip_peer *peer = bucket->peer;
     const bool is_copy = !replica_id_is_zero(&stage->origin), insists = stage->status.has_insisted;
-    const bool is_own = is_copy || is_written(stage->volume->stages, &item->content);
+    const struct written *written = find_written(stage->volume->stages, &item->content);
+    const bool is_own = is_copy || written != NULL;
     struct verdict verdict = {.is_here = false};
     int rv = replica_map_refers(peer->map, &stage->volume->id, &item->content, &verdict.is_in_volume);
     bucket->update->reads += 2;
@@ -407,8 +428,18 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
 
 static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)
 {
+    const struct bucket_stages *stages = stage->volume->stages;
+    const struct written *written = find_written(stages, &item->content);
     bool needs;
-    const int rv = needs_upload(bucket, stage, item, &needs);
+    int rv;
+    bucket->update->reads++;
+    if (written != NULL && written->uploaded_in == stages->generation && !stage->status.has_insisted &&
+        stage->status.code == 0) {
+        stage->is_ahead = true;
+        (void)replica_vector_join(&stage->status.deps, &stages->unapplied);
+        return 0;
+    }
+    rv = needs_upload(bucket, stage, item, &needs);
     if (rv != 0 || !needs)
         return rv;
     if (stage->status.code == 0 && find_uploader(stage->volume->stages, &item->content) != NULL) {
@@ -425,7 +456,7 @@ static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct 
 {
     if (stage->status.code != 0 || stage->new_bytes == 0)
         return false;
-    return (stage->has_claimed && !is_offer(stage)) || stage->status.has_insisted ||
+    return ((stage->has_claimed || stage->is_ahead) && !is_offer(stage)) || stage->status.has_insisted ||
            (stage->new_bytes >= bucket->options.direct_bytes &&
             bucket->time.now_ms >= stage->volume->stages->paused_until_ms);
 }
@@ -438,12 +469,17 @@ static void end_scan(struct gossip_bucket *bucket, struct stage *stage)
     stage->status.is_fatal = stage->status.code != 0 && stage->has_claimed;
 }
 
-/* A commit need not wait until it has applied its own locations. The commit that waits for an offer looks them up. */
 static int end_planning(struct gossip_bucket *bucket, struct stage *stage)
 {
     stage->phase = UPLOADING;
     stage->plan.origin = stage->origin;
-    stage->plan.is_hasty = !is_offer(stage);
+    stage->plan.is_hasty = true;
+    if (stage->began_ms == 0)
+        stage->began_ms = bucket->time.wall_ms;
+    if (is_offer(stage) && stage->volume->stages->offered_ms == 0)
+        stage->volume->stages->offered_ms = stage->began_ms;
+    if (is_offer(stage))
+        stage->volume->stages->last_offered_ms = bucket->time.now_ms;
     return bucket_upload_run(bucket, stage->volume, &stage->plan, on_uploaded, stage);
 }
 
@@ -453,8 +489,11 @@ static int work(struct gossip_bucket *bucket, struct stage *stage)
     const enum stage_phase phase = stage->phase;
     int rv = 0;
     if (phase == SCANNING && stage->at == 0) {
-        stage->status.deps = replica_volume_state(bucket_replica(bucket, stage->volume))->applied;
-        (void)replica_vector_join(&stage->status.deps, &stage->registered);
+        const struct replica_vector *applied =
+            &replica_volume_state(bucket_replica(bucket, stage->volume))->applied;
+        (void)replica_vector_join(&stage->status.deps, applied);
+        stage->volume->stages->generation +=
+            replica_vector_covers(applied, &stage->volume->stages->unapplied);
     }
     while (rv == 0 && stage->at < stage->n) {
         struct item *item = &stage->items[stage->at];
@@ -482,6 +521,8 @@ int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volum
         return 0;
     bucket_stage_end(bucket, volume,
                      &(struct replica_id){{0}}); /* Most of the offers belong to this commit. */
+    stage->began_ms = volume->stages->offered_ms;
+    volume->stages->offered_ms = 0;
     if (!replica_id_equal(origin, &volume->id))
         stage->origin = *origin;
     stage->status.has_insisted = bucket->time.now_ms < volume->stages->insist_until_ms;
@@ -562,6 +603,22 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
     return rv != 0 ? rv : !is_referenced || stage->phase == WAITING || stage->phase == DONE;
 }
 
+/* Keeps the collector away from objects that no commit references yet, however long a put or a commit takes. */
+static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_stages *stages = volume->stages;
+    uint64_t since_ms;
+    if (bucket->time.now_ms >= stages->last_offered_ms + bucket->options.grace_ms)
+        stages->offered_ms = 0;
+    since_ms = stages->offered_ms;
+    for (const struct stage *stage = stages->first; stage != NULL; stage = stage->next)
+        if (stage->began_ms != 0 && (since_ms == 0 || stage->began_ms < since_ms))
+            since_ms = stage->began_ms;
+    if (since_ms == 0 || bucket->time.wall_ms < since_ms + bucket->options.grace_ms / KEEP_AFTER_SHARE)
+        return 0;
+    return bucket_collect_keep(bucket, volume, since_ms);
+}
+
 static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     size_t offers = 0;
@@ -583,7 +640,7 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
             rv = 0;
         }
     }
-    return rv;
+    return rv != 0 || volume->stages == NULL ? rv : keep_objects(bucket, volume);
 }
 
 static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)

@@ -12,6 +12,7 @@
 #define FETCHING_MAX                                                                                         \
     2 /* objects whose fetched pieces take space in the store: one arrives while one leaves */
 #define TRANSFERS_MAX 256   /* of one upload, including those that wait for their registration */
+#define QUIET_MS      2000  /* enough for the registrations, or the commits, of a crowd */
 #define APPLY_WAIT_MS 30000 /* without any commit being applied */
 
 struct bucket_uploads {
@@ -131,12 +132,32 @@ int bucket_upload_start(struct gossip_bucket *bucket, struct bucket_volume *volu
     return rv;
 }
 
+/* If each of 1,000 writers pulled the locations of all others at once, the voters' links would have no room for their
+ * commits. So a cache pulls nothing while its last objects are registered, and after that only if there is no crowd. */
+static bool may_be_quiet(const struct gossip_bucket *bucket, const struct upload *upload)
+{
+    return upload->plan.is_hasty &&
+           !gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
+}
+
+void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct upload *upload)
+{
+    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
+    if (may_be_quiet(bucket, upload) && upload->packer.span == upload->plan.spans_n)
+        attached->quiet_until_ms = bucket->time.now_ms + QUIET_MS;
+}
+
 /* Makes this node apply the upload's locations, so that another attempt finds them. */
 static void pull(struct gossip_bucket *bucket, const struct upload *upload)
 {
     struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
-    if (attached != NULL && upload->registered.n > 0 &&
-        replica_vector_join(&attached->target, &upload->registered) == 0)
+    if (attached == NULL)
+        return;
+    attached->quiet_until_ms =
+        upload->is_crowded && may_be_quiet(bucket, upload)
+            ? bucket->time.now_ms + QUIET_MS + gossip_random_below(&bucket->random, QUIET_MS)
+            : 0;
+    if (upload->registered.n > 0 && replica_vector_join(&attached->target, &upload->registered) == 0)
         gossip_update_note(bucket->update, GOSSIP_NOTE_PULL, &attached->id, &upload->registrar, NULL);
 }
 

@@ -9,7 +9,7 @@
 /* Objects shrink to this fraction of what is left, so that many connections are busy until the end … */
 #define TAIL_OBJECTS 16
 /* … but not below this size, at which a request's latency starts to matter. */
-#define OBJECT_BYTES_MIN ((uint64_t)4 << 20)
+#define OBJECT_BYTES_MIN ((uint64_t)8 << 20)
 /* The objects of a huge content grow, so that it has about this many locations at most. */
 #define CONTENT_OBJECTS_MAX 16384
 #define PAGE_READS          8 /* what reading and scanning a page of ids costs */

@@ -151,14 +151,16 @@ static int on_registered(struct gossip_bucket *bucket, void *context, const stru
     struct transfer *transfer = context;
     struct replica_pack_reader reader;
     struct replica_vector vector;
+    bool is_crowded = false;
     size_t items;
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
     replica_pack_reader_init(&reader, answer->data, answer->size);
     replica_pack_read_array(&reader, SIZE_MAX, &items);
-    if (replica_vector_read(&reader, &vector) != 0 ||
+    if (replica_vector_read(&reader, &vector) != 0 || replica_pack_read_bool(&reader, &is_crowded) != 0 ||
         replica_vector_join(&transfer->upload->registered, &vector) != 0)
         return fail_malformed(bucket, transfer);
+    transfer->upload->is_crowded = transfer->upload->is_crowded || is_crowded;
     transfer->upload->registrar = answer->from;
     transfer->upload->bytes += transfer->bytes;
     bucket_upload_transfer_remove(bucket, transfer);
@@ -233,6 +235,7 @@ static int on_put(struct gossip_bucket *bucket, void *context, const struct buck
         return recover(bucket, transfer, answer);
     transfer->stage = TRANSFER_REGISTERING;
     bucket->update->again = true; /* Another object may begin. */
+    bucket_upload_note_registering(bucket, transfer->upload);
     return ask_to_register(bucket, transfer);
 }
 

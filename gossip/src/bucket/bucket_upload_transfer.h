@@ -65,6 +65,7 @@ struct upload {
     struct transfer *transfers;
     struct replica_vector registered; /* covers the commits of its locations */
     struct replica_id registrar;      /* the voter that answered last */
+    bool is_crowded;                  /* A voter has said that many writers register at once. */
     uint64_t bytes, total_bytes;
     uint64_t applied_seq, apply_until_ms; /* while it waits for this node to apply them */
     int code;
@@ -79,6 +80,8 @@ struct upload {
 
 /* Keeps the first failure. The upload ends once the registrations that are in flight have ended. */
 void bucket_upload_fail(struct gossip_bucket *bucket, struct upload *upload, int code, const char *reason);
+/* A transfer is about to ask for its registration. */
+void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct upload *upload);
 /* Adds the slots of these reused locations to the spans. Errors: NOMEM. */
 int bucket_upload_instead(struct upload *upload, size_t first, size_t n);
 /* Requests the chunks that bring these slots, or as many of them as one request can; *ret_count says how many. */

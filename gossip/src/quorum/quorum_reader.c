@@ -193,6 +193,7 @@ static int start_applying(struct gossip_quorum *quorum, struct reload *reload,
     holder = holder_of(reload, &seats);
     if (rose)
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &reload->volume, NULL, NULL);
+    attached->quiet_until_ms = 0;
     gossip_update_note(update, GOSSIP_NOTE_PULL, &reload->volume, &holder, NULL);
     reload->phase = RELOAD_APPLYING;
     reload->progress_at_ms = time.now_ms;

@@ -91,6 +91,9 @@ struct attached_volume {
     struct replica_vector target; /* to be pulled */
     struct replica_id source;     /* asked in the pull in course; zero: none */
     uint64_t pull_deadline_ms;
+    /* No pull begins before this time, so that the voters' links stay free for the commits of a crowd of writers
+     * (bucket_upload.c). Whoever needs the deltas now sets it to 0. */
+    uint64_t quiet_until_ms;
     bool checkpointing;               /* a checkpoint was taken, the map is being synced */
     uint64_t applied_bytes;           /* written to the map since the last one */
     struct replica_content_id wanted; /* op list that applying waits for; length 0: none */

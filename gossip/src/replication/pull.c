@@ -104,6 +104,10 @@ void pull_begin(struct gossip_replication *replication, struct attached_volume *
         memset(&attached->source, 0, sizeof attached->source);
         return;
     }
+    if (time.now_ms < attached->quiet_until_ms) {
+        gossip_update_wake(update, attached->quiet_until_ms);
+        return;
+    }
     if (!replica_id_is_zero(&attached->source) && time.now_ms < attached->pull_deadline_ms) {
         gossip_update_wake(update, attached->pull_deadline_ms);
         return;

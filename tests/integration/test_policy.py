@@ -4,7 +4,7 @@ import shutil
 import subprocess
 import unittest
 
-from remora import REMORA, Api, ApiError, Cluster
+from remora import REMORA, Api, ApiError, Cluster, free_ports
 from test_mount import FUSE
 
 STRANGER = 54321
@@ -16,6 +16,8 @@ class Policy(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(1, arguments=["--allow", f"uid:{STRANGER}=logs,weights:ro,ephemeral-1:ro gid:{GROUP}=weights:ro"])
         self.addCleanup(self.cluster.close)
+        # If a bucket were wrongly accepted, its requests would stay on loopback.
+        self.cluster[1].environment = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{free_ports(1)[0]}", "AWS_EC2_METADATA_DISABLED": "true"}
         self.cluster.start()
         self.node = self.cluster[1]
         os.chmod(self.cluster.directory, 0o755)
@@ -65,6 +67,12 @@ class Policy(unittest.TestCase):
         self.cli("put", "logs", "-", "/new", user=STRANGER + 9, group=GROUP, check=7, input=b"x")
         self.cli("volume", "list", user=STRANGER + 9, group=STRANGER + 9, check=7)
         self.assertEqual(self.node.cli("cat", "weights", "/file").stdout, b"weights")
+
+    def test_only_own_users_choose_a_bucket(self):
+        self.assertIn(b"may not choose a bucket", self.cli("volume", "bucket", "logs", "s3://bucket/logs", check=7).stderr)
+        self.node.cli("volume", "delete", "-y", "logs")
+        for arguments in (("create", "logs"), ("clone", "weights", "logs")):
+            self.assertIn(b"may not choose a bucket", self.cli("volume", *arguments, "--bucket", "s3://bucket/logs", check=7).stderr)
 
     def test_who_only_reads_deletes_nothing(self):
         """Neither a volume that is to end with somebody's view, nor a mount whose view everybody can name."""

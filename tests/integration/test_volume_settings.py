@@ -78,6 +78,7 @@ class Older(unittest.TestCase):
             cluster[1].cli("volume", "create", "v")
             cluster[1].cli("volume", "voters", "v", "--set", "n1,n2,n3")
             self.assertIn(b"upgrade it first", cache.cli("volume", "create", "w", "--history", "1d", check=2).stderr)
+            self.assertIn(b"upgrade it first", cache.cli("volume", "create", "w", "--bucket", "s3://bucket/w", check=2).stderr)
             self.refused(current, "n", "volume", "set", "v", "--history", "1d")  # The leader is older, too.
             self.upgrade(cluster[1])
             self.upgrade(cluster[2])

@@ -44,10 +44,11 @@ static void archiving_changes_nothing_that_users_see(void **state)
     assert_int_equal(replica_volume_state(volume)->last_commit_ms, before.last_commit_ms);
     assert_int_equal(newest_seq(&test, volume), before.applied_seq);
 
-    before = *replica_volume_state(volume);
     test_publish(&test.three, CACHE, "b", "text");
     world_run_for(test.three.world, SETTLE_MS);
     assert_true(replica_bookkeeping_last_commit_seq(volume) > before.applied_seq);
+    assert_int_equal(replica_bookkeeping_commits_since(volume, before.applied_seq), 1);
+    assert_int_equal(replica_bookkeeping_commits_since(volume, 0), 2);
     assert_true(replica_volume_state(volume)->last_commit_ms > before.last_commit_ms);
     test_bucket_end(&test);
 }

@@ -104,6 +104,23 @@ static void a_faulty_bucket_fails(void **state)
     test_bucket_end(&probing.test);
 }
 
+static int hold_probes(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    return node == 1 && replica_id_is_zero(&order->volume) ? WORLD_BUCKET_HOLD : WORLD_BUCKET_PASS;
+}
+
+static void a_silent_bucket_fails(void **state)
+{
+    struct probing probing;
+    (void)state;
+    begin(&probing);
+    world_bucket_set_filter(probing.test.three.world, hold_probes, NULL);
+    assert_int_equal(probe(&probing, ADDRESS), REPLICA_E_UNAVAILABLE);
+    assert_non_null(strstr(probing.reason, "endpoint"));
+    test_bucket_end(&probing.test);
+}
+
 static void an_offline_voter_is_left_out(void **state)
 {
     struct probing probing;
@@ -133,9 +150,9 @@ static void only_an_operator_may_probe(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_voters_try_the_bucket),  cmocka_unit_test(a_prefix_must_be_unused),
-        cmocka_unit_test(a_faulty_bucket_fails),      cmocka_unit_test(an_offline_voter_is_left_out),
-        cmocka_unit_test(only_an_operator_may_probe),
+        cmocka_unit_test(all_voters_try_the_bucket),    cmocka_unit_test(a_prefix_must_be_unused),
+        cmocka_unit_test(a_faulty_bucket_fails),        cmocka_unit_test(a_silent_bucket_fails),
+        cmocka_unit_test(an_offline_voter_is_left_out), cmocka_unit_test(only_an_operator_may_probe),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

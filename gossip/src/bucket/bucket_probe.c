@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROBES_MAX  1024 /* at once on a node, as asker and as voter; further ones are BUSY */
-#define REASON_MAX  1024 /* The API passes on no longer reason. */
-#define TARGETS_MAX 32   /* nodes that one request asks; a larger cluster is only sampled */
+#define PROBES_MAX  1024  /* at once on a node, as asker and as voter; further ones are BUSY */
+#define REASON_MAX  1024  /* The API passes on no longer reason. */
+#define TIMEOUT_MS  30000 /* of a request that has none */
+#define TARGETS_MAX 32    /* nodes that one request asks; a larger cluster is only sampled */
 /* Objects of other probes do not make a prefix used. `remora bucket check` names its objects alike. */
 #define KEY_PREFIX ".remora-check-"
 #define BODY       "Remora wrote this object to test its permissions. It can be deleted.\n"
@@ -24,6 +25,8 @@ struct bucket_probe {
     char reason[REASON_MAX];
 
     uint64_t token;
+    uint64_t began_ms, deadline_ms;
+    struct replica_id waiting[TARGETS_MAX];
     size_t waiting_n, passed_n;
 
     struct bucket_caller caller;
@@ -65,8 +68,6 @@ static void close_node(struct gossip_bucket *bucket)
     while (bucket->probes != NULL)
         remove_probe(bucket, bucket->probes);
 }
-
-const struct bucket_part bucket_probe_part = {.close_node = close_node};
 
 /* The voter */
 
@@ -242,7 +243,7 @@ static int on_verdict(struct gossip_bucket *bucket, void *context, const struct 
     struct replica_pack_reader reader;
     const char *reason = "";
     int64_t code = 0;
-    size_t n = 0;
+    size_t n = 0, at = 0;
     replica_pack_reader_init(&reader, answer->data, answer->size);
     replica_pack_read_array(&reader, SIZE_MAX, &n);
     replica_pack_read_int(&reader, &code);
@@ -253,7 +254,10 @@ static int on_verdict(struct gossip_bucket *bucket, void *context, const struct 
         explain(bucket, probe, &answer->from, (int)code, reason, n);
     else if (!reader.failed && code == 0)
         probe->passed_n++;
-    if (--probe->waiting_n == 0 || probe->code != 0)
+    while (!replica_id_equal(&probe->waiting[at], &answer->from))
+        at++;
+    probe->waiting[at] = probe->waiting[--probe->waiting_n];
+    if (probe->waiting_n == 0 || probe->code != 0)
         answer_request(bucket, probe);
     return 0;
 }
@@ -285,7 +289,7 @@ static int ask_targets(struct gossip_bucket *bucket, struct bucket_probe *probe,
         if (!is_target(bucket, volume, &record))
             continue;
         question.to = record.store;
-        probe->waiting_n++;
+        probe->waiting[probe->waiting_n++] = record.store;
         rv = bucket_remote_ask(bucket, &question, on_verdict, probe);
     }
     replica_buffer_close(&payload);
@@ -305,6 +309,11 @@ int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_
         return 0;
     }
     probe->token = request->token;
+    probe->began_ms = bucket->time.now_ms;
+    /* The caller should learn the cause before its own timeout ends. */
+    probe->deadline_ms =
+        probe->began_ms + (uint64_t)(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS) * 3 / 4;
+    gossip_update_wake(bucket->update, probe->deadline_ms);
     if (!gossip_bucket_address_may_choose(&bucket->peer->principal)) {
         note_failure(probe, REPLICA_E_DENIED, GOSSIP_BUCKET_ADDRESS_DENIED);
     } else if (owner != NULL) {
@@ -317,3 +326,28 @@ int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_
         answer_request(bucket, probe);
     return rv;
 }
+
+/* A firewall that drops packets makes a voter wait for minutes before its request fails. */
+static int expire_probes(struct gossip_bucket *bucket)
+{
+    for (struct bucket_probe *probe = bucket->probes, *next; probe != NULL; probe = next) {
+        char reason[REASON_MAX / 4];
+        next = probe->next;
+        if (probe->waiting_n == 0)
+            continue;
+        if (bucket->time.now_ms < probe->deadline_ms) {
+            gossip_update_wake(bucket->update, probe->deadline_ms);
+            continue;
+        }
+        snprintf(reason, sizeof reason,
+                 "its check has not ended after %llu ms; make sure that the node is online and can reach the "
+                 "bucket's "
+                 "endpoint, or raise --timeout",
+                 (unsigned long long)(bucket->time.now_ms - probe->began_ms));
+        explain(bucket, probe, &probe->waiting[0], REPLICA_E_UNAVAILABLE, reason, strlen(reason));
+        answer_request(bucket, probe);
+    }
+    return 0;
+}
+
+const struct bucket_part bucket_probe_part = {.tick_node = expire_probes, .close_node = close_node};

@@ -12,6 +12,7 @@ struct api_request {
     uint64_t token;
     bool cancelable;  /* no pointer of ours is with the peer */
     bool is_recovery; /* The peer has copied it once it reports progress. */
+    bool is_flush;    /* Its method reports the progress, which the peer's bare signs of life would reset. */
     api_done_fn done;
     void *context;
 };
@@ -76,7 +77,7 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
 {
     if (final)
         finish(context, code, result, n);
-    else
+    else if (!((const struct api_request *)context)->is_flush)
         on_progress(context, result, n);
 }
 
@@ -106,11 +107,10 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
         return;
     if (request->kind == GOSSIP_PEER_RELOAD || request->kind == GOSSIP_PEER_VIEW_EDIT)
         call->changed_view = request->view;
-    item->cancelable =
-        request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
-        request->kind == GOSSIP_PEER_FETCH ||
-        (request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH) ||
-        (request->kind == GOSSIP_PEER_PIN && request->held);
+    item->is_flush = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH;
+    item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
+                       request->kind == GOSSIP_PEER_FETCH || item->is_flush ||
+                       (request->kind == GOSSIP_PEER_PIN && request->held);
     item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);

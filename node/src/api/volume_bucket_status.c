@@ -22,7 +22,7 @@ struct reporting {
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
     struct api_bucket_choice choice;
     bool waits;
-    uint64_t backlog_bytes_max;
+    uint64_t backlog_bytes, backlog_bytes_max;
 };
 
 static void request_from_archiver(struct api_call *call, const struct replica_id *volume,
@@ -125,12 +125,12 @@ static void on_polled(struct api_call *call, void *context, int code, const uint
     struct reporting *reporting = call->state;
     struct gossip_bucket_status status;
     (void)context;
-    if (code == 0 && api_volume_bucket_read_status(result, n, &status)) {
-        if (status.backlog_bytes > reporting->backlog_bytes_max)
-            reporting->backlog_bytes_max = status.backlog_bytes;
-        api_call_progress_now(call, reporting->backlog_bytes_max - status.backlog_bytes,
-                              reporting->backlog_bytes_max);
-    }
+    if (code == 0 && api_volume_bucket_read_status(result, n, &status))
+        reporting->backlog_bytes = status.backlog_bytes;
+    if (reporting->backlog_bytes > reporting->backlog_bytes_max)
+        reporting->backlog_bytes_max = reporting->backlog_bytes;
+    api_call_progress_now(call, reporting->backlog_bytes_max - reporting->backlog_bytes,
+                          reporting->backlog_bytes_max);
     api_call_later(call, POLL_MS, poll_status);
 }
 
@@ -207,6 +207,8 @@ void api_volume_bucket(struct api_call *call)
     reporting = api_call_new_state(call, sizeof *reporting, free);
     if (reporting == NULL || api_params_get_bool(call, "wait", &reporting->waits) != 0 ||
         api_volume_bucket_read_address(call, "url", false, reporting->choice.address) != 0)
+        return;
+    if (reporting->waits && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0)
         return;
     reporting->volume = volume->id;
     memcpy(reporting->name, volume->name, sizeof reporting->name);

@@ -1,5 +1,6 @@
 #include "replica/view_unseen.h"
 
+#include "replica/bookkeeping.h"
 #include "replica/error.h"
 #include "view/view.h"
 
@@ -52,7 +53,7 @@ uint64_t replica_view_unseen_commits(const struct replica_view *view, const stru
 {
     const struct replica_volume_state *state = replica_volume_state(volume);
     const struct replica_view_options *options = &view->info.options;
-    uint64_t n = state->applied_seq > options->snapshot ? state->applied_seq - options->snapshot : 0;
+    uint64_t n = replica_bookkeeping_commits_since(volume, options->snapshot);
     for (size_t i = 0; i < view->own_n && n > 0; i++)
         n -= replica_vector_covers_dot(&state->applied, &view->own[i].dot);
     return n;

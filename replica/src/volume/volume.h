@@ -60,6 +60,17 @@ struct volume_places {
     } search;
 };
 
+/* replica/bookkeeping.h: which of the newest places are commits of the catalog. It is not stored, and holds only while
+ * known_seq is the volume's applied_seq. */
+#define VOLUME_BOOKKEEPING_PLACES 1024
+struct volume_bookkeeping {
+    uint64_t known_seq;
+    uint64_t last_commit_seq;
+    uint8_t is_catalog[VOLUME_BOOKKEEPING_PLACES / 8]; /* a ring of bits, by apply_seq */
+};
+/* The delta has just been applied. */
+void volume_bookkeeping_note(struct replica_volume *volume, const struct replica_delta *delta);
+
 /* replica/horizon.h */
 struct volume_horizon {
     uint64_t expired_hlc, freed_hlc, skipped_hlc;
@@ -98,9 +109,7 @@ struct replica_volume {
     struct replica_volume_mark mark;
     struct replica_volume_job job;
     struct volume_places places;
-    struct {
-        uint64_t after_seq, last_seq;
-    } catalog_run; /* The newest places that are all commits of the catalog. It is not stored. */
+    struct volume_bookkeeping bookkeeping;
 };
 
 /* Writes into the map how far it has come. So a map that was lost, or is older than the log believes, is

@@ -50,19 +50,6 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     return 0;
 }
 
-/* The delta has just been applied. A commit of the catalog is not the "last commit" that users see. */
-static void note_commit(struct replica_volume *volume, const struct replica_delta *delta)
-{
-    const uint64_t seq = volume->state.applied_seq;
-    if (delta->tag.action != REPLICA_TAG_CATALOG) {
-        volume->state.last_commit_ms = delta->time_ms;
-        volume->catalog_run.after_seq = seq;
-    } else if (volume->catalog_run.last_seq != seq - 1) {
-        volume->catalog_run.after_seq = seq - 1;
-    }
-    volume->catalog_run.last_seq = seq;
-}
-
 static int job_finish(struct replica_volume *volume, struct replica_kv_batch *log,
                       struct replica_kv_batch *map)
 {
@@ -87,7 +74,7 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     replica_volume_settle(volume);
     replica_volume_mark_map(volume, state->applied_seq, map);
     state->totals = job->totals;
-    note_commit(volume, &job->delta);
+    volume_bookkeeping_note(volume, &job->delta);
     replica_volume_proposal_remove(volume, &job->delta.commit, log);
     /* The op list is needed as long as the delta is in the log: by others who pull the delta, and by this
      * store if its map should fall behind */

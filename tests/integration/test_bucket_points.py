@@ -37,7 +37,7 @@ class Points(unittest.TestCase):
 
     def test_all_voters_stop_at_once(self):
         """The bucket gets the last commit, which one voter makes only at shutdown. A recovery needs no --force."""
-        cluster = self.cluster(3, *LONG_PERIODS, "--commit-interval", "3600")
+        cluster = self.cluster(3, *LONG_PERIODS, "--background-commit", "3600")
         remora.wait_for("three voters", lambda: len(json.loads(cluster[1].cli("volume", "info", "v", "--json").stdout)["voters"]) == 3)
         write(cluster[2], "v", {"committed": DATA})
         with cluster[3].api() as api:

@@ -1,6 +1,7 @@
 /* Recovery points: what they contain, when they are written, and what becomes of old ones. */
 #include "point_support.h"
 
+#include "quorum/quorum.h"
 #include "replica/hlc.h"
 
 #include <stdio.h>
@@ -91,6 +92,52 @@ static void a_point_waits_for_its_data(void **state)
     test_bucket_end(&test);
 }
 
+static int hold_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)to;
+    return from == 3 && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT ? 2 /* hold */ : 0;
+}
+
+static int hold_listing_and_refuse_data(void *is_holding, size_t node,
+                                        const struct gossip_bucket_order *order)
+{
+    if (order->operation == GOSSIP_BUCKET_LIST && order->other_key[0] == 'p' && *(const bool *)is_holding)
+        return WORLD_BUCKET_HOLD;
+    return test_point_filter_puts(&(struct test_point_filter){REPLICA_CATALOG_DATA, REPLICA_E_DENIED}, node,
+                                  order);
+}
+
+/* A commit is stamped before the cut, but is minted only after the archiver has drained the backlog. */
+static void a_late_commit_within_the_cut_has_its_data(void **state)
+{
+    struct test_bucket test;
+    bool is_holding = true;
+    (void)state;
+    begin_with_files(&test, 100 /* files */);
+    struct world *world = test.three.world;
+    world_network_set_filter(world, hold_mints, NULL);
+    test_bucket_put(&test, 3, "weights", SMALL_BYTES, 1 /* seed */);
+    struct world_call *commit = world_view_commit_start(world, 3, &test.three.views[3]);
+    world_run_for(world, 300 /* ms */);
+    world_bucket_set_filter(world, hold_listing_and_refuse_data, &is_holding);
+    struct world_call *flush = test_point_start(world, 4, &test.three.volume, GOSSIP_BUCKET_FLUSH);
+    test_point_await_held(world);
+
+    world_network_set_filter(world, NULL, NULL);
+    world_network_release(world);
+    assert_int_equal(world_call_wait(world, commit), 0);
+    world_run_for(world, 300 /* ms */);
+    is_holding = false;
+    world_bucket_release(world);
+    assert_int_equal(world_call_wait(world, flush), REPLICA_E_DENIED);
+    assert_false(test_point_has(&test, "weights"));
+    world_bucket_set_filter(world, NULL, NULL);
+    assert_int_equal(test_point_flush(&test, 4), 0);
+    assert_true(test_point_has(&test, "weights"));
+    test_bucket_end(&test);
+}
+
 static int hold_replication_to_archiver(void *context, size_t from, size_t to, enum gossip_module module,
                                         uint8_t type)
 {
@@ -140,6 +187,38 @@ static void points_keep_up_with_a_continuous_load(void **state)
         world_run_for(test.three.world, 250 /* ms */);
         assert_in_range(world_time(test.three.world, 0).wall_ms - newest_shape(&test).stamp_ms, 0, 15000);
     }
+    test_bucket_end(&test);
+}
+
+static void configure_short_history(void *context, size_t node, struct gossip_peer_options *options)
+{
+    test_bucket_configure(context, node, options);
+    test_forget_soon(context, node, options);
+}
+
+/* Uploading the data of a cut takes longer than the volume keeps its history, and files are overwritten all the time. */
+static void a_slow_point_outlasts_the_history(void **state)
+{
+    struct world_bucket_options slow;
+    struct world_options options;
+    struct test_bucket test;
+    (void)state;
+    world_bucket_options_default(&slow);
+    slow.bytes_per_s = SMALL_BYTES / 4;
+    world_options_default(&options);
+    options.nodes = 4;
+    options.configure = configure_short_history;
+    options.bucket = world_bucket_new(&slow);
+    test_bucket_begin(&test, &options);
+    struct world_call *flush = NULL;
+    for (unsigned i = 0; i < 400 /* commits */ && (flush == NULL || world_call_code(flush) == WORLD_PENDING);
+         i++) {
+        test_bucket_publish(&test, 3, "file", SMALL_BYTES, i);
+        world_run_for(test.three.world, 3000 /* ms */);
+        if (i == 10)
+            flush = test_point_start(test.three.world, 3, &test.three.volume, GOSSIP_BUCKET_FLUSH);
+    }
+    assert_int_equal(world_call_code(flush), 0);
     test_bucket_end(&test);
 }
 
@@ -285,8 +364,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_volume_has_a_point_and_makes_no_commits),
         cmocka_unit_test(a_point_waits_for_its_data),
+        cmocka_unit_test(a_late_commit_within_the_cut_has_its_data),
         cmocka_unit_test(a_point_with_done_has_the_shards),
         cmocka_unit_test(points_keep_up_with_a_continuous_load),
+        cmocka_unit_test(a_slow_point_outlasts_the_history),
         cmocka_unit_test(increments_extend_a_base_across_a_restart),
         cmocka_unit_test(a_stale_archiver_does_no_harm),
         cmocka_unit_test(a_failure_of_the_bucket_is_reported),

@@ -35,13 +35,31 @@ bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket
            last->features != entry->features || last->voters_wanted != entry->voters_wanted;
 }
 
+int bucket_point_read_commit(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                             const struct replica_dot *dot, struct bucket_commit *ret_commit)
+{
+    struct replica_buffer record = {.size = 0};
+    struct replica_delta delta;
+    int rv = replica_volume_read(replica, &bucket->update->log, dot, &record);
+    bucket->update->reads += 2;
+    if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0)
+        rv = REPLICA_E_CORRUPT;
+    if (rv == 0)
+        *ret_commit =
+            (struct bucket_commit){replica_delta_stamp(&delta), delta.tag.action == REPLICA_TAG_CATALOG};
+    replica_buffer_close(&record);
+    return rv;
+}
+
 void bucket_point_set_last(struct gossip_bucket *bucket, struct bucket_points *points,
                            struct bucket_point *point)
 {
-    const bool is_own = replica_id_equal(&point->archive.store, &bucket->peer->self) &&
-                        replica_id_equal(&point->archive.volume, &points->volume->id);
+    const bool is_of_volume = replica_id_equal(&point->archive.volume, &points->volume->id);
+    const bool is_own = is_of_volume && replica_id_equal(&point->archive.store, &bucket->peer->self);
     bucket_record_close_point(&points->last);
     points->last = *point;
+    if (!is_of_volume) /* The dots of a former volume mean nothing here. */
+        replica_vector_clear(&points->last.vector);
     points->lag = (struct bucket_lag){.walked_seq = is_own ? point->archive.prefix_seq : 0};
     *point = (struct bucket_point){.epoch = 0};
 }

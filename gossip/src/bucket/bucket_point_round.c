@@ -8,7 +8,8 @@
  *   reload      Every commit that had returned by then is applied here, and with it whatever precedes a commit in the cut.
  *   list        An increment extends the last point only if nobody has written a later base. Since this is listed after
  *               the mark, bucket_point_clean.c can tell when no newest point will ever use an earlier base again.
- *   export      The parts are uploaded as they are produced, PUTS_MAX at a time.
+ *   export      A commit within the cut may have been applied only after the drain began; the round then drains again.
+ *               The parts are uploaded as they are produced, PUTS_MAX at a time.
  *   check       The point counts only if no later epoch is listed after it was written.
  *
  * Two voters may run rounds at once. Each point is complete by itself, and the one with the higher stamp has all commits
@@ -25,6 +26,7 @@
 #define PUTS_MAX 8 /* bounds the memory of an export to 24 MiB */
 /* Parts after a base. Each is a request of a recovery, and 50 bytes of every later point. */
 #define INCREMENT_PARTS_MAX 1024
+#define PLACES_MAX          100 /* examined in one step */
 #define BUSY_RETRY_MS       100
 
 struct point_round {
@@ -39,6 +41,7 @@ struct point_round {
     size_t parts_n, parts_capacity;
     size_t puts_n;
     bool has_begun_export;
+    uint64_t drained_seq; /* The data of the cut's commits up to this place is in the bucket. */
 };
 
 static struct replica_volume *replica_of(const struct gossip_bucket *bucket, const struct point_round *round)
@@ -46,8 +49,8 @@ static struct replica_volume *replica_of(const struct gossip_bucket *bucket, con
     return bucket_replica(bucket, round->points->volume);
 }
 
-/* A sweep that began now could remove versions that the cut has. */
-static void hold_sweeps(struct gossip_bucket *bucket, const struct point_round *round, bool holds)
+/* History that expired now could include versions that the cut has. */
+static void hold_history(struct gossip_bucket *bucket, const struct point_round *round, bool holds)
 {
     struct attached_volume *attached =
         bucket->update == NULL ? NULL : attached_volume_find(&bucket->peer->table, &round->job.entry.id);
@@ -59,10 +62,20 @@ static void close_round(struct gossip_bucket *bucket, void *job)
 {
     struct point_round *round = job;
     bucket_backlog_cancel(round->points->volume, round);
-    hold_sweeps(bucket, round, false);
+    hold_history(bucket, round, false);
     replica_archive_export_destroy(&round->export);
     bucket_record_close_point(&round->point);
 }
+
+static int drain_then(struct gossip_bucket *bucket, struct point_round *round, bucket_done_fn *step)
+{
+    round->drained_seq = replica_volume_state(replica_of(bucket, round))->applied_seq;
+    if (REPLICA_MUTANT(POINT_BEFORE_DATA))
+        return step(bucket, round, NULL);
+    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, step), round);
+}
+
+static bucket_done_fn choose_export;
 
 /* The point */
 
@@ -124,7 +137,7 @@ static void end_export(struct gossip_bucket *bucket, struct point_round *round)
     if (round->is_base)
         point->base_parts_n = round->parts_n;
     replica_archive_export_destroy(&round->export);
-    hold_sweeps(bucket, round, false);
+    hold_history(bucket, round, false);
 }
 
 static int on_part(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
@@ -152,15 +165,38 @@ static int put_part(struct gossip_bucket *bucket, struct point_round *round, str
     return bucket_job_put(bucket, &round->job, &key, bytes, on_part);
 }
 
+/* Advances drained_seq over commits that are beyond the cut, or have no file data. Errors: AGAIN; STALE: the next commit
+ * needs a drain; CORRUPT, IO, NOMEM. */
+static int find_late_commit(struct gossip_bucket *bucket, struct point_round *round)
+{
+    const struct replica_volume *replica = replica_of(bucket, round);
+    for (size_t n = 0; round->drained_seq < replica_volume_state(replica)->applied_seq;
+         n++, round->drained_seq++) {
+        struct bucket_commit commit;
+        struct replica_dot dot;
+        int rv = n == PLACES_MAX ? REPLICA_E_AGAIN : replica_volume_at(replica, round->drained_seq + 1, &dot);
+        if (rv == 0)
+            rv = bucket_point_read_commit(bucket, replica, &dot, &commit);
+        if (rv != 0)
+            return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+        if (!commit.is_catalog && replica_stamp_compare(&commit.stamp, &round->cut) <= 0 &&
+            !REPLICA_MUTANT(POINT_WITH_LATE_COMMIT))
+            return REPLICA_E_STALE;
+    }
+    return 0;
+}
+
 static int export_some(struct gossip_bucket *bucket, struct point_round *round)
 {
     const struct replica_volume *replica = replica_of(bucket, round);
     struct replica_buffer part = {.size = 0};
-    int rv, put_rv;
+    int rv = round->has_begun_export ? 0 : find_late_commit(bucket, round), put_rv;
+    if (rv != 0)
+        return rv;
     if (!round->has_begun_export)
         round->at_export = replica_volume_state(replica)->applied;
     rv = replica_archive_export_step(round->export, replica, NULL, NULL, &bucket->update->reads, &part);
-    round->has_begun_export = true;
+    round->has_begun_export |= rv != REPLICA_E_BUSY;
     put_rv = part.size > 0 ? put_part(bucket, round, &part) : 0;
     replica_buffer_close(&part);
     return put_rv != 0 ? put_rv : rv;
@@ -188,6 +224,9 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
     case REPLICA_E_BUSY:
         gossip_update_wake(bucket->update, bucket->time.now_ms + BUSY_RETRY_MS);
         return 0;
+    case REPLICA_E_STALE:
+        replica_archive_export_destroy(&round->export);
+        return drain_then(bucket, round, choose_export);
     case REPLICA_E_EXPIRED:
         return !round->is_base ? begin_export(bucket, round, true)
                                : bucket_job_fail(bucket, round, REPLICA_E_UNAVAILABLE,
@@ -243,13 +282,6 @@ static int choose_export(struct gossip_bucket *bucket, void *job, const struct b
 
 /* The cut */
 
-static int drain_then(struct gossip_bucket *bucket, struct point_round *round, bucket_done_fn *step)
-{
-    if (REPLICA_MUTANT(POINT_BEFORE_DATA))
-        return step(bucket, round, NULL);
-    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, step), round);
-}
-
 static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_round *round = job;
@@ -287,7 +319,7 @@ static int commit_mark(struct gossip_bucket *bucket, void *job, const struct buc
     struct replica_op_list list = {.op_count = 0};
     int rv;
     (void)answer;
-    hold_sweeps(bucket, round, true);
+    hold_history(bucket, round, true);
     round->before_mark = replica_volume_state(replica_of(bucket, round))->applied;
     rv = replica_catalog_edit_mark(&list);
     if (rv == 0)

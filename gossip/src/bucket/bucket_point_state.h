@@ -44,6 +44,13 @@ struct bucket_points {
 struct bucket_points *bucket_point_open(struct bucket_volume *volume);
 /* Whether the volume has commits or settings that the last point lacks. */
 bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket_points *points);
+/* Reads a stored commit. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
+struct bucket_commit {
+    struct replica_stamp stamp;
+    bool is_catalog;
+};
+int bucket_point_read_commit(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                             const struct replica_dot *dot, struct bucket_commit *ret_commit);
 /* Takes the point, and zeroes it. */
 void bucket_point_set_last(struct gossip_bucket *bucket, struct bucket_points *points,
                            struct bucket_point *point);

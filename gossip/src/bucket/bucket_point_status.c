@@ -88,32 +88,34 @@ static void answer_status(struct gossip_bucket *bucket, const struct bucket_volu
 
 /* The lag */
 
-static int count_place(struct gossip_bucket *bucket, struct bucket_points *points,
-                       struct replica_buffer *record)
+/* For a commit at the place walked_seq that the last point's vector does not cover. */
+static bool is_in_last_point(const struct gossip_bucket *bucket, const struct bucket_points *points,
+                             const struct replica_stamp *stamp)
+{
+    const struct replica_archive *archive = &points->last.archive;
+    if (replica_stamp_compare(stamp, &archive->stamp) > 0)
+        return false;
+    if (!replica_id_equal(&archive->volume, &points->volume->id))
+        return true; /* This volume was recovered from that point. */
+    return replica_id_equal(&archive->store, &bucket->peer->self) &&
+           points->lag.walked_seq <= archive->end_seq;
+}
+
+static int count_place(struct gossip_bucket *bucket, struct bucket_points *points)
 {
     const struct replica_volume *replica = bucket_replica(bucket, points->volume);
-    const struct replica_archive *archive = &points->last.archive;
-    const bool is_own_volume = replica_id_equal(&archive->volume, &points->volume->id);
     struct bucket_lag *lag = &points->lag;
-    struct replica_delta delta;
-    struct replica_stamp stamp;
+    struct bucket_commit commit;
     struct replica_dot dot;
     int rv = replica_volume_at(replica, ++lag->walked_seq, &dot);
-    bucket->update->reads += 2;
-    if (rv != 0 || (is_own_volume && replica_vector_covers_dot(&points->last.vector, &dot)))
+    bucket->update->reads++;
+    if (rv != 0 || replica_vector_covers_dot(&points->last.vector, &dot))
         return rv;
-    replica_buffer_clear(record);
-    rv = replica_volume_read(replica, &bucket->update->log, &dot, record);
-    if (rv != 0 || replica_delta_decode(record->data, record->size, &delta) != 0)
+    rv = bucket_point_read_commit(bucket, replica, &dot, &commit);
+    if (rv != 0 || commit.is_catalog || is_in_last_point(bucket, points, &commit.stamp))
         return rv;
-    stamp = replica_delta_stamp(&delta);
-    if (delta.tag.action == REPLICA_TAG_CATALOG ||
-        (replica_stamp_compare(&stamp, &archive->stamp) <= 0 &&
-         (!is_own_volume ||
-          (replica_id_equal(&archive->store, &bucket->peer->self) && lag->walked_seq <= archive->end_seq))))
-        return 0;
-    if (lag->commits++ == 0 || replica_hlc_to_ms(stamp.hlc) < lag->oldest_ms)
-        lag->oldest_ms = replica_hlc_to_ms(stamp.hlc);
+    if (lag->commits++ == 0 || replica_hlc_to_ms(commit.stamp.hlc) < lag->oldest_ms)
+        lag->oldest_ms = replica_hlc_to_ms(commit.stamp.hlc);
     return 0;
 }
 
@@ -121,13 +123,11 @@ static int count_place(struct gossip_bucket *bucket, struct bucket_points *point
 static int count_lag(struct gossip_bucket *bucket, struct bucket_points *points,
                      const struct replica_volume_state *state)
 {
-    struct replica_buffer record = {.size = 0};
     int rv = 0;
     if (points->lag.walked_seq < state->base_seq)
         points->lag.walked_seq = state->base_seq;
     for (size_t n = 0; rv == 0 && n < PLACES_MAX && points->lag.walked_seq < state->applied_seq; n++)
-        rv = count_place(bucket, points, &record);
-    replica_buffer_close(&record);
+        rv = count_place(bucket, points);
     bucket->update->again |= points->lag.walked_seq < state->applied_seq;
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

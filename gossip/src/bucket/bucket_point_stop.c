@@ -179,25 +179,13 @@ static int flush_volume(struct gossip_bucket *bucket, struct point_stop *stop)
 
 /* The newest point */
 
-static bool is_catalog_commit(struct gossip_bucket *bucket, const struct replica_volume *replica,
-                              const struct replica_dot *dot)
-{
-    struct replica_buffer record = {.size = 0};
-    struct replica_delta delta;
-    const bool is_catalog = replica_volume_read(replica, &bucket->update->log, dot, &record) == 0 &&
-                            replica_delta_decode(record.data, record.size, &delta) == 0 &&
-                            delta.tag.action == REPLICA_TAG_CATALOG;
-    bucket->update->reads++;
-    replica_buffer_close(&record);
-    return is_catalog;
-}
-
 /* Whether the point has every user's commit that this voter has stored. */
 static bool covers_voter(struct gossip_bucket *bucket, const struct point_stop *stop,
                          const struct bucket_point *point)
 {
     const struct replica_volume *replica = bucket_replica(bucket, stop->points->volume);
     struct replica_vector stored;
+    struct bucket_commit commit;
     size_t examined_n = 0;
     replica_volume_stored(replica, &stored);
     if (!replica_id_equal(&point->archive.volume, &stop->job.entry.id) || stored.since > point->vector.since)
@@ -205,7 +193,8 @@ static bool covers_voter(struct gossip_bucket *bucket, const struct point_stop *
     for (size_t i = 0; i < stored.n; i++) {
         struct replica_dot dot = {.actor = stored.entries[i].actor, .seq = stored.entries[i].seq};
         for (; dot.seq > replica_vector_get(&point->vector, &dot.actor); dot.seq--)
-            if (++examined_n > UNCOVERED_MAX || !is_catalog_commit(bucket, replica, &dot))
+            if (++examined_n > UNCOVERED_MAX ||
+                bucket_point_read_commit(bucket, replica, &dot, &commit) != 0 || !commit.is_catalog)
                 return false;
     }
     return true;

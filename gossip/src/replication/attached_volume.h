@@ -56,7 +56,7 @@ struct attached_trim {
     uint64_t sweep_batch;     /* a sweep goes on once this batch is durable */
     uint64_t sweep_at_ms;     /* its next piece */
     uint64_t giving_until_ms; /* somebody may be taking an image */
-    bool is_archiving;        /* A recovery point is being exported, so no sweep begins. */
+    bool is_archiving;        /* A recovery point is being made, so no history expires. */
     /* peer/reclaim.h */
     uint64_t polled_seq,
         answered_seq; /* applied_seq at the last poll, and at the last one that all nodes answered */

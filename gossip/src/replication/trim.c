@@ -154,7 +154,7 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
     replica_volume_history_note_time(attached->volume, event->time.wall_ms, times_apart(&retention),
                                      &update->log);
     views_seq = replica_view_table_oldest_seq(replication->views, &attached->id);
-    past_seq = find_past(&retention, attached, views_seq, event->time);
+    past_seq = attached->trim.is_archiving ? 0 : find_past(&retention, attached, views_seq, event->time);
     rv = truncate_some(replication, attached, past_seq, update);
     if (!is_alone(replication, attached) && replica_volume_state(attached->volume)->base_seq < past_seq)
         past_seq = replica_volume_state(attached->volume)->base_seq; /* others may follow by the log */

@@ -18,10 +18,19 @@ LONG_PERIODS = ("--bucket-archive-interval", "3600", "--bucket-owner-interval", 
 
 
 class Points(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = buckets.Minio().__enter__()
+        cls.addClassCleanup(cls.server.__exit__, None, None, None)
+
     def setUp(self):
+        self.addCleanup(self.empty_bucket)
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
-        self.server = self.stack.enter_context(buckets.Minio())
+
+    def empty_bucket(self):
+        for item in self.server.s3.list_objects_v2(Bucket="bucket").get("Contents", []):
+            self.server.s3.delete_object(Bucket="bucket", Key=item["Key"])
 
     def cluster(self, n, *arguments):
         """Its volume v has a first recovery point."""
@@ -53,8 +62,9 @@ class Points(unittest.TestCase):
     def test_a_shutdown_reports_that_the_bucket_lacks_commits(self):
         cluster = self.cluster(1, *LONG_PERIODS)
         write(cluster[1], "v", {"file": b"small"})
-        self.server.s3.delete_objects(Bucket="bucket", Delete={"Objects": [{"Key": key} for key in cluster.objects()]})
+        self.empty_bucket()
         self.server.s3.delete_bucket(Bucket="bucket")
+        self.stack.callback(self.server.s3.create_bucket, Bucket="bucket")
         self.assertIn(b"NoSuchBucket", cluster[1].cli("volume", "bucket", "v", "--wait", check=1).stderr)
         self.assertEqual(cluster[1].stop(), 1)
         self.assertRegex(cluster[1].tail(), "shutdown_bucket volume=v .*NoSuchBucket")

@@ -14,6 +14,7 @@
 #include "bucket_results.h"
 #include "control/control.h"
 #include "damage.h"
+#include "gossip/bucket_check.h"
 #include "gossip/peer.h"
 #include "memory_contents.h"
 #include "peer/peer.h"
@@ -678,7 +679,9 @@ static int put_content(void *context, struct replica_view *view, struct replica_
 
 static void request_of_bucket(struct world *world)
 {
+    static const struct gossip_bucket_check check = {.repairs = true};
     static const struct gossip_bucket_request asked[] = {
+        {.kind = GOSSIP_BUCKET_CHECK, .check = &check},
         {.kind = GOSSIP_BUCKET_COLLECT},
         {.kind = GOSSIP_BUCKET_STATUS},
         {.kind = GOSSIP_BUCKET_FLUSH},

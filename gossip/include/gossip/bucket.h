@@ -99,6 +99,8 @@ enum gossip_bucket_request_kind {
     /* This node is about to stop → nothing, once a recovery point has every commit of the volume that this voter has. The
      * last voter also withdraws the sign of life. Without a seat, the answer comes at once. */
     GOSSIP_BUCKET_STOP,
+    /* volume, check → a page: gossip/bucket_check.h */
+    GOSSIP_BUCKET_CHECK,
     GOSSIP_BUCKET_RECOVER, /* recovery: gossip/bucket_recover.h */
 };
 
@@ -107,6 +109,7 @@ struct gossip_bucket_request {
     enum gossip_bucket_request_kind kind;
     const char *address;                           /* s3://BUCKET/PREFIX */
     const struct gossip_bucket_recovery *recovery; /* borrowed for the step */
+    const struct gossip_bucket_check *check;
 };
 
 #endif

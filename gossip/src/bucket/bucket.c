@@ -3,6 +3,7 @@
 
 #include "bucket/bucket_audit.h"
 #include "bucket/bucket_backlog.h"
+#include "bucket/bucket_check.h"
 #include "bucket/bucket_collect.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_point.h"
@@ -21,10 +22,10 @@
 
 static const struct bucket_part *const PARTS[] = {
     /* In the order in which they tick and are closed. */
-    &bucket_owner_part,     &bucket_points_part, &bucket_upload_part,  &bucket_register_part,
-    &bucket_read_urls_part, &bucket_probe_part,  &bucket_backlog_part, &bucket_backlog_drain_part,
-    &bucket_stage_part,     &bucket_audit_part,  &bucket_collect_part, &bucket_job_part,
-    &bucket_recover_part, /* last, because it writes to the map */
+    &bucket_owner_part,     &bucket_points_part,  &bucket_upload_part,  &bucket_register_part,
+    &bucket_read_urls_part, &bucket_probe_part,   &bucket_backlog_part, &bucket_backlog_drain_part,
+    &bucket_stage_part,     &bucket_audit_part,   &bucket_check_part,   &bucket_collect_part,
+    &bucket_job_part,       &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
@@ -219,9 +220,22 @@ static int forward_to_archiver(struct gossip_bucket *bucket, const struct gossip
                                  request->token);
 }
 
+static int forward_check(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
+{
+    struct replica_buffer payload;
+    int rv;
+    replica_buffer_init(&payload);
+    bucket_check_pack_request(bucket, request, &payload);
+    rv = forward_to_archiver(bucket, request, BUCKET_METHOD_CHECK, &payload);
+    replica_buffer_close(&payload);
+    return rv;
+}
+
 int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
 {
     switch (request->bucket->kind) {
+    case GOSSIP_BUCKET_CHECK:
+        return forward_check(bucket, request);
     case GOSSIP_BUCKET_PROBE:
         return bucket_probe_request(bucket, request);
     case GOSSIP_BUCKET_COLLECT:

@@ -135,8 +135,10 @@ static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *b
     if (rv == 0 && !is_in_version)
         rv = replica_volume_need_exists(bucket->peer->log, &attached->id, content, &is_needed);
     if (rv == 0 && (is_in_version || is_needed))
-        rv = bucket_gaps_each(attached->volume, content, &update->reads, replica_catalog_is_verified, add_gap,
-                              &bytes);
+        rv = bucket_gaps_each(attached->volume, content, &update->reads,
+                              REPLICA_MUTANT(BUCKET_PRUNE_BY_CLAIM) ? replica_catalog_is_usable
+                                                                    : replica_catalog_is_verified,
+                              add_gap, &bytes);
     if (rv != 0)
         return rv;
     if (bytes == 0)

@@ -9,6 +9,7 @@
 #include "bucket/bucket_backlog.h"
 
 #include "bucket/bucket_gaps.h"
+#include "bucket/bucket_owner.h"
 #include "peer/peer.h"
 #include "replica/backlog.h"
 #include "replica/merkle.h"
@@ -379,7 +380,7 @@ static struct bucket_answer find_obstacle(const struct gossip_bucket *bucket,
     const struct gossip_volume *entry = bucket_entry(bucket, volume);
     if (entry->deleted)
         return (struct bucket_answer){.code = REPLICA_E_DELETED, .reason = "the volume has been deleted"};
-    if (entry->bucket.is_fenced)
+    if (bucket_owner_is_fenced(bucket, volume))
         return (struct bucket_answer){.code = REPLICA_E_READONLY,
                                       .reason = "another volume has taken over the prefix in the bucket"};
     if (!gossip_configuration_has_seat(&entry->configuration, &bucket->peer->self))

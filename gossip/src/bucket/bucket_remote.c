@@ -6,6 +6,7 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_audit.h"
+#include "bucket/bucket_check.h"
 #include "bucket/bucket_collect.h"
 #include "bucket/bucket_lease.h"
 #include "bucket/bucket_point.h"
@@ -45,6 +46,7 @@ static const struct method {
     [BUCKET_METHOD_FLUSH] = {MAY_WRITE, bucket_point_flush},
     [BUCKET_METHOD_STOP_STATE] = {HAS_SEAT, bucket_point_stop_state},
     [BUCKET_METHOD_PROBE] = {IS_OPERATOR, bucket_probe_serve},
+    [BUCKET_METHOD_CHECK] = {MAY_READ, bucket_check_method},
     [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
     [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},
     [BUCKET_METHOD_AUDIT] = {HAS_SEAT, bucket_audit_method},
@@ -229,7 +231,8 @@ static int receive_answer(struct gossip_bucket *bucket, const struct gossip_prin
         return REPLICA_E_DENIED;
     remote->asking[at].to = from->store;
     remote->asking[at].heard_ms = bucket->time.now_ms;
-    if (code == REPLICA_E_AGAIN && remote->asking[at].token != 0) /* The caller's own timeout is about silence. */
+    if (code == REPLICA_E_AGAIN &&
+        remote->asking[at].token != 0) /* The caller's own timeout is about silence. */
         gossip_update_progress(bucket->update, remote->asking[at].token, NULL);
     if (code == REPLICA_E_AGAIN)
         return 0;

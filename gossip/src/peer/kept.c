@@ -81,6 +81,10 @@ int peer_kept_is_by_seat(const struct gossip_peer *peer, const struct replica_id
     *ret_is = gossip_control_has_seat(peer->control, volume, &peer->self);
     if (!*ret_is || attached == NULL)
         return 0;
+    if (REPLICA_MUTANT(BUCKET_EVICT_BACKLOG)) {
+        *ret_is = false;
+        return 0;
+    }
     rv = replica_backlog_is_seeded(attached->volume, &is_seeded);
     return rv != 0 || !is_seeded ? rv : replica_backlog_has(attached->volume, content, ret_is);
 }

@@ -39,6 +39,7 @@ bool quorum_cover_is_trusted(const struct gossip_quorum *quorum, const struct at
                                       &(struct replica_vector){.n = 0}, &configuration->cut))
         return false;
     return gossip_configuration_is_voter(configuration, &quorum->table->self) ||
+           REPLICA_MUTANT(BUCKET_COUNT_BY_STALE_MAP) ||
            (voting->cover.has_target && replica_vector_covers(&state->applied, &voting->cover.target));
 }
 
@@ -93,8 +94,8 @@ static int has_writer_seen(const struct judge *judge, const struct replica_stamp
     uint64_t hlc;
     int rv = replica_volume_find(judge->volume, NULL, &claim->commit, &judge->delta->deps, &dot);
     judge->update->reads++;
-    *ret_has = rv == 0;
-    if (rv == REPLICA_E_NOTFOUND) {
+    *ret_has = true;
+    if (rv == REPLICA_E_NOTFOUND && !REPLICA_MUTANT(BUCKET_COUNT_UNSEEN_CLAIM)) {
         rv = replica_volume_find_hlc(judge->volume, NULL, &claim->commit, &hlc);
         *ret_has = rv == REPLICA_E_NOTFOUND;
     }
@@ -107,7 +108,8 @@ static int precedes_first_use(const struct judge *judge, const struct replica_st
 {
     struct replica_stamp first;
     const int rv = replica_backlog_first_use(judge->volume, judge->content, &judge->update->reads, &first);
-    *ret_precedes = rv == 0 && replica_stamp_compare(claim, &first) < 0;
+    *ret_precedes =
+        rv == 0 && (replica_stamp_compare(claim, &first) < 0 || REPLICA_MUTANT(BUCKET_LEARN_LATER_CLAIM));
     return rv;
 }
 
@@ -115,7 +117,7 @@ static bool counts_location(void *context, const struct replica_location *locati
 {
     struct judge *judge = context;
     bool counts = false;
-    if (location->is_retired || judge->error != 0)
+    if ((location->is_retired && !REPLICA_MUTANT(BUCKET_COUNT_RETIRED)) || judge->error != 0)
         return false;
     if (replica_id_is_zero(&location->claimant))
         return true;
@@ -277,8 +279,9 @@ int quorum_cover_refusal(const struct gossip_volume *volume, const struct replic
                          const struct gossip_principal *from, bool has_stamp, struct gossip_time time)
 {
     const bool is_catalog = proposal->tag.action == REPLICA_TAG_CATALOG;
-    if (is_catalog && (from->role != GOSSIP_ROLE_VOTER ||
-                       !gossip_configuration_has_seat(&volume->configuration, &from->store)))
+    if (is_catalog && !REPLICA_MUTANT(BUCKET_CATALOG_BY_ANYBODY) &&
+        (from->role != GOSSIP_ROLE_VOTER ||
+         !gossip_configuration_has_seat(&volume->configuration, &from->store)))
         return REPLICA_E_DENIED;
     if (has_stamp) /* It may have been minted already, so its writer cannot give it up. */
         return 0;

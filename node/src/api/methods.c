@@ -23,6 +23,7 @@ static const struct api_method METHODS[] = {
     {"volume.list", api_volume_list, NODE_RIGHT_NONE, false, API_READS},
     {"volume.info", api_volume_info, NODE_RIGHT_READ, false, API_READS},
     {"volume.check", api_volume_check, NODE_RIGHT_READ, false, API_READS},
+    {"volume.check_bucket", api_volume_check_bucket, NODE_RIGHT_READ, false, API_READS},
     {"volume.voters", api_volume_voters, NODE_RIGHT_READ, false, API_READS},
     {"volume.set", api_volume_set, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.bucket", api_volume_bucket, NODE_RIGHT_READ, false, API_READS},

@@ -57,6 +57,9 @@ void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_vo
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);
 void api_volume_set(struct api_call *call);
 
+/* volume_check_bucket.c */
+void api_volume_check_bucket(struct api_call *call);
+
 /* volume_bucket_status.c */
 void api_volume_bucket(struct api_call *call);
 

@@ -367,7 +367,7 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     for (size_t i = 0; i < volume->configuration.voters_n; i++)
         kept = kept || replica_id_equal(&volume->configuration.voters[i], &self.store);
-    return kept;
+    return kept && volume->bucket.address[0] == '\0';
 }
 
 #define INFO_FIELDS 12

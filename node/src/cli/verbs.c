@@ -363,11 +363,12 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume verify", "NAME [PATH]", "verify file data and repair corruption",
      "Verifies the data on this node: all files on a voter, or the cached files on any other node. Prints\n"
      "each damaged path and whether it was repaired from a peer. Exits with 1 if a file could not be\n"
-     "repaired.",
+     "repaired. If the volume has a bucket, a voter also reads the data in the bucket back, and uploads\n"
+     "missing or wrong objects again from nodes that have the data.",
      VERIFY, 1, 2, cli_verb_volume_verify},
     {"volume fsck", "NAME", "check a volume's metadata and file data on this node",
      "Compares the volume's map with its log, reads the log commit by commit, and then verifies all files\n"
-     "as `volume verify` does.",
+     "as `volume verify` does. A bucket is listed and compared with the volume, but not read back.",
      VERIFY, 1, 1, cli_verb_volume_fsck},
     {"volume gc", "[NAME]", "delete unreferenced data on this node, or in a volume's bucket",
      "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"

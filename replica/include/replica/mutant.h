@@ -157,6 +157,14 @@
     X(BUCKET_TRUST_ANY_CLAIM, "a writer of new data does not rely on another node's claim")                  \
     X(BUCKET_COMMIT_WHEN_FENCED, "a writer refuses to commit to a fenced volume")                            \
     X(BUCKET_DELETE_WHAT_IS_PREPARED, "an object stays while a proposal needs its data")                     \
+    X(BUCKET_COUNT_UNSEEN_CLAIM, "a voter counts only the claims that the writer has seen")                  \
+    X(BUCKET_COUNT_RETIRED, "a retired object counts for no new proposal")                                   \
+    X(BUCKET_COUNT_BY_STALE_MAP, "a new seat counts no location until it has caught up")                     \
+    X(BUCKET_LEARN_LATER_CLAIM, "a new voter counts no claim that is younger than the file")                 \
+    X(BUCKET_PRUNE_BY_CLAIM, "a claim takes no content out of the backlog")                                  \
+    X(BUCKET_EVICT_BACKLOG, "a voter keeps its backlog")                                                     \
+    X(BUCKET_CATALOG_BY_ANYBODY, "only a voter proposes changes of the catalog")                             \
+    X(BUCKET_VERIFY_YOUNG_CLAIM, "a claim is verified only after its URL has expired")                       \
     X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
     X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \
     X(BUCKET_DELETE_BEFORE_POINT, "an object is deleted after a recovery point that does not need it")

@@ -72,6 +72,15 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LEAVE_JOINT_AT_ONCE] = "test_control_members/old_and_new_agree",
     [REPLICA_MUTANT_BUCKET_DELETE_WHAT_IS_PREPARED] =
         "test_bucket_collect/an_object_stays_while_any_voter_has_prepared_a_commit_with_it",
+    [REPLICA_MUTANT_BUCKET_COUNT_UNSEEN_CLAIM] =
+        "test_bucket_voters/only_claims_within_the_dependencies_count",
+    [REPLICA_MUTANT_BUCKET_COUNT_RETIRED] = "test_bucket_voters/a_retired_object_does_not_count",
+    [REPLICA_MUTANT_BUCKET_COUNT_BY_STALE_MAP] = "test_bucket_voters/a_new_seat_distrusts_its_map",
+    [REPLICA_MUTANT_BUCKET_LEARN_LATER_CLAIM] = "test_bucket_voters/a_new_voter_fetches_the_backlog",
+    [REPLICA_MUTANT_BUCKET_PRUNE_BY_CLAIM] = "test_bucket_voters/a_claim_frees_no_counted_bytes",
+    [REPLICA_MUTANT_BUCKET_EVICT_BACKLOG] = "test_bucket_voters/a_claim_frees_no_counted_bytes",
+    [REPLICA_MUTANT_BUCKET_CATALOG_BY_ANYBODY] = "test_bucket_voters/only_voters_write_the_catalog",
+    [REPLICA_MUTANT_BUCKET_VERIFY_YOUNG_CLAIM] = "test_bucket_check/old_claims_are_verified",
     [REPLICA_MUTANT_BUCKET_AUDIT_ALONE] =
         "test_bucket_collect/an_object_stays_while_any_voter_has_prepared_a_commit_with_it",
     [REPLICA_MUTANT_BUCKET_REPLACE_BY_CLAIM] =

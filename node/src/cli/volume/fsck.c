@@ -5,6 +5,7 @@
 #include "cli/paths/entry.h"
 #include "cli/paths/ids.h"
 #include "cli/paths/walk.h"
+#include "cli/volume/fsck_bucket.h"
 #include "cli/volume/tag.h"
 #include "config/version_word.h"
 #include "replica/plural.h"
@@ -15,7 +16,9 @@
 struct fsck {
     struct cli *cli;
     struct cli_json json;
-    bool keeps;            /* this node votes for the volume: all of it must be here */
+    bool keeps; /* this node votes for the volume: all of it must be here */
+    bool checks_bucket;
+    struct cli_fsck_bucket bucket;
     bool may_have_tags;    /* False for an older node, which has no tag.list. */
     struct cli_ids seen;   /* contents, by the first half of their ids */
     uint64_t files, bytes; /* well in the end */
@@ -152,12 +155,14 @@ static int call_named(struct cli *cli, const char *method, struct cli_result *re
 
 static int find_kept(struct fsck *fsck)
 {
-    struct replica_pack_reader map, features;
+    struct replica_pack_reader map, features, bucket;
     struct cli_result result;
     int code = call_named(fsck->cli, "volume.info", &result);
     if (code == 0) {
         cli_result_reader(&result, &map);
         fsck->keeps = cli_result_bool(&map, "kept");
+        fsck->checks_bucket = !cli_flag(fsck->cli, "local") && cli_result_find(&map, "bucket", &bucket) &&
+                              replica_pack_peek(&bucket) == REPLICA_PACK_MAP;
         fsck->may_have_tags = cli_result_array(&map, "features", &features) > 0;
     }
     cli_result_close(&result);
@@ -212,6 +217,8 @@ static void sum_up(struct fsck *fsck, bool all)
             cli_json_pair_bool(&fsck->json, "fits", !fsck->misfit);
             cli_json_pair_uint(&fsck->json, "rescued", fsck->rescued);
         }
+        if (fsck->checks_bucket)
+            cli_fsck_bucket_print(fsck->cli, &fsck->json, &fsck->bucket);
         cli_json_end(&fsck->json, '}');
         cli_json_close(&fsck->json);
         return;
@@ -225,6 +232,8 @@ static void sum_up(struct fsck *fsck, bool all)
             (unsigned long long)fsck->files, replica_plural(fsck->files, "content", "contents"), size,
             replica_plural(fsck->files, "is", "are"), (unsigned long long)fsck->healed,
             (unsigned long long)fsck->lost, (unsigned long long)fsck->absent);
+    if (fsck->checks_bucket)
+        cli_fsck_bucket_print(fsck->cli, &fsck->json, &fsck->bucket);
 }
 
 static int run(struct cli *cli, const char *path, bool all)
@@ -246,10 +255,14 @@ static int run(struct cli *cli, const char *path, bool all)
     code = verify_below(&fsck, path);
     if (code == 0 && path[0] == '\0' && fsck.may_have_tags)
         code = cli_tag_each(cli, cli->args.words[0], verify_tag, &fsck);
+    if (code == 0 && fsck.checks_bucket)
+        code = cli_fsck_bucket_run(cli, &fsck.json, path, !all, &fsck.bucket);
     if (code == 0 || cli->json)
         sum_up(&fsck, all);
     cli_ids_close(&fsck.seen);
-    return code == 0 && (fsck.lost > 0 || fsck.misfit || fsck.rescued > 0) ? CLI_FAILED : code;
+    return code == 0 && (fsck.lost > 0 || fsck.bucket.unrepaired > 0 || fsck.misfit || fsck.rescued > 0)
+               ? CLI_FAILED
+               : code;
 }
 
 int cli_verb_volume_verify(struct cli *cli)

@@ -15,6 +15,7 @@ from test_tree_copies import info, write
 
 MIB = 1 << 20
 URL = "s3://bucket/v"
+PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../node/python/src")
 LARGE = random.Random(1).randbytes(5 * MIB + 7) + bytes(3 * MIB) + b"end"  # Its writer uploads it, and it has a hole.
 
 
@@ -107,6 +108,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual(cat(node, "v@later", "moved"), LARGE)
         for source in (("v@release",), (f"v@{first}",), (f"v@{then}",), ("--at", first, "v")):
             self.assertEqual(cat(node, *source, "note"), b"first" * 100)
+        self.assertIn(b"before the volume was created", node.cli("ls", "v@20000101T000000Z", check=2).stderr)
         node.cli("restore", "v@release")
         self.assertEqual(cat(node, "v", "large"), LARGE)
         self.recover(node, "copy", copy_url)
@@ -134,6 +136,11 @@ class Recovery(unittest.TestCase):
             self.assertIn(b"may be a fork", result.stderr)
             self.assertEqual(json.loads(result.stdout)["bucket_epoch"], 2)
             self.assertEqual(cat(node, "v", "note"), b"first" * 100)
+            node.cli("volume", "bucket", "v", "--wait")
+            program = f"import remora; remora.Volume.recover('w', {URL!r}, force=True, socket={node.socket!r})"
+            result = subprocess.run([sys.executable, "-c", program], cwd=PACKAGE, capture_output=True, check=True)
+            self.assertIn(b"may be a fork", result.stderr)
+            self.assertEqual(cat(node, "w", "note"), b"first" * 100)
 
     def test_a_script_extracts_the_files(self):
         """The second commit replaces and removes some of what the first one wrote."""

@@ -1,7 +1,6 @@
 /* Recovery of a volume from its bucket, by another cluster. */
-#include "bucket/bucket_record.h"
-#include "bucket_support.h"
 #include "gossip/bucket_recover.h"
+#include "point_support.h"
 #include "replica/error.h"
 #include "trials.h"
 
@@ -10,14 +9,9 @@
 #define LARGE   (3 * TEST_BUCKET_DIRECT_BYTES) /* The writer uploads such a file itself. */
 #define WAIT_MS 120000
 
-static void flush(struct world *world, const struct replica_id *volume)
+static void flush(struct test_bucket *test)
 {
-    static const struct gossip_bucket_request FLUSH = {.kind = GOSSIP_BUCKET_FLUSH};
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_BUCKET, .volume = *volume, .bucket = &FLUSH};
-    const int rv = world_call_wait(world, world_call_request(world, 0, &request));
-    test_sound(world);
-    assert_int_equal(rv, 0);
+    assert_int_equal(test_point_flush(test, 0), 0);
 }
 
 /* The test's cluster is lost, and a new one takes its place once the sign of life has expired. */
@@ -34,7 +28,7 @@ static void begin(struct test_bucket *test, uint64_t seed)
     test_bucket_default(test, seed, 4);
     test_bucket_publish(test, 0, "small", 1000, 1);
     test_bucket_publish(test, 3, "large", LARGE, 2);
-    flush(test->three.world, &test->three.volume);
+    flush(test);
 }
 
 /* time_ms 0: the newest state. */
@@ -127,7 +121,7 @@ static void a_volume_comes_back_twice(void **state)
                         world_edit_rename_start(test.three.world, 3, &test.three.views[3], "large", "moved")),
         0);
     assert_int_equal(world_view_commit(test.three.world, 3, &test.three.views[3]), 0);
-    flush(test.three.world, &test.three.volume);
+    flush(&test);
     lose_cluster(&test, 3);
     recover(&test, 0);
     assert_int_equal(find(test.three.world, 0)->bucket.epoch, 3);
@@ -145,7 +139,7 @@ static void a_time_selects_an_earlier_state(void **state)
     time_ms = world_time(test.three.world, 0).wall_ms;
     world_run_for(test.three.world, 100);
     test_bucket_publish(&test, 0, "small", 1000, 3);
-    flush(test.three.world, &test.three.volume);
+    flush(&test);
     lose_cluster(&test, 2);
     expect_refusal(&test, 0, time_ms - 3600000, REPLICA_E_INVALID, "before the first commit");
     expect_refusal(&test, 0, time_ms + 3600000, REPLICA_E_INVALID, "in the future");
@@ -182,7 +176,7 @@ static void a_live_owner_needs_force_and_loses_nothing_archived(void **state)
     call = start_recovery(other, 0, 0, true);
     assert_true(world_run_until(other, is_holding, other, WAIT_MS));
     test_bucket_publish(&test, 0, "late", 1000, 3);
-    flush(test.three.world, &test.three.volume);
+    flush(&test);
     world_bucket_set_filter(other, NULL, NULL);
     world_bucket_release(other);
     expect(other, call, 0, "");
@@ -199,6 +193,8 @@ static void force_fences_an_owner_in_the_same_cluster(void **state)
     (void)state;
     begin(&test, 1);
     expect_refusal(&test, 0, 0, REPLICA_E_REFUSED, "volume models of this cluster");
+    world_expect_lost_history(
+        test.three.world); /* The oracles assume that a commit id belongs to one volume. */
     expect(test.three.world, start_recovery(test.three.world, 1, 0, true), 0, "");
     assert_true(
         gossip_control_volume(gossip_peer_control(world_peer(test.three.world, 1)), &test.three.volume)
@@ -219,7 +215,7 @@ static void an_object_whose_deletion_is_announced_is_retired(void **state)
     (void)state;
     test_bucket_default(&test, 1, 4);
     content = test_bucket_publish(&test, 0, "large", LARGE, 2);
-    flush(test.three.world, &test.three.volume);
+    flush(&test);
     lose_cluster(&test, 2);
     replica_pack_array(&keys, 2);
     for (int twice = 0; twice < 2; twice++)
@@ -247,7 +243,7 @@ static void failures_name_their_cause_and_claim_nothing(void **state)
     (void)state;
     test_bucket_default(&test, 1, 4);
     test_bucket_publish(&test, 0, "small", 1000, 1);
-    flush(test.three.world, &test.three.volume);
+    flush(&test);
     lose_cluster(&test, 2);
     expect_refusal(&test, 3, 0, REPLICA_E_DENIED, "run the command on a voter");
     world_bucket_set_credentials(test.three.world, 1, false);
@@ -296,23 +292,59 @@ static void keep_a_short_log(void *context, size_t node, struct gossip_peer_opti
     options->replication.log_bytes = 1;
 }
 
+static void begin_with_snapshot(struct test_bucket *test, uint64_t seed)
+{
+    struct world_options options;
+    struct bucket_point point;
+    world_options_default(&options);
+    options.seed = seed;
+    options.nodes = 4;
+    options.configure = keep_a_short_log;
+    test_bucket_begin_without(test, &options);
+    test_bucket_publish(test, 0, "small", 1000, 1);
+    world_run_for(test->three.world, 3000);
+    test_bucket_attach(test->three.world, "models", TEST_BUCKET);
+    test_bucket_publish(test, 3, "large", LARGE, 2);
+    flush(test);
+    point = test_point_newest(test);
+    assert_true(point.archive.snapshot_n > 0);
+    bucket_record_close_point(&point);
+}
+
+/* The other voters get an image. The op list of the last commit is a content. */
+static void a_snapshot_and_a_large_commit_reach_all_voters(void **state)
+{
+    struct test_many many = {.n = 3000, .round = 1};
+    struct test_bucket test;
+    (void)state;
+    begin_with_snapshot(&test, 1);
+    assert_int_equal(world_edit(test.three.world, 0, &test.three.views[0], test_put_many, &many), 0);
+    assert_int_equal(world_view_commit(test.three.world, 0, &test.three.views[0]), 0);
+    flush(&test);
+    lose_cluster(&test, 2);
+    recover(&test, 0);
+    assert_true(world_run_until(test.three.world, has_three_voters, test.three.world, WAIT_MS));
+    world_node_crash(test.three.world, 0, false);
+    test_bucket_publish(&test, 1, "new", 1000, 3);
+    test_bucket_see(&test, 3, "small", 1000, 1);
+    test_bucket_see(&test, 3, "large", LARGE, 2);
+    assert_int_equal(
+        replica_volume_state(world_volume(test.three.world, 2, &test.three.volume))->totals.files, 3003);
+    test_bucket_end(&test);
+}
+
 /* Power is lost at each write of a recovery. Then the volume is whole, or a second recovery makes it so. */
 static void power_is_lost_at_any_moment(void **state)
 {
     bool has_crashed = true;
     (void)state;
     for (uint64_t write = 1; has_crashed; write += trials(2) < 2 ? 3 : 1) {
-        struct world_options options;
         struct test_bucket test;
         struct world *world;
-        world_options_default(&options);
-        options.seed = write;
-        options.nodes = 4;
-        options.configure = write % 2 == 0 ? keep_a_short_log : NULL;
-        test_bucket_begin(&test, &options);
-        test_bucket_publish(&test, 0, "small", 1000, 1);
-        test_bucket_publish(&test, 3, "large", LARGE, 2);
-        flush(test.three.world, &test.three.volume);
+        if (write % 2 == 0)
+            begin_with_snapshot(&test, write);
+        else
+            begin(&test, write);
         lose_cluster(&test, 1000 + write);
         world = test.three.world;
         world_node_crash_at_write(world, 0, write);
@@ -341,6 +373,7 @@ int main(void)
         cmocka_unit_test(an_object_whose_deletion_is_announced_is_retired),
         cmocka_unit_test(failures_name_their_cause_and_claim_nothing),
         cmocka_unit_test(a_cancelled_recovery_ends),
+        cmocka_unit_test(a_snapshot_and_a_large_commit_reach_all_voters),
         cmocka_unit_test(power_is_lost_at_any_moment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

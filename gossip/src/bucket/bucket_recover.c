@@ -82,18 +82,22 @@ static void end(struct gossip_bucket *bucket, struct recovery *recovery)
     free(recovery);
 }
 
-/* Answers the caller, and ends the recovery. Returns 0. */
+/* Answers the caller, and ends the recovery. The sign of life of its claim is withdrawn, so that another attempt need not
+ * wait. Errors: NOMEM. */
 __attribute__((format(printf, 4, 5))) static int fail(struct gossip_bucket *bucket, struct recovery *recovery,
                                                       int code, const char *format, ...)
 {
     char reason[BUCKET_REASON_MAX + GOSSIP_BUCKET_ADDRESS_MAX];
     va_list arguments;
+    int rv = 0;
     va_start(arguments, format);
     vsnprintf(reason, sizeof reason, format, arguments);
     va_end(arguments);
     quorum_answer_code(bucket->update, recovery->token, code, reason, false);
+    if (recovery->has_claimed && code != REPLICA_E_INDETERMINATE)
+        rv = bucket_owner_sign(bucket, &recovery->entry, false, NULL, NULL);
     end(bucket, recovery);
-    return 0;
+    return rv;
 }
 
 static int fail_call(struct gossip_bucket *bucket, struct recovery *recovery,

@@ -18,15 +18,17 @@
 #define PASS_PAUSE_MS 50          /* Before all sources are tried again. A busy one is applying commits. */
 #define REPORT_MS     500         /* Between two reports of progress. */
 #define PAGE_SIZE_MIN (64 * 1024) /* A page of changes ends with the part that reaches this size. */
+#define REASON_SIZE   (REPLICA_TAG_NAME_MAX + 2 * GOSSIP_VOLUME_NAME_MAX + 96)
 
-static int check_time(const struct reload *reload, const struct gossip_volume *volume,
+/* A recovered volume has commits from before its creation, so only a cut that turns out to be empty is too early there. */
+static int check_time(const struct reload *reload, const struct gossip_volume *volume, bool is_empty,
                       struct gossip_time time, char *ret_reason, size_t size)
 {
     const struct replica_view_version *version = &reload->options.version;
     if (version->time_ms > time.wall_ms)
         snprintf(ret_reason, size, "%s@%s is in the future; the time must be given in UTC", volume->name,
                  version->text);
-    else if (version->time_ms < volume->created_ms)
+    else if (version->time_ms < volume->created_ms && (is_empty || volume->bucket.epoch <= 1))
         snprintf(ret_reason, size,
                  "%s@%s is before the volume was created; `remora log %s` lists its commits", volume->name,
                  version->text, volume->name);
@@ -41,8 +43,7 @@ int quorum_cut_prepare(struct gossip_quorum *quorum, struct reload *reload,
 {
     const struct replica_view_version *version = &reload->options.version;
     const enum replica_cut_goal goal = after != NULL ? REPLICA_CUT_CHANGES : REPLICA_CUT_TREE;
-    char reason[REPLICA_TAG_NAME_MAX + 2 * GOSSIP_VOLUME_NAME_MAX + 96] =
-        "the version must be a commit id or a time";
+    char reason[REASON_SIZE] = "the version must be a commit id or a time";
     struct cut_job *job;
     int rv = REPLICA_E_INVALID;
     if (after == NULL && !replica_view_is_cut(&reload->options))
@@ -54,7 +55,7 @@ int quorum_cut_prepare(struct gossip_quorum *quorum, struct reload *reload,
     if (version->kind == REPLICA_VIEW_COMMIT)
         rv = replica_cut_init_commit(&job->asked, goal, version->text);
     else if (version->kind == REPLICA_VIEW_TIME &&
-             (rv = check_time(reload, volume, time, reason, sizeof reason)) == 0)
+             (rv = check_time(reload, volume, false, time, reason, sizeof reason)) == 0)
         replica_cut_init_time(&job->asked, goal, version->time_ms);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv, reason, update);
@@ -224,6 +225,20 @@ static void begin_listing(struct reload *reload)
         job->phase = CUT_ENDING;
 }
 
+/* True: the reload has ended. */
+static bool refuse_if_too_early(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
+                                struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &reload->volume);
+    char reason[REASON_SIZE];
+    if (reload->options.version.kind != REPLICA_VIEW_TIME ||
+        !replica_stamp_is_zero(&reload->cut->cut.newest.stamp) || volume == NULL ||
+        check_time(reload, volume, true, time, reason, sizeof reason) == 0)
+        return false;
+    quorum_reader_end_fail(quorum, reload, REPLICA_E_INVALID, reason, update);
+    return true;
+}
+
 /* The source has taken a step, which began in the phase `before`. A walk that every pass repeats is no progress for the
  * caller's timeout. */
 static void end_step(struct gossip_quorum *quorum, struct reload *reload, enum replica_cut_phase before,
@@ -238,6 +253,8 @@ static void end_step(struct gossip_quorum *quorum, struct reload *reload, enum r
         leave_source(job, code, update);
         return;
     }
+    if (job->cut.phase == REPLICA_CUT_LISTING && refuse_if_too_early(quorum, reload, time, update))
+        return;
     if (before == REPLICA_CUT_LISTING || (before == REPLICA_CUT_PLACING && !job->has_repeated))
         reload->progress_at_ms = time.now_ms;
     update->again = true;

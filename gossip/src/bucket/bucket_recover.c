@@ -434,6 +434,8 @@ static int tick(struct gossip_bucket *bucket)
     for (size_t i = 0; recoveries != NULL && i < recoveries->n; i++) {
         struct recovery *recovery = recoveries->items[(recoveries->turn + i) % recoveries->n];
         report_progress(bucket, recovery);
+        if (recovery->replica != NULL)
+            bucket_recover_replica_keep(recovery->replica);
         if (recovery->stage != READING && recovery->stage != SEALING)
             continue;
         if (chosen != NULL)

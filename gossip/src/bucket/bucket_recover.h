@@ -30,6 +30,9 @@ int bucket_recover_replica_new(struct gossip_bucket *bucket, const struct gossip
 /* *replica may be NULL, and becomes NULL. */
 void bucket_recover_replica_destroy(struct gossip_bucket *bucket, struct bucket_recover_replica **replica);
 
+/* To be called in every tick, so that the replica is not erased meanwhile. */
+void bucket_recover_replica_keep(struct bucket_recover_replica *replica);
+
 /* Both take a bounded step in a tick, and set their own wake-up: AGAIN until 0. CORRUPT, IO and NOMEM without a reason stop
  * the node. Any other failure ends the recovery, and sets ret_reason. */
 

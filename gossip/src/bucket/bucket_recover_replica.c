@@ -89,6 +89,11 @@ void bucket_recover_replica_destroy(struct gossip_bucket *bucket, struct bucket_
     *replica = NULL;
 }
 
+void bucket_recover_replica_keep(struct bucket_recover_replica *replica)
+{
+    replica->attached->gone_ms = 0;
+}
+
 const struct bucket_point *bucket_recover_replica_point(const struct bucket_recover_replica *replica)
 {
     return &replica->point;
@@ -241,7 +246,6 @@ int bucket_recover_replica_read(struct gossip_bucket *bucket, struct bucket_reco
     struct download *next = &replica->downloads[replica->imported_n % DOWNLOADS];
     struct gossip_update *update = bucket->update;
     int rv;
-    replica->attached->gone_ms = 0;
     if (replica->code != 0) {
         memcpy(ret_reason, replica->reason, sizeof replica->reason);
         return replica->code;
@@ -327,7 +331,6 @@ int bucket_recover_replica_seal(struct gossip_bucket *bucket, struct bucket_reco
 {
     struct gossip_update *update = bucket->update;
     int rv;
-    replica->attached->gone_ms = 0;
     if (replica->stage == CHECKPOINTING && REPLICA_MUTANT(RECOVER_BEFORE_SYNC))
         return 0;
     if (replica->stage == CHECKPOINTING)

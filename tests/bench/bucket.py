@@ -92,19 +92,37 @@ def bucket_write(bench):
         keep_fastest(work)
 
 
+def get_cold(work, cluster, copy):
+    with cold_caches(cluster, 1) as [reader], warm(cluster, 2 * work.size), work.ours(cluster[1], reader):
+        reader.cli("get", "v", "/file", copy)
+
+
+def dd_cold(work, cluster, copy):
+    with remora_mounts(cluster, 1) as ([reader], [top]), warm(cluster, 2 * work.size), work.ours(cluster[1], reader):
+        subprocess.run(["dd", f"if={top}/file", f"of={copy}", "bs=1M", "status=none"], check=True)
+
+
 def bucket_read(bench):
     """get of 1 GiB by a cold cache from a volume in a bucket, beside s5cmd; the same link"""
+    read_cold(bench, "bucket-read", "get", get_cold)
+
+
+def bucket_read_mounted(bench):
+    """the same with dd through a mount"""
+    read_cold(bench, "bucket-read-mounted", "dd", dd_cold)
+
+
+def read_cold(bench, row, what, read):
     size = bench.scaled(GIB)
-    if not is_installed("bucket-read", "minio", "s5cmd"):
+    if not is_installed(row, "minio", "s5cmd"):
         return
-    with behind_link() as (cluster, proxy), bench.work("bucket: cold get of a large file", Speed(0.9), size=size) as work:
+    with behind_link() as (cluster, proxy), bench.work(f"bucket: cold {what} of a large file", Speed(0.9), size=size) as work:
         source, copy = make_file(f"{cluster.directory}/source", size), f"{cluster.directory}/copy"
         with proxy.unlimited(), cold_caches(cluster, 1) as [writer], open(source, "rb") as file:
             writer.cli("put", "v", source, "/file")
             cluster.server.s3.put_object(Bucket="bucket", Key="whole", Body=file)
         for _ in work.pairs():
-            with cold_caches(cluster, 1) as [reader], warm(cluster, 2 * size), work.ours(cluster[1], reader):
-                reader.cli("get", "v", "/file", copy)
+            read(work, cluster, copy)
             assert filecmp.cmp(source, copy, shallow=False)
             os.remove(copy)
             run_s5cmd(work, cluster, proxy.url, "s3://bucket/whole", copy)
@@ -200,4 +218,5 @@ def juicefs_small(bench):
     beside_juicefs(bench, "small files", lambda path: make_files(path, count, SMALL_SIZE), count * SMALL_SIZE)
 
 
-ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}
+ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "bucket-read-mounted": bucket_read_mounted,
+        "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}

@@ -1,6 +1,7 @@
 /* What of a content is here: found when a fetch resumes, or arrived; and how a fetch ends. */
 #include "swarm/swarm_import.h"
 
+#include "gossip/swarm_report.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -152,15 +153,11 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
 static void answer_failed(struct gossip_swarm *swarm, const struct swarm_waiter *waiter, int code,
                           struct gossip_update *update)
 {
-    const char *reason = code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE
-                             ? swarm_import_failure(waiter->fetch, &code)
-                             : NULL;
-    replica_buffer_clear(&swarm->payload);
-    if (reason != NULL) {
-        replica_pack_array(&swarm->payload, 1);
-        replica_pack_cstr(&swarm->payload, reason);
-    }
-    gossip_update_answer(update, waiter->token, code, reason != NULL ? &swarm->payload : NULL, false);
+    const bool has_reason = (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE) &&
+                            swarm_import_failure(waiter->fetch, &code) != NULL;
+    if (has_reason)
+        gossip_swarm_report_failure(swarm, &waiter->fetch->content, &swarm->payload);
+    gossip_update_answer(update, waiter->token, code, has_reason ? &swarm->payload : NULL, false);
 }
 
 bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code, uint32_t patience_ms,

@@ -398,6 +398,8 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
         struct swarm_waiter *waiter = SWARM_ITEM(swarm->progress.next, struct swarm_waiter, in_progress);
         if (waiter->due_ms > swarm->now_ms)
             return;
+        if (swarm_import_expire(swarm, waiter->fetch, update))
+            continue;
         replica_buffer_clear(&swarm->payload);
         replica_pack_array(&swarm->payload, 3);
         replica_pack_uint(&swarm->payload, swarm_fetch_bytes(waiter->fetch));

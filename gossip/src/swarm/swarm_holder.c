@@ -369,6 +369,7 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
 {
     bool silent = false, hopeful = false;
     uint32_t patience_ms = 0;
+    int code = 0;
     if (swarm_import_resume(swarm, fetch, update))
         return;
     if (add_former(swarm, fetch)) {
@@ -383,6 +384,9 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
         hopeful = hopeful || (unreached ? swarm_holder_is_alive(swarm, &holder->peer->store)
                                         : holder->state == SWARM_PARTIAL);
     }
+    /* Other receivers will not get what is missing or wrong in the bucket either. */
+    if (swarm_import_failure(fetch, &code) != NULL && code == REPLICA_E_ABSENT)
+        hopeful = false;
     if (hopeful)
         patience_ms = swarm->options.stalled_ms;
     else if (silent)

@@ -9,8 +9,9 @@
 
 /* The first reload finds an object that was repacked. The second one is for a voter that was behind this node. */
 #define ATTEMPTS_MAX 2
-/* After a bucket has failed, new fetches ask the voters first for so long. A silent tracker is skipped as long. */
-#define SKIP_MS 30000
+/* After a bucket has failed, new fetches ask the voters first, until one of the probes in this interval succeeds. */
+#define PROBE_MS  10000
+#define SILENT_MS 30000 /* for which a silent tracker is skipped */
 
 bool swarm_import_check(struct gossip_swarm *swarm, int rv)
 {
@@ -169,7 +170,7 @@ static bool is_general(int code)
 static void skip_bucket(struct gossip_swarm *swarm, const struct swarm_job *job)
 {
     swarm->imports->failed_volume = job->download.volume;
-    swarm->imports->failed_until_ms = swarm->now_ms + SKIP_MS;
+    swarm->imports->probe_ms = swarm->now_ms + PROBE_MS;
 }
 
 struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const struct swarm_job *job,
@@ -181,11 +182,11 @@ struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const stru
     swarm_begin_step(swarm, bucket->time, bucket->update);
     if (job->state == SWARM_JOB_LEASING && answer->code == REPLICA_E_UNAVAILABLE) {
         imports->silent_tracker = answer->from;
-        imports->silent_until_ms = swarm->now_ms + SKIP_MS;
+        imports->silent_until_ms = swarm->now_ms + SILENT_MS;
     } else if (is_download && answer->code == 0) {
         imports->pace.arrival_ms = swarm->now_ms;
         if (replica_id_equal(&imports->failed_volume, &job->download.volume))
-            imports->failed_until_ms = 0;
+            imports->failed_volume = (struct replica_id){{0}};
         swarm_import_pace_on_done(swarm, job);
     } else if (is_download && is_general(answer->code) && !job->is_abandoned) {
         skip_bucket(swarm, job);
@@ -213,8 +214,31 @@ const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code)
     return fetch->import->reason;
 }
 
+static int on_probed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct gossip_swarm *swarm = swarm_import_enter(bucket, context, answer);
+    swarm_import_free_job(context);
+    return swarm_import_leave(swarm);
+}
+
+/* Reads one byte of the object, without holding up any fetch. */
+static void probe(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                  const struct replica_id *object)
+{
+    struct swarm_job *job = swarm_import_new_job(swarm, fetch, SWARM_JOB_INDEXING);
+    if (job == NULL)
+        return;
+    swarm->imports->probe_ms = swarm->now_ms + PROBE_MS;
+    job->is_abandoned = true;
+    job->download.object = *object;
+    job->download.size = 1;
+    if (!swarm_import_download(job, on_probed))
+        swarm_import_free_job(job);
+}
+
 /* A voter never skips its bucket, because two voters would then wait for each other. */
-bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                       const struct replica_location *location)
 {
     const struct replica_id *volume = swarm_import_volume(swarm, fetch);
     const size_t words =
@@ -227,8 +251,9 @@ bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
     import->fetch = fetch;
     import->began_ms = swarm->now_ms;
-    import->is_skipped = swarm->now_ms < swarm->imports->failed_until_ms &&
-                         replica_id_equal(&swarm->imports->failed_volume, volume) && !has_seat(swarm, volume);
+    import->is_skipped = replica_id_equal(&swarm->imports->failed_volume, volume) && !has_seat(swarm, volume);
+    if (import->is_skipped && swarm->now_ms >= swarm->imports->probe_ms)
+        probe(swarm, fetch, &location->object);
     import->is_active = !import->is_skipped;
     swarm_link_init(&import->due);
     fetch->import = import;
@@ -248,7 +273,7 @@ bool swarm_import_begin(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
         return true;
     }
     if (fetch->import == NULL && swarm_import_locate(swarm, fetch, 0, &location) &&
-        swarm_import_open(swarm, fetch))
+        swarm_import_open(swarm, fetch, &location))
         (void)swarm_import_add_writer(swarm, fetch, &location);
     return false;
 }
@@ -298,12 +323,47 @@ void swarm_import_reset(struct swarm_fetch *fetch)
     import->avoided.n = 0;
 }
 
+/* A CONNECT says whether this node imports, and voters offer to relay only if it does not. */
+static void reconnect(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
+         holder = holder->next) {
+        struct swarm_request *connect =
+            swarm_peer_request_find(fetch, &holder->peer->store, SWARM_PIECE_CONNECT, 0);
+        if (connect != NULL)
+            swarm_peer_request_release(swarm, connect, false);
+        holder->connected = false;
+        if (holder->state == SWARM_LACKS || (holder->state == SWARM_WHOLE && !holder->turns))
+            holder->state = SWARM_UNKNOWN;
+    }
+}
+
 bool swarm_import_resume(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
     if (fetch->import == NULL || !fetch->import->is_skipped)
         return false;
     swarm_import_reset(fetch);
+    reconnect(swarm, fetch);
     swarm_holder_begin_asking(swarm, fetch, update);
+    return true;
+}
+
+bool swarm_import_expire(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
+{
+    const struct swarm_import *import = fetch->import;
+    uint64_t since_ms;
+    if (import == NULL || import->is_active || fetch->scanning)
+        return false;
+    since_ms = import->is_skipped ? import->began_ms : import->failed_ms;
+    if (since_ms < swarm->imports->pace.received_ms)
+        since_ms = swarm->imports->pace.received_ms;
+    if (import->is_skipped && swarm->now_ms >= since_ms + swarm->options.stalled_ms / 2) {
+        swarm_fetch_release(swarm, fetch);
+        return swarm_import_resume(swarm, fetch, update);
+    }
+    if (import->reason == NULL || swarm->now_ms < since_ms + swarm->options.stalled_ms)
+        return false;
+    (void)swarm_arrival_fail(swarm, fetch, REPLICA_E_UNAVAILABLE, 0, update);
     return true;
 }
 
@@ -316,7 +376,6 @@ bool swarm_import_may_reload(struct swarm_import *import)
     return true;
 }
 
-/* The voters learn from another CONNECT that this node no longer imports, and then offer to relay. */
 void swarm_import_give_up(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     fetch->import->is_active = false;
@@ -324,12 +383,7 @@ void swarm_import_give_up(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     swarm_relay_refuse(swarm, fetch, swarm->update);
     if (swarm_fetch_destroy_unwanted(swarm, fetch, swarm->update) || fetch->scanning)
         return;
-    for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
-         holder = holder->next) {
-        holder->connected = false;
-        if (holder->state == SWARM_LACKS)
-            holder->state = SWARM_UNKNOWN;
-    }
+    reconnect(swarm, fetch);
     fetch->searched = false;
     swarm_holder_begin_asking(swarm, fetch, swarm->update);
 }

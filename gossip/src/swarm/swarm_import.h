@@ -29,6 +29,9 @@ bool swarm_import_is_due(const struct gossip_swarm *swarm);
 void swarm_import_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool is_imported);
 /* Nobody can be asked. True: the fetch goes on with the bucket, which it had skipped after the failure of another one. */
 bool swarm_import_resume(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
+/* Limits the wait for voters that relay nothing, because asking one after the other takes too long. True: the fetch has
+ * resumed its import, or has failed its callers and may be gone. */
+bool swarm_import_expire(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* The next search tries the bucket again. */
 void swarm_import_reset(struct swarm_fetch *fetch);
 void swarm_import_end(struct gossip_swarm *swarm, struct swarm_fetch *fetch);

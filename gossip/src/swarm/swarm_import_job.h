@@ -9,8 +9,9 @@
 /* One request gets up to so many aligned chunks, or one block of an object. At 20 MB/s and 30 ms for each connection, the
  * latency then costs 13 % of a connection's time. */
 #define SWARM_IMPORT_CHUNKS 4
-#define SWARM_IMPORT_BYTES  (SWARM_IMPORT_CHUNKS * REPLICA_CHUNK_SIZE)
-#define SWARM_INDEXES_MAX   8 /* cached indexes of objects; up to 256 KiB each */
+/* With the margin, the index does not push an object's last files into a block of their own. */
+#define SWARM_IMPORT_BYTES (SWARM_IMPORT_CHUNKS * REPLICA_CHUNK_SIZE + REPLICA_OBJECT_INDEX_MAX)
+#define SWARM_INDEXES_MAX  8 /* cached indexes of objects; up to 256 KiB each */
 
 /* What the bucket adds to a fetch. */
 struct swarm_import {
@@ -53,7 +54,7 @@ struct swarm_job {
     struct gossip_swarm *swarm;
     enum swarm_job_state state;
     bool is_small, is_listed;
-    bool is_abandoned; /* The bucket was silent for too long, and no fetch waits for the job any more. */
+    bool is_abandoned; /* No fetch waits for it: it is a probe, or the bucket was silent for too long. */
     uint64_t began_ms;
     struct bucket_download download;
     struct replica_extent *extents;
@@ -114,8 +115,9 @@ struct swarm_imports {
     struct swarm_import_pace pace;
     struct replica_id silent_tracker;
     uint64_t silent_until_ms;
-    struct replica_id failed_volume; /* the last one whose bucket was unreachable */
-    uint64_t failed_until_ms;
+    struct replica_id
+        failed_volume; /* the last one whose bucket was unreachable; zero: it has answered since */
+    uint64_t probe_ms; /* when that bucket is tried again */
 };
 
 /* swarm_import.c */
@@ -132,7 +134,8 @@ bool swarm_import_check(struct gossip_swarm *swarm, int rv);
 bool swarm_import_locate(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t slot,
                          struct replica_location *ret_location);
 /* Gives a fetch that has a location its `import`. False: there is no memory. */
-bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
+bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                       const struct replica_location *location);
 /* Adds the writer of a claim as a holder. Returns whether it is new, and may be asked for a small content. */
 bool swarm_import_add_writer(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                              const struct replica_location *location);

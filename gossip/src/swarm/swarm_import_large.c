@@ -474,14 +474,14 @@ static bool is_stalled(const struct gossip_swarm *swarm, const struct swarm_fetc
                limit_ms * (swarm->now_ms < swarm->imports->pace.received_ms + patience_ms ? BUSY_FACTOR : 1);
 }
 
-/* Takes back the chunks that slow peers have held for long. */
-static void cancel_slow_requests(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+/* Takes back the pieces that complete peers, or with is_any all peers, have held for long. */
+static void cancel_slow_requests(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool is_any)
 {
     for (struct swarm_link *link = fetch->requests.next, *next; link != &fetch->requests; link = next) {
         struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
         next = link->next;
-        if (request->kind == REPLICA_PIECE_CHUNK && !request->holder->is_member &&
-            !is_importer(request->holder) && swarm->now_ms >= request->asked_ms + REFERRED_MS)
+        if (request->kind != SWARM_PIECE_CONNECT && !request->holder->is_member &&
+            (is_any || !is_importer(request->holder)) && swarm->now_ms >= request->asked_ms + REFERRED_MS)
             swarm_peer_request_release(swarm, request, true);
     }
 }
@@ -503,7 +503,7 @@ static uint32_t race_peers(struct plan *plan)
     plan->reliance = ON_IMPORTERS;
     add_candidates(plan);
     if (plan->request.units_n == 0 && import->referred_ms == 0) {
-        cancel_slow_requests(plan->swarm, plan->fetch);
+        cancel_slow_requests(plan->swarm, plan->fetch, false);
         add_candidates(plan);
     }
     return window;
@@ -531,6 +531,8 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
         import->referred_ms = 0;
     }
     plan.reliance = is_stalled(swarm, fetch, patience_ms) ? ON_NOBODY : ON_ALL_PEERS;
+    if (plan.reliance == ON_NOBODY)
+        cancel_slow_requests(swarm, fetch, true);
     add_candidates(&plan);
     if (plan.request.units_n == 0)
         window = race_peers(&plan);

@@ -423,7 +423,7 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct replica_location location;
     const bool is_located = swarm_import_locate(swarm, fetch, 0, &location);
-    if (fetch->import == NULL && (!is_located || !swarm_import_open(swarm, fetch))) {
+    if (fetch->import == NULL && (!is_located || !swarm_import_open(swarm, fetch, &location))) {
         swarm_holder_ask_directory(swarm, fetch, swarm->update);
         return;
     }

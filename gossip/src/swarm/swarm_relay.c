@@ -16,6 +16,7 @@
 
 /* The longest life of a relay, in deadlines. The member gives up a little later. */
 #define DEADLINES_MAX 7
+#define CACHE_SHARE   4 /* Relays from the bucket take at most this part of the cache. */
 
 _Static_assert(SWARM_RELAYS_MAX <= GOSSIP_SWARM_OWN_TOKENS, "each slot has a token");
 
@@ -60,6 +61,13 @@ static bool is_within_limits(const struct swarm_group *group, const struct swarm
     return group->relays_n < SWARM_RELAYS_MAX && group->relay_bytes + size <= SWARM_RELAY_BYTES_MAX &&
            peer->group.relays_n < SWARM_PEER_RELAYS_MAX &&
            peer->group.relay_bytes + size <= SWARM_PEER_RELAY_BYTES_MAX;
+}
+
+/* A voter may have little space beside its backlog, and chunks must stay until they are sent. */
+static bool fits_cache(const struct gossip_swarm *swarm, uint32_t size)
+{
+    return swarm->cache_bytes == 0 || swarm->group.relays_n == 0 ||
+           swarm->group.relay_bytes + size <= swarm->cache_bytes / CACHE_SHARE;
 }
 
 /* Returns the relay's slot in *ret_slot. Errors: NOMEM. */
@@ -116,7 +124,8 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
               ? is_own_duty(swarm, peer, item)
               : !item->turn && swarm_import_relays(swarm, &item->volume, &item->content, &peer->store)))
         return REPLICA_E_ABSENT;
-    if (!is_within_limits(&swarm->group, peer, size_of(item)))
+    if (!is_within_limits(&swarm->group, peer, size_of(item)) ||
+        (!item->reads_through && !fits_cache(swarm, size_of(item))))
         return REPLICA_E_BUSY;
     if (add_relay(swarm, peer, item, &slot) != 0) {
         swarm->no_memory = true;

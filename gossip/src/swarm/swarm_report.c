@@ -1,6 +1,6 @@
 /* What the swarm is doing, for people: counted as pieces come and go, and read when somebody asks. */
 #include "gossip/swarm_report.h"
-#include "swarm/swarm.h"
+#include "swarm/swarm_import.h"
 
 #include "replica/error.h"
 
@@ -147,9 +147,12 @@ static bool has_left(const struct gossip_swarm *swarm, const struct replica_id *
 static enum gossip_swarm_stall cause(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     bool usable = false, bad = false, silent = false;
+    int code = 0;
     if ((fetch->tally != NULL && fetch->tally->code != 0) ||
         (fetch->searching && !fetch->begun && !fetch->is_released))
         return GOSSIP_STALL_DISK;
+    if (swarm_import_failure(fetch, &code) != NULL || swarm_import_is_active(fetch))
+        return code == REPLICA_E_ABSENT ? GOSSIP_STALL_NO_HOLDER : GOSSIP_STALL_UNREACHABLE;
     for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
         const struct swarm_peer *peer = holder->peer;
         bool distrusted = peer->bad >= SWARM_BAD_MAX && swarm->now_ms < peer->bad_until_ms;
@@ -191,6 +194,19 @@ void gossip_swarm_report_stalls(const struct gossip_swarm *swarm, uint64_t now_m
             ret_counts[stands_still(swarm, fetch, now_ms) ? cause(swarm, fetch) : GOSSIP_STALL_NONE]++;
             looked++;
         }
+}
+
+void gossip_swarm_report_failure(const struct gossip_swarm *swarm, const struct replica_content_id *content,
+                                 struct replica_buffer *reason)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    int code;
+    const char *text = fetch == NULL ? NULL : swarm_import_failure(fetch, &code);
+    if (text == NULL)
+        return;
+    replica_buffer_clear(reason);
+    replica_pack_array(reason, 1);
+    replica_pack_cstr(reason, text);
 }
 
 /* Reading */

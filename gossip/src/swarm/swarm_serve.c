@@ -449,10 +449,11 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         }
         if (upload->turn && (upload->following > 0 || upload->heard))
             swarm_pace_given(swarm, upload);
-    } else { /* unreadable is as good as absent; a full queue passes, and so does the eviction of a relayed chunk */
-        const bool passes =
-            event->code == REPLICA_E_NOSPACE || event->code == REPLICA_E_BUSY ||
-            (upload->following == 0 && swarm_import_is_active(swarm_fetch_find(swarm, &upload->content)));
+    } else { /* unreadable is as good as absent; a full queue passes */
+        /* A relayed chunk may be evicted before it leaves, and the next request fetches it again. */
+        const bool passes = event->code == REPLICA_E_NOSPACE || event->code == REPLICA_E_BUSY ||
+                            (event->code == REPLICA_E_ABSENT && !upload->turn && swarm->imports != NULL &&
+                             !replica_contents_has(swarm->contents, &upload->content, upload->piece));
         struct swarm_item item = {.content = upload->content,
                                   .kind = (uint8_t)upload->piece.kind,
                                   .index = upload->piece.index,

@@ -1,5 +1,6 @@
 /* cluster.transfers: who feeds whom, and why somebody stands still. */
 #include "api/methods.h"
+#include "gossip/bucket.h"
 #include "overview/overview.h"
 
 #include <stdlib.h>
@@ -53,14 +54,17 @@ static void pack_node(struct replica_buffer *out, const struct gossip_member_rec
 /* Transfers */
 
 static void pack_feeds(struct replica_buffer *out, const struct gossip_member *member,
-                       const struct gossip_swarm_transfer *transfer)
+                       const struct gossip_volume *volume, const struct gossip_swarm_transfer *transfer)
 {
     api_pack_key(out, "from");
     replica_pack_array(out, transfer->from_n);
     for (size_t i = 0; i < transfer->from_n; i++) {
         replica_pack_map(out, 3);
         api_pack_key(out, "node");
-        api_pack_store_name(out, member, &transfer->from[i].store);
+        if (replica_id_equal(&transfer->from[i].store, &GOSSIP_BUCKET_SOURCE))
+            replica_pack_cstr(out, volume->bucket.address[0] != '\0' ? volume->bucket.address : "bucket");
+        else
+            api_pack_store_name(out, member, &transfer->from[i].store);
         api_pack_uint(out, "rate", transfer->from[i].rate);
         api_pack_uint(out, "bytes", transfer->from[i].bytes);
     }
@@ -83,7 +87,7 @@ static void pack_transfer(struct replica_buffer *out, const struct gossip_member
     api_pack_uint(out, "rate", swarm->rate);
     api_pack_cstr(out, "stall", gossip_swarm_report_cause(swarm->stall));
     api_pack_uint(out, "duplicate_bytes", swarm->duplicate_bytes);
-    pack_feeds(out, member, swarm);
+    pack_feeds(out, member, volume, swarm);
 }
 
 struct lists {

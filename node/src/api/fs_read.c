@@ -230,8 +230,11 @@ static void on_progress(struct node_file_fetching *fetching, uint64_t bytes, uin
 static void on_fetched(struct node_file_fetching *fetching, int code)
 {
     struct api_call *call = fetching->context;
+    const struct reading *reading = call->state;
     if (code == 0)
         use_file(call);
+    else if (fetching->reason_n > 0)
+        api_fs_fail_path(call, reading->path.path, code, fetching->reason, fetching->reason_n);
     else
         fail_reading(call, code);
 }

@@ -55,7 +55,8 @@ struct warming {
     uint64_t report_at_ms;
     uint64_t absent; /* contents that nobody has, and the first of them */
     struct replica_content_id first_absent;
-    struct replica_content_id last; /* filled: a sync that covers it covers all */
+    struct replica_buffer first_reason; /* empty unless a bucket has failed */
+    struct replica_content_id last;     /* filled: a sync that covers it covers all */
 };
 
 static void free_warming(void *state)
@@ -63,6 +64,7 @@ static void free_warming(void *state)
     struct warming *warming = state;
     assert(warming->call->api->warm_contents >= warming->found);
     warming->call->api->warm_contents -= warming->found;
+    replica_buffer_close(&warming->first_reason);
     node_fetch_queue_destroy(&warming->queue);
     api_selection_close(&warming->selection);
     free(warming->missing);
@@ -138,7 +140,7 @@ static void on_complete(struct api_call *call, int code)
     if (code != 0 && code != REPLICA_E_ABSENT) {
         api_call_fail(call, code, "%s: what was fetched could not be synced: %s", warming->name,
                       replica_error_text(code));
-    } else if (warming->absent > 1) {
+    } else if (warming->absent > 1 && warming->first_reason.size == 0) {
         node_file_name_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
         api_call_fail(
             call, REPLICA_E_ABSENT,
@@ -147,7 +149,8 @@ static void on_complete(struct api_call *call, int code)
             name, (unsigned long long)warming->absent - 1,
             replica_plural(warming->absent - 1, "file", "files"));
     } else if (warming->absent > 0) {
-        fail_for(warming, &warming->first_absent, REPLICA_E_ABSENT, NULL, 0);
+        fail_for(warming, &warming->first_absent, REPLICA_E_ABSENT, warming->first_reason.data,
+                 warming->first_reason.size);
     } else {
         succeed(warming);
     }
@@ -195,8 +198,10 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
     if (!api_call_goes_on(warming->call))
         return;
     if (code == REPLICA_E_ABSENT) { /* the others are worth having */
-        if (warming->absent++ == 0)
+        if (warming->absent++ == 0) {
             warming->first_absent = result->content;
+            (void)replica_buffer_append(&warming->first_reason, result->reason, result->reason_n);
+        }
     } else if (is_put_off(warming, &result->content, code)) {
         return;
     } else if (code != 0) {

@@ -1,5 +1,6 @@
 #include "files/fetch_queue.h"
 
+#include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "shell/node.h"
 
@@ -119,8 +120,12 @@ static void on_progress(struct request *request, struct replica_pack_reader *rea
     }
     if (options->timeout_ms > 0 && (request->is_unreached || options->is_timeout_strict) &&
         has_timed_out(queue)) {
+        struct replica_buffer reason = {.size = 0};
+        gossip_swarm_report_failure(gossip_peer_swarm(node_get_peer(queue->node)), &request->content,
+                                    &reason);
         node_request_cancel(queue->node, request->token);
-        finish(request, REPLICA_E_UNAVAILABLE, NULL, 0);
+        finish(request, REPLICA_E_UNAVAILABLE, reason.data, reason.size);
+        replica_buffer_close(&reason);
     } else if (options->progress != NULL) {
         options->progress(options->context);
     }

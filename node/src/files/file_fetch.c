@@ -15,6 +15,7 @@
 #include "files/files_internal.h"
 
 #include "files/file_name.h"
+#include "gossip/swarm_report.h"
 #include "process/log.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
@@ -28,7 +29,9 @@
 
 #define REFUSED_AGAIN_MS 60000  /* between log lines about reads that found no space … */
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
-#define LOOK_MS          250    /* between looks at deadlines, and before holders are tried again */
+#define FAILED_AGAIN_MS  10000  /* between log lines about reads that a bucket has failed */
+#define REASON_TEXT      1280
+#define LOOK_MS          250 /* between looks at deadlines, and before holders are tried again */
 
 enum fetch_state {
     FETCH_BEGINNING,
@@ -54,8 +57,9 @@ struct node_file_fetch {
     uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
     struct node_space_wait space;            /* WAITING */
     struct node_space_waiter space_waiter;   /* MAKING_SPACE */
-    uint64_t expected; /* node_uncommitted_expect, while the content is copied into one file */
-    bool unreached;    /* the swarm has given up on the holders, and nothing has come since */
+    uint64_t expected;            /* node_uncommitted_expect, while the content is copied into one file */
+    bool unreached;               /* the swarm has given up on the holders, and nothing has come since */
+    struct replica_buffer reason; /* of the swarm's last failure, until something has come */
     unsigned damaged;
     _Atomic uint64_t verified; /* bytes */
     atomic_bool gone;          /* cancelled: for the job */
@@ -75,6 +79,7 @@ static void remove_fetch(struct node_file_fetch *fetch)
     if (fetch->expected > 0)
         node_uncommitted_expect(fetch->file->files->node, &fetch->expected, 0);
     files_version_release(fetch->version);
+    replica_buffer_close(&fetch->reason);
     node_files_release(&fetch->file);
     free(fetch);
 }
@@ -101,6 +106,24 @@ static void log_no_space(const struct node_file_fetch *fetch)
              record == NULL ? "" : record->name, text, pins[0] != '\0' ? "; pinned: " : "", pins);
     node_log(NODE_LOG_WARNING, "read_refused", "volume=%s path=\"%s\" text=\"%s\"",
              record == NULL ? "" : record->name, path, files->refused);
+}
+
+/* A program that reads through a mount gets only EIO, so the log has the cause. */
+static void log_failure(const struct node_file_fetch *fetch, int code)
+{
+    struct node_files *files = fetch->file->files;
+    const struct replica_id *id = &fetch->file->origin.volume;
+    const struct gossip_peer *peer = node_get_peer(files->node);
+    const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
+    char path[NODE_FILE_NAME_TEXT], text[REASON_TEXT];
+    const uint64_t now_ms = node_now_ms();
+    if (fetch->fetching->ahead || (files->failed_ms != 0 && now_ms < files->failed_ms + FAILED_AGAIN_MS))
+        return;
+    files->failed_ms = now_ms;
+    node_file_name_of_content(peer, id, &fetch->content, path);
+    node_request_reason(code, fetch->reason.data, fetch->reason.size, text, sizeof text);
+    node_log(NODE_LOG_WARNING, "read_failed", "volume=%s path=\"%s\" text=\"%s\"",
+             record == NULL ? "" : record->name, path, text);
 }
 
 const char *node_files_refused(const struct node_files *files)
@@ -138,7 +161,12 @@ void node_file_fetch_end(struct node_file_fetching *fetching)
 static void finish(struct node_file_fetch *fetch, int code)
 {
     struct node_file_fetching *fetching = fetch->fetching;
+    struct replica_buffer reason = fetch->reason;
+    const bool has_reason = reason.size > 0 && (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE);
     assert(fetching != NULL && fetching->fetch == fetch);
+    if (has_reason)
+        log_failure(fetch, code);
+    replica_buffer_init(&fetch->reason);
     if (code != 0 || !fetching->keeps)
         node_file_fetch_end(fetching);
     if (code == REPLICA_E_BUSY)
@@ -147,7 +175,10 @@ static void finish(struct node_file_fetch *fetch, int code)
         log_no_space(fetch);
     remove_fetch(fetch);
     fetching->fetch = NULL;
+    fetching->reason = has_reason ? reason.data : NULL;
+    fetching->reason_n = has_reason ? reason.size : 0;
     fetching->done(fetching, code);
+    replica_buffer_close(&reason);
 }
 
 /* One timer for all fetches: it keeps the earliest. */
@@ -204,6 +235,7 @@ static void on_present(struct node_file_fetch *fetch, const uint8_t *result, siz
     if (bytes != fetch->present) {
         fetch->progress_ms = node_now_ms();
         fetch->unreached = false;
+        replica_buffer_clear(&fetch->reason);
     }
     fetch->present = bytes;
     if (fetch->fetching->progress != NULL)
@@ -223,6 +255,9 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
     }
     fetch->token = 0;
     fetch->unreached = code == REPLICA_E_UNAVAILABLE;
+    replica_buffer_clear(&fetch->reason);
+    if (code != 0)
+        (void)replica_buffer_append(&fetch->reason, result, n);
     if (code != 0) /* Fetches that wait for space must not keep it from each other. */
         node_file_fetch_end(fetch->fetching);
     if (fetch->fetching->ahead)
@@ -460,6 +495,8 @@ static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
         if (now_ms >= fetch->at_ms)
             go_on(fetch);
     } else if (fetch->token != 0 && has_stalled(fetch)) {
+        gossip_swarm_report_failure(gossip_peer_swarm(node_get_peer(fetch->file->files->node)),
+                                    &fetch->content, &fetch->reason);
         node_request_cancel(fetch->file->files->node, fetch->token);
         finish(fetch, REPLICA_E_UNAVAILABLE);
     }

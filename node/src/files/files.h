@@ -114,6 +114,9 @@ struct node_file_fetching {
     bool (*is_abandoned)(struct node_file_fetching *fetching);
     void *context;
     bool keeps; /* they stay here until node_file_fetch_end, whatever else needs the cache */
+    /* During `done`: why a bucket has failed, as node_request_reason takes it; reason_n is 0 otherwise. */
+    const uint8_t *reason;
+    size_t reason_n;
     /* private */
     struct node_file_fetch *fetch;
     struct replica_contents_hold *hold;

@@ -59,6 +59,7 @@ struct node_files {
     uint64_t look_at_ms;       /* when it is set to */
     unsigned round;
     uint64_t refused_ms;              /* when the log last had that a read found no space; 0: never … */
+    uint64_t failed_ms;               /* when a failure of a bucket was last logged */
     char refused[FILES_REFUSED_TEXT]; /* … and what it said */
 };
 

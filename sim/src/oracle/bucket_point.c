@@ -190,10 +190,14 @@ struct data_check {
 static int check_content(void *context, const struct replica_content_id *content)
 {
     const struct data_check *check = context;
-    if (!oracle_bucket_is_exempt(check->bucket, content) &&
-        !oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
-        oracle_bucket_request_fail(check->bucket, "the newest recovery point lacks the data of a file %s",
-                                   check->when);
+    char path[REPLICA_PATH_MAX + 1] = "";
+    if (oracle_bucket_is_exempt(check->bucket, content) ||
+        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
+        return 0;
+    (void)replica_map_reference_any_name(replica_volume_map(check->imported->volume), content, path);
+    oracle_bucket_request_fail(check->bucket,
+                               "the newest recovery point lacks the data of %s (%llu bytes) %s", path,
+                               (unsigned long long)content->length, check->when);
     return 0;
 }
 

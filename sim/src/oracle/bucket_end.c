@@ -83,6 +83,16 @@ static bool is_referenced(struct place place, const struct replica_content_id *c
     return refers;
 }
 
+static bool is_needed(struct place place, const struct replica_content_id *content)
+{
+    bool needs = false;
+    for (size_t at = 0; at < place.world->options.nodes && !needs; at++)
+        if (world_node_is_up(place.world, at) && oracle_is_voter(place.world, at, place.volume))
+            (void)replica_volume_need_exists(place.world->nodes[at].disk.log, &place_watched(place)->id,
+                                             content, &needs);
+    return needs;
+}
+
 /* A deletion needs every voter, so none may be lost. */
 static bool has_all_voters(struct place place)
 {
@@ -99,19 +109,24 @@ struct sum {
     struct place place;
     struct replica_content_id last;
     uint64_t bytes;
+    bool has_need; /* A voter has a need record for an unreferenced content. */
 };
 
 static int add_referenced(void *context, const struct replica_location *location)
 {
     struct sum *sum = context;
     const struct replica_content_id *content = &location->extent.content;
-    if (!replica_content_id_equal(content, &sum->last) && is_referenced(sum->place, content))
+    if (replica_content_id_equal(content, &sum->last))
+        return 0;
+    if (is_referenced(sum->place, content))
         sum->bytes += content->length;
+    else
+        sum->has_need = sum->has_need || is_needed(sum->place, content);
     sum->last = *content;
     return 0;
 }
 
-static uint64_t sum_referenced(struct place place)
+static struct sum sum_referenced(struct place place)
 {
     const struct replica_volume *replica = oracle_replica(place.world, find_voter(place), place.volume);
     struct replica_buffer position = {.size = 0};
@@ -121,7 +136,7 @@ static uint64_t sum_referenced(struct place place)
                                              replica_volume_state(replica)->applied_seq, &position, SIZE_MAX,
                                              &(size_t){0}, add_referenced, &sum);
     replica_buffer_close(&position);
-    return sum.bytes;
+    return sum;
 }
 
 /* Indexes count on neither side, because the files of a simulation are tiny. */
@@ -135,10 +150,12 @@ static const char *why_too_large(struct place place)
     for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++)
         for (size_t i = 0; i < bucket->objects[at].body->extents_n; i++)
             stored += replica_extent_size(&bucket->objects[at].body->extents[i]);
-    const uint64_t referenced = sum_referenced(place);
+    const struct sum referenced = sum_referenced(place);
     world_trace(place.world, "the bucket has %llu bytes of data, and %llu are referenced",
-                (unsigned long long)stored, (unsigned long long)referenced);
-    return stored * 100 <= referenced * (100 + GARBAGE_PERCENT) ? NULL : "it has too much garbage";
+                (unsigned long long)stored, (unsigned long long)referenced.bytes);
+    if (stored * 100 <= referenced.bytes * (100 + GARBAGE_PERCENT))
+        return NULL;
+    return referenced.has_need ? "need records keep its garbage" : "it has too much garbage";
 }
 
 static void await(struct place place, const char *what, const char *(*why_not)(struct place place))

@@ -650,6 +650,11 @@ static void draw_bucket_faults(struct drawing *drawing)
             step.values[FIELD_DOUBLE] = draw(drawing, 0, 40);
             step.values[FIELD_LATE] = draw(drawing, 0, 30);
             step.values[FIELD_MORE] = draw(drawing, 1, 3 * grace_ms);
+            if (step.kind ==
+                STEP_LIE) { /* The last node is a cache if any is, and it has to write meanwhile. */
+                step.values[FIELD_NODE] = drawing->plan->settings[SETTING_NODES] - 1;
+                step.values[FIELD_FOR] += grace_ms;
+            }
             if (plan_is_between(step.kind))
                 add_between(drawing, &step);
             else

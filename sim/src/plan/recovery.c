@@ -84,7 +84,8 @@ bool plan_recovery_begin(struct run *run, const struct plan_step *step)
     run->is_lost = step->kind == STEP_LOSE;
     for (size_t node = 0; node < run->nodes && run->is_lost; node++)
         world_node_crash(run->world, node, false);
-    run->recovery->asked.force = !run->is_lost;
+    /* An owner whose clock was ahead seems alive for as long. */
+    run->recovery->asked.force = !run->is_lost || plan_has_step(run->plan, STEP_CLOCK);
     attempt_recovery(run->recovery);
     return true;
 }

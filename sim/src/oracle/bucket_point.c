@@ -61,8 +61,9 @@ struct comparison {
     struct place place;
     const struct replica_volume *recovered;
     const struct replica_stamp *cut;
-    struct hash_table commits; /* commit id → 1: the recovered volume has it */
-    struct hash_table stamps;  /* target → the highest stamp among those commits */
+    struct hash_table commits;  /* commit id → 1: the recovered volume has it */
+    struct hash_table stamps;   /* target → the highest stamp among those commits */
+    struct hash_table removals; /* target → the highest stamp of a removal within the cut, by any commit */
     const struct delta_seen *delta;
 };
 
@@ -125,6 +126,24 @@ static int raise_stamp(void *context, const struct replica_op *op)
     return 0;
 }
 
+static struct replica_stamp *last_removal(struct comparison *comparison, const struct replica_op *op)
+{
+    const struct replica_hash target = ledger_target_of(op);
+    return hash_table_put(&comparison->removals, &target);
+}
+
+/* A commit that only removes cannot be seen any more once its tombstones are forgotten. */
+static int note_removal(void *context, const struct replica_op *op)
+{
+    struct comparison *comparison = context;
+    const struct replica_stamp *stamp = &comparison->delta->stamp;
+    if (op->tombstone && comparison->delta->is_applied &&
+        replica_stamp_compare(stamp, comparison->cut) <= 0 &&
+        replica_stamp_compare(stamp, last_removal(comparison, op)) > 0)
+        *last_removal(comparison, op) = *stamp;
+    return 0;
+}
+
 static int compare_op(void *context, const struct replica_op *op)
 {
     struct comparison *comparison = context;
@@ -141,7 +160,8 @@ static int compare_op(void *context, const struct replica_op *op)
     const bool is_same = op->tombstone ? !exists || version.tombstone
                                        : exists && replica_stamp_compare(&version.stamp, stamp) == 0 &&
                                              replica_entry_equal(&version.entry, &op->entry);
-    if (!is_same && !is_inherited)
+    const bool is_removed = !exists && replica_stamp_compare(last_removal(comparison, op), stamp) > 0;
+    if (!is_same && !is_inherited && !is_removed)
         world_fail(comparison->place.world, "a recovered volume lacks a commit's change of %.*s",
                    (int)op->path.size, op->path.text);
     replica_version_close(&version);
@@ -169,13 +189,16 @@ static void compare_with_ledger(struct place place, const struct replica_volume 
         .cut = cut,
         .commits = {.key_size = REPLICA_ID_SIZE, .value_size = sizeof(uint64_t)},
         .stamps = {.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(struct replica_stamp)}};
+    comparison.removals = comparison.stamps;
     include_all(&comparison, required);
     include_all(&comparison, &place_watched(place)->data.flushed);
     each_users_op(&comparison, false, include_if_shown);
+    each_users_op(&comparison, false, note_removal);
     each_users_op(&comparison, true, raise_stamp);
     each_users_op(&comparison, true, compare_op);
     hash_table_close(&comparison.commits);
     hash_table_close(&comparison.stamps);
+    hash_table_close(&comparison.removals);
 }
 
 /* Data */

@@ -1,10 +1,17 @@
 #!/bin/sh
-# Simulates 300 seeds from REMORA_SEED on, or without it seeds that nobody has run before. The range is printed, so that a failure can be repeated.
+# Simulates 240 seeds from REMORA_SEED on, or without it seeds that nobody has run before, and some of them again with a bucket.
+# The ranges are printed, so that a failure can be repeated.
 # usage: seeds.sh FILE_FOR_THEIR_HASHES [EMULATOR ...] REMORA_SIM
 set -eu
 first=${REMORA_SEED:-$(date +%s)000}
-last=$((first + 300 / ${REMORA_TEST_SLOW:-1} - 1))
-echo "remora-sim check --seeds $first..$last"
+slow=${REMORA_TEST_SLOW:-1}
+plain=$first..$((first + 240 / slow - 1))
+with_bucket=$first..$((first + 20 / slow))
 hashes=$1
 shift
-exec "$@" check --seeds "$first..$last" --hashes "$hashes"
+echo "remora-sim check --seeds $plain"
+"$@" check --seeds "$plain" --hashes "$hashes"
+echo "remora-sim check --seeds $with_bucket --set bucket=1"
+"$@" check --seeds "$with_bucket" --set bucket=1 --hashes "$hashes.bucket"
+sed 's/^/bucket-/' "$hashes.bucket" >>"$hashes"
+rm "$hashes.bucket"

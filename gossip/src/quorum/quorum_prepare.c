@@ -116,6 +116,13 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
     if (closure->scanned || replica_closure_is_waiting(closure))
         return 0; /* costs nothing: many may wait */
     closure->count = quorum_cover_applies(quorum, attached) ? count_covered : NULL;
+    /* The scan of a proposal can wait for locations until its commit has been applied. */
+    if (closure->count != NULL && closure->delta.dot.seq == 0) {
+        struct replica_dot dot;
+        context.is_applied =
+            replica_volume_find(attached->volume, &update->log, &context.commit, applied, &dot) == 0;
+        update->reads++;
+    }
     /* A lookup in the catalog takes several reads. */
     rv = replica_closure_scan(closure, quorum->table->contents,
                               closure->count != NULL ? SCAN_OPS_MAX / 4 : SCAN_OPS_MAX, need_and_want,

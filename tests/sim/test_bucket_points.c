@@ -276,7 +276,7 @@ static void a_stale_archiver_does_no_harm(void **state)
     test_bucket_end(&test);
 }
 
-/* FLUSH and STATUS name the cause while the bucket is full, and points resume by themselves afterwards. */
+/* FLUSH and STATUS name the cause while the bucket is full or down, and points resume by themselves afterwards. */
 static void a_failure_of_the_bucket_is_reported(void **state)
 {
     struct test_bucket test;
@@ -290,6 +290,12 @@ static void a_failure_of_the_bucket_is_reported(void **state)
     world_bucket_faults(test.bucket)->is_full = false;
     world_run_for(test.three.world, 2 * TEST_BUCKET_OWNER_MS);
     assert_true(test_point_has(&test, "waiting"));
+    assert_string_equal(test_point_status(test.three.world, 3, &test.three.volume).error, "");
+
+    world_bucket_faults(test.bucket)->is_down = true;
+    assert_int_equal(test_point_flush(&test, 3), REPLICA_E_UNAVAILABLE);
+    world_bucket_faults(test.bucket)->is_down = false;
+    world_run_for(test.three.world, TEST_BUCKET_GRACE_MS);
     assert_string_equal(test_point_status(test.three.world, 3, &test.three.volume).error, "");
     test_bucket_end(&test);
 }

@@ -173,8 +173,7 @@ static int on_cleaned(struct gossip_bucket *bucket, void *context, const struct 
     const uint32_t half_ms = bucket->options.grace_ms / 2, least_ms = bucket->options.archive_ms;
     points->is_cleaning = false;
     points->clean_at_ms = bucket->time.now_ms + (half_ms > least_ms ? half_ms : least_ms);
-    if (answer->code != 0)
-        snprintf(points->error, sizeof points->error, "%s", answer->reason);
+    snprintf(points->clean_error, sizeof points->clean_error, "%s", answer->code == 0 ? "" : answer->reason);
     bucket->update->again = true;
     return 0;
 }
@@ -184,6 +183,12 @@ static bool has_come(struct gossip_bucket *bucket, uint64_t at_ms)
     if (bucket->time.now_ms < at_ms)
         gossip_update_wake(bucket->update, at_ms);
     return bucket->time.now_ms >= at_ms;
+}
+
+/* After a failure, a round also runs for an idle volume, so that the error is cleared once the bucket works. */
+static bool wants_round(const struct gossip_bucket *bucket, const struct bucket_points *points)
+{
+    return !points->is_loaded || points->error[0] != '\0' || bucket_point_is_due(bucket, points);
 }
 
 static int start_round(struct gossip_bucket *bucket, struct bucket_points *points)
@@ -204,8 +209,7 @@ static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volum
     if (points->round != NULL)
         rv = bucket_point_round_tick(bucket, points->round);
     else if (points->waiters != NULL ||
-             (is_archiver && (!points->is_loaded || bucket_point_is_due(bucket, points)) &&
-              has_come(bucket, points->round_at_ms)))
+             (is_archiver && wants_round(bucket, points) && has_come(bucket, points->round_at_ms)))
         rv = start_round(bucket, points);
     else if (!is_archiver)
         points->is_loaded = false;

@@ -15,9 +15,12 @@
 
 #include <stdlib.h>
 
+#define BATCHES_MAX 100 /* of one cleaning, in case the server keeps what it says that it has deleted */
+
 struct cleaning {
     struct bucket_job job;
     struct bucket_points *points;
+    unsigned batches;
     struct bucket_key newest, latest_base; /* among the old points; epoch 0: there is none */
     struct bucket_key last_sign;           /* likewise, of the old signs */
     struct replica_buffer keys;            /* the batch */
@@ -125,8 +128,9 @@ static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning);
 static int on_deleted(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct cleaning *cleaning = job;
-    return cleaning->keys_n == GOSSIP_BUCKET_BATCH_MAX ? list_points(bucket, cleaning)
-                                                       : bucket_job_succeed(bucket, job, answer);
+    return cleaning->keys_n == GOSSIP_BUCKET_BATCH_MAX && cleaning->batches < BATCHES_MAX
+               ? list_points(bucket, cleaning)
+               : bucket_job_succeed(bucket, job, answer);
 }
 
 static void pack_batch(const struct cleaning *cleaning, struct replica_buffer *out)
@@ -198,7 +202,8 @@ static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning)
 {
     struct bucket_point *point = &cleaning->point;
     close_cleaning(bucket, cleaning);
-    *cleaning = (struct cleaning){.job = cleaning->job, .points = cleaning->points};
+    *cleaning =
+        (struct cleaning){.job = cleaning->job, .points = cleaning->points, .batches = cleaning->batches + 1};
     if (bucket_record_copy_point(&cleaning->points->last, point) != 0)
         return REPLICA_E_NOMEM;
     if (point->parts != NULL)

@@ -19,6 +19,11 @@ struct bucket_size {
     uint64_t objects, bytes;
 };
 
+struct bucket_commit {
+    struct replica_stamp stamp;
+    bool is_catalog;
+};
+
 struct bucket_points {
     struct bucket_volume *volume;
     /* The newest point that this voter has written or found; epoch 0: none. is_loaded: the bucket has been searched since
@@ -30,7 +35,8 @@ struct bucket_points {
     bool is_cleaning;
     uint64_t rounds; /* that have begun */
     uint64_t round_at_ms, clean_at_ms;
-    char error[BUCKET_REASON_MAX];
+    char error[BUCKET_REASON_MAX],
+        clean_error[BUCKET_REASON_MAX]; /* of the last round, and the last cleaning */
     struct point_waiter *waiters;
     struct bucket_lag lag;
     struct bucket_census *census;
@@ -45,10 +51,6 @@ struct bucket_points *bucket_point_open(struct bucket_volume *volume);
 /* Whether the volume has commits or settings that the last point lacks. */
 bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket_points *points);
 /* Reads a stored commit. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
-struct bucket_commit {
-    struct replica_stamp stamp;
-    bool is_catalog;
-};
 int bucket_point_read_commit(struct gossip_bucket *bucket, const struct replica_volume *replica,
                              const struct replica_dot *dot, struct bucket_commit *ret_commit);
 /* Takes the point, and zeroes it. */

@@ -44,7 +44,7 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
                                             .backlog_bytes = backlog.bytes,
                                             .is_fenced = bucket_owner_is_fenced(bucket, volume)};
     if (error[0] == '\0' && points != NULL)
-        error = points->error;
+        error = points->error[0] != '\0' ? points->error : points->clean_error;
     snprintf(status->error, sizeof status->error, "%s",
              error[0] == '\0' && backlog.code != 0 ? backlog.reason : error);
     if (points == NULL)

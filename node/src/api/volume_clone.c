@@ -3,8 +3,9 @@
  *   build the ops ─▶ create the volume ─▶ open a view of it ─▶ commit ─▶ close the view ─▶ answer
  *                                                └───────────────┴─▶ delete the volume ─▶ answer with the error
  *
- * A bucket is probed before the volume is created. The ops come first, so that a tree that exceeds one commit is refused before the volume exists. The view owns the
- * volume (REPLICA_VIEW_OWNS): if the client or this node dies before the view is closed, the node deletes the volume. */
+ * The ops come first, so that a tree that exceeds one commit is refused before the volume exists. The view owns the
+ * volume (REPLICA_VIEW_OWNS): if the client or this node dies before the view is closed, the node deletes the volume.
+ * If the clone gets a bucket, that is probed just before the volume is created. */
 #include "api/fs.h"
 #include "api/tree.h"
 #include "api/volume_bucket.h"

@@ -189,20 +189,20 @@ def beside_juicefs(bench, what, make, size):
         with bench.work(f"bucket: {what}, written durably", Speed(1), size=size) as work:
             for i in work.pairs():
                 make(source)
-                with remora_mounts(cluster, 1) as ([writer], [top]), work.ours(cluster[1], writer):
+                with remora_mounts(cluster, 1) as ([writer], [top]), warm(cluster, 2 * size), work.ours(cluster[1], writer):
                     subprocess.run(["cp", "-r", source, f"{top}/t{i}"], check=True)
                     writer.cli("commit", top)
-                with juicefs.mounted() as top, work.yardstick("JuiceFS"):
+                with juicefs.mounted() as top, warm(cluster, 2 * size), work.yardstick("JuiceFS"):
                     subprocess.run(["cp", "-r", source, f"{top}/t{i}"], check=True)  # its close waits for the upload
                 remove(source)
         for n in (1, 4):
             with bench.work(f"bucket: {what}, read on {n} cold", Speed(1), size=size) as work:
                 for _ in work.pairs():
-                    with remora_mounts(cluster, n) as (readers, tops), work.ours(cluster[1], *readers):
+                    with remora_mounts(cluster, n) as (readers, tops), warm(cluster, 2 * n * size), work.ours(cluster[1], *readers):
                         read_everywhere(tops, "t0", size)
                     with contextlib.ExitStack() as mounts:
                         tops = [mounts.enter_context(juicefs.mounted()) for _ in range(n)]
-                        with work.yardstick("JuiceFS"):
+                        with warm(cluster, 2 * n * size), work.yardstick("JuiceFS"):
                             read_everywhere(tops, "t0", size)
 
 

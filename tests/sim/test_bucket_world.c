@@ -1,5 +1,7 @@
-/* The simulated bucket itself. */
+/* The simulated bucket itself, and promises that only its oracles check. */
 #include "bucket_support.h"
+
+#include "oracle/oracle.h"
 
 #define WRITER 3 /* a cache */
 #define LARGE  (3 * TEST_BUCKET_DIRECT_BYTES)
@@ -109,6 +111,31 @@ static void clusters_on_one_bucket_share_a_clock(void **state)
     test_bucket_end(&test);
 }
 
+static void two_uploads_get_two_names(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 1 /* seed */, 4 /* nodes */);
+    test_bucket_publish(&test, WRITER, "a", LARGE, 1 /* seed */);
+    test_bucket_publish(&test, WRITER, "b", LARGE, 2 /* seed */);
+    assert_int_equal(world_bucket_count(test.bucket, TEST_BUCKET_DATA), 2);
+    test_bucket_end(&test);
+}
+
+static void commits_go_on_during_an_outage(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 1 /* seed */, 5 /* nodes */);
+    world_bucket_faults(test.bucket)->is_down = true;
+    test_bucket_publish(&test, WRITER, "a", LARGE, 1 /* seed */);
+    test_bucket_see(&test, 4 /* the other cache */, "a", LARGE, 1 /* seed */);
+    assert_int_equal(world_bucket_count(test.bucket, TEST_BUCKET_DATA), 0);
+    world_bucket_faults(test.bucket)->is_down = false;
+    (void)oracle_bucket_end(test.three.world, true);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -116,6 +143,8 @@ int main(void)
         cmocka_unit_test(a_bucket_that_borrows_its_data_serves_it),
         cmocka_unit_test(a_put_outlives_its_node_but_not_its_url),
         cmocka_unit_test(clusters_on_one_bucket_share_a_clock),
+        cmocka_unit_test(two_uploads_get_two_names),
+        cmocka_unit_test(commits_go_on_during_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

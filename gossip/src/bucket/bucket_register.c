@@ -37,6 +37,8 @@ struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const s
     struct bucket_ticket ticket;
     gossip_random_id(&bucket->random, &ticket.nonce);
     ticket.object = derive_id(&ticket.nonce, writer, size, index_size, bucket->time.wall_ms);
+    if (REPLICA_MUTANT(BUCKET_REUSE_NAMES))
+        ticket.object = *writer;
     return ticket;
 }
 

@@ -116,7 +116,7 @@ static int note_result(struct gossip_quorum *quorum, struct commit *commit, cons
         return REPLICA_E_NOMEM;
     snprintf(commit->upload.failure, REASON_MAX, "the upload to the bucket %s failed: %s",
              entry->bucket.address, status->reason);
-    if (!status->is_fatal)
+    if (!status->is_fatal && !REPLICA_MUTANT(BUCKET_FAIL_WITH_UPLOAD))
         return 0;
     return quorum_writer_upload_fail(quorum, commit, REPLICA_E_UNAVAILABLE,
                                      "another node's upload of the same data is not verified yet", update);

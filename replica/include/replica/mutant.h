@@ -165,6 +165,8 @@
     X(BUCKET_EVICT_BACKLOG, "a voter keeps its backlog")                                                     \
     X(BUCKET_CATALOG_BY_ANYBODY, "only a voter proposes changes of the catalog")                             \
     X(BUCKET_VERIFY_YOUNG_CLAIM, "a claim is verified only after its URL has expired")                       \
+    X(BUCKET_REUSE_NAMES, "every object gets a name that was never used")                                    \
+    X(BUCKET_FAIL_WITH_UPLOAD, "a commit whose upload fails sends its data to the voters")                   \
     X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
     X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \
     X(BUCKET_DELETE_BEFORE_POINT, "an object is deleted after a recovery point that does not need it")

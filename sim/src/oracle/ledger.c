@@ -94,7 +94,9 @@ static void name_commit(struct world *world, size_t node, struct delta_seen *see
         *first = seen;
         return;
     }
-    if (!is_same(*first, seen))
+    /* A recovery mints a catalog commit in two parts if an archive has its additions before its other ops. */
+    const bool is_split = seen->is_catalog && world->oracle->volumes[seen->volume].data.bucket.epoch > 1;
+    if (!is_same(*first, seen) && !is_split)
         world_fail(world, "node %zu stored a commit id that has another stamp or other ops elsewhere", node);
     seen->twin = (*first)->twin;
     (*first)->twin = seen;

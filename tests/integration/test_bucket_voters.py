@@ -69,6 +69,13 @@ class SmallVoters(unittest.TestCase):
         self.assertEqual(check(voter, "fsck", "large")["bucket"]["read_bytes"], 0)
         for node in self.cluster.nodes[:3]:
             self.assertLess(node.taken("contents"), 2 * self.CAPACITY)
+        with voter.api() as api:
+            view = api.view("large")
+            self.assertIsNone(api.call("view.limits", view=view)["bytes"])
+            api.call("fs.write", view=view, path="f0", offset=3 * MIB + 8, data=b"changed on a voter")
+            api.commit(view)
+        read = self.writer.cli("cat", "large", "/f0", "--offset", str(3 * MIB), "--length", "26").stdout
+        self.assertEqual(read, (3).to_bytes(8, "big") + b"changed on a voter")
 
     def test_an_existing_volume_gets_a_bucket_with_its_history_and_tags(self):
         self.writer.cli("volume", "create", "later")

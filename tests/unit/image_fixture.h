@@ -12,7 +12,7 @@
 static inline void pack_ops(struct replica_buffer *out, const char *dir, unsigned from, unsigned to,
                             bool remove, uint64_t *ret_n)
 {
-    char path[40];
+    char path[64];
     for (unsigned i = from; i < to; i++) {
         struct replica_op op = {.target = REPLICA_TARGET_PATH, .tombstone = remove};
         snprintf(path, sizeof path, "%s/%05u", dir, i);

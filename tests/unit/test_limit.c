@@ -1,5 +1,6 @@
 /* Limits are checked against what is applied. */
 #include "image_fixture.h"
+#include "replica/catalog.h"
 #include "replica/limit.h"
 
 static int check(struct store *store, const struct replica_limits *limits, const char *dir, unsigned from,
@@ -45,6 +46,20 @@ static void limits_count_what_would_be_added(void **state)
     assert_int_equal(
         replica_limit_check(&checking, &inodes, store.volume, (const uint8_t *)"\xc1", 1, 7, &reads),
         REPLICA_E_MALFORMED);
+    store_close(&store);
+}
+
+/* The entries of the catalog use up no inodes. */
+static void the_catalog_does_not_count(void **state)
+{
+    const struct replica_limits inodes = {.inodes_max = 120};
+    struct store store;
+    (void)state;
+    store_open(&store);
+    commit(&store, "a", 0, 100, false);
+    commit(&store, REPLICA_CATALOG_HOME "/locations", 0, 50, false);
+    assert_int_equal(check(&store, &inodes, "b", 0, 20, false), 0);
+    assert_int_equal(check(&store, &inodes, "b", 0, 21, false), REPLICA_E_LIMIT);
     store_close(&store);
 }
 
@@ -123,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_count_what_would_be_added),
+        cmocka_unit_test(the_catalog_does_not_count),
         cmocka_unit_test(limits_follow_what_happens_in_a_directory),
         cmocka_unit_test(conflicts_count_once),
     };

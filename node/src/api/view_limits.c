@@ -87,7 +87,7 @@ void api_view_limits(struct api_call *call)
     replica = gossip_peer_volume(api_peer(call), &volume->id);
     if (replica != NULL && volume->version == 1)
         inodes = replica_bookkeeping_inodes_without(replica);
-    knows_space = find_space(call, &volume->configuration, &bytes);
+    knows_space = volume->bucket.address[0] == '\0' && find_space(call, &volume->configuration, &bytes);
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 6);
     api_pack_uint(&reply, "changes_size", REPLICA_OPS_SIZE_MAX);

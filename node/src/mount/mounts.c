@@ -242,6 +242,9 @@ void mounts_count_space(struct node_mount *mount)
         totals = replica_volume_state(volume)->totals;
     if (volume != NULL && has_bucket(peer, &mount->origin.volume))
         totals.inodes = replica_bookkeeping_inodes_without(volume);
+    /* A voter evicts the data of a volume with a bucket as a cache does. */
+    if (has_bucket(peer, &mount->origin.volume) && capacity.limit > capacity.uncommitted + capacity.writable)
+        capacity.writable = capacity.limit - capacity.uncommitted;
     figures.f_bfree = figures.f_bavail = capacity.writable / BLOCK;
     figures.f_blocks = (totals.bytes + BLOCK - 1) / BLOCK + figures.f_bfree;
     figures.f_ffree = !mount->options.no_links ? INODES_MORE

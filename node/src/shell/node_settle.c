@@ -7,7 +7,7 @@
  * If there is no space for the content, cached data is evicted, and the worker tries again.
  *
  * If the base is not on this node, the content is only derived (replica/contents_derived.h), unless the node is a voter
- * of the volume and must store it anyway. */
+ * of the volume and must store it anyway (may_derive). */
 #include "shell/node_internal.h"
 
 #include "replica/contents_derived.h"
@@ -20,6 +20,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define DERIVED_SHARE                                                                                        \
+    4 /* A voter does not assemble a changed file that takes more than this part of its store. */
 #define FETCHES_MAX 4 /* of what a draft rests on: then the disk is to blame */
 
 struct settle {
@@ -198,6 +200,15 @@ static void report(struct settle *settle)
     free(settle);
 }
 
+/* A voter needs the whole content in case its upload fails. But a file in a bucket may be too large for that. */
+static bool may_derive(struct node *node, const struct replica_id *volume, uint64_t size)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    const struct gossip_volume *entry = gossip_control_volume(control, volume);
+    return !gossip_control_has_seat(control, volume, &node->store->id) ||
+           (entry->bucket.address[0] != '\0' && size > node_space_measure(node).limit / DERIVED_SHARE);
+}
+
 void node_settle(struct node *node, const struct gossip_settle *order)
 {
     const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &order->view);
@@ -208,17 +219,16 @@ void node_settle(struct node *node, const struct gossip_settle *order)
     }
     *settle = (struct settle){
         .job = {.run = run_settle, .done = settled}, .node = node, .order = *order, .next = node->settling};
+    if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
+        node_uncommitted_expect(node, &settle->expected, settle->size);
     if (view != NULL) {
         settle->derivation = (struct replica_derived_request){
             .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
-        settle->may_derive = !gossip_control_has_seat(gossip_peer_control(node->peer),
-                                                      &settle->derivation.volume, &node->store->id);
+        settle->may_derive = may_derive(node, &settle->derivation.volume, settle->size);
     }
     if (node->settling != NULL)
         node->settling->previous = settle;
     node->settling = settle;
-    if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
-        node_uncommitted_expect(node, &settle->expected, settle->size);
     node_workers_submit(node->workers, &settle->job);
 }
 

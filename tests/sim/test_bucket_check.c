@@ -155,6 +155,8 @@ static void a_missing_object_is_uploaded_again(void **state)
     (void)state;
     test_bucket_default(&test, 3 /* seed */, NODES);
     content = test_bucket_publish(&test, WRITER, "d/a", LARGE, 1 /* seed */);
+    world_run_for(test.three.world, 2 * TEST_BUCKET_URL_MS);
+    expect_findings(&test, true, ""); /* From now on, no location names the writer. */
     find_object(&test, &content, path);
     assert_true(world_bucket_remove(test.bucket, path));
     assert_int_equal(expect_findings(&test, false, "Dd/a ").totals.bad_objects, 1);

@@ -283,6 +283,34 @@ static void close_checks(struct gossip_bucket *bucket, struct bucket_volume *vol
 
 const struct bucket_part bucket_check_part = {.tick = tick_checks, .close = close_checks};
 
+size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_id *volume,
+                            struct replica_id *ret_stores, size_t max)
+{
+    const struct gossip_peer *peer = bucket->peer;
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct bucket_volume *found = bucket_find(bucket, volume);
+    bool is_repairing = false;
+    size_t n = 0, first;
+    for (size_t i = 0; found != NULL && found->checker != NULL && i < CHECKS_MAX; i++) {
+        const struct check *check = found->checker->checks[i];
+        if (check == NULL || check->stage != CHECK_FILES || !check->totals.repairs)
+            continue;
+        is_repairing = true;
+        if (n < max && !replica_id_equal(&check->caller.store, &peer->self))
+            ret_stores[n++] = check->caller.store;
+    }
+    if (!is_repairing || attached->readers_n == 0)
+        return n;
+    first = (size_t)gossip_random_below(&bucket->random, attached->readers_n);
+    for (size_t i = 0; i < attached->readers_n && n < max; i++) {
+        const struct replica_id *reader = &attached->readers[(first + i) % attached->readers_n];
+        if (!gossip_control_has_seat(peer->control, volume, reader) &&
+            gossip_member_is_alive(peer->member, reader))
+            ret_stores[n++] = *reader;
+    }
+    return n;
+}
+
 /* Requests */
 
 void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct gossip_peer_request *request,

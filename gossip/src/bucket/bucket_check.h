@@ -22,6 +22,11 @@ void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct 
 bucket_method_fn bucket_check_method;
 extern const struct bucket_part bucket_check_part;
 
+/* Nodes whose caches may have what a running repair of the volume needs: first its caller, and then a random choice of the
+ * nodes that have read the volume lately. Returns how many were written to ret_stores. */
+size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_id *volume,
+                            struct replica_id *ret_stores, size_t max);
+
 /* Between the files of a check */
 
 #define CHECK_STEP_READS (GOSSIP_STEP_READS_MAX / 2)

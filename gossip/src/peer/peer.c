@@ -2,6 +2,7 @@
 #include "peer/peer.h"
 
 #include "bucket/bucket.h"
+#include "bucket/bucket_check.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"
@@ -50,13 +51,14 @@ static size_t holders(void *context, const struct replica_id *volume, struct rep
 }
 
 /* Former voters, as holders to ask when no present one has a content: whoever minted a delta had all that it
- * names, while the next voters copied only what was newest. A view may still name what was replaced */
+ * names, while the next voters copied only what was newest. A view may still name what was replaced. The repair of a
+ * bucket asks caches too. */
 static size_t former_voters(void *context, const struct replica_id *volume, struct replica_id *ret,
                             size_t max)
 {
     const struct gossip_peer *peer = context;
     const struct gossip_volume *entry = gossip_control_volume(peer->control, volume);
-    size_t n = 0;
+    size_t n = bucket_check_sources(peer->bucket, volume, ret, max);
     for (size_t i = entry == NULL ? 0 : entry->configuration.cut.n; i > 0 && n < max; i--) {
         const struct replica_id *store = &entry->configuration.cut.entries[i - 1].actor.store;
         if (!replica_id_equal(store, &peer->self) && gossip_member_is_alive(peer->member, store))

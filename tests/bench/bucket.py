@@ -150,7 +150,7 @@ class JuiceFs:
         """A client with an empty cache."""
         self.mounts_n += 1
         top, cache = f"{self.directory}/juicefs{self.mounts_n}", f"{self.directory}/juicefs-cache{self.mounts_n}"
-        command = ["juicefs", "mount", "--no-usage-report", "--no-agent", "--backup-meta", "0", "--cache-dir", cache, "--metrics", "127.0.0.1:0", self.url, top]
+        command = ["juicefs", "mount", "--no-usage-report", "--no-agent", "--no-syslog", "--backup-meta", "0", "--cache-dir", cache, "--metrics", "127.0.0.1:0", self.url, top]
         with subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
             try:
                 remora.wait_for("juicefs mount", lambda: os.path.ismount(top))

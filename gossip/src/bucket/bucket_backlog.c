@@ -1,9 +1,10 @@
 /* A voter's upkeep of its backlog. It seeds the backlog once. From then on it makes a *pass* over the records whenever
- * commits have been applied or records added. A pass removes the records that are not needed any more, and sums up the
+ * commits have been applied. A pass removes the records that are not needed any more, and sums up the
  * others. Its cost is proportional to the backlog, and so is the pause after it. */
 #include "bucket/bucket_backlog.h"
 
 #include "bucket/bucket_gaps.h"
+#include "bucket/bucket_owner.h"
 #include "peer/peer.h"
 #include "quorum/quorum_voter.h"
 #include "replica/backlog.h"
@@ -14,14 +15,16 @@
 #define STEP_READS       (GOSSIP_STEP_READS_MAX / 2) /* Commits get the other half. */
 #define SEED_RECORDS     100                         /* in one step */
 #define PAUSE_MS         50                          /* after a pass, and longer after a long one */
-#define RECORDS_PER_MS   10
+#define PAUSE_FACTOR     8                           /* times the duration of the pass */
 #define HURRIED_PAUSE_MS 5
 #define HURRY_MS         1000  /* for which a lack of space is remembered */
 #define IDLE_MS          60000 /* A proposal can be given up without any commit. */
 
 struct pass {
     bool is_running;
-    struct replica_content_id after;    /* length 0: at the beginning */
+    struct replica_backlog_cursor cursor;
+    bool lacked_data; /* The voter had applied commits that it did not hold yet. */
+    uint64_t began_ms;
     uint64_t seq, added_n, added_bytes; /* of the volume when the pass began */
     uint64_t records;                   /* that stay */
     struct bucket_backlog_survey found;
@@ -33,6 +36,7 @@ struct bucket_backlog {
     bool is_seeded;
     struct replica_buffer seed_position;
     struct pass pass, last;
+    bool has_uploaded; /* since the last pass began */
     uint64_t ended_ms, hurried_until_ms;
     /* Progress means that this content has left the backlog, or that the backlog has reached a new minimum since. */
     struct replica_content_id watched;
@@ -49,6 +53,12 @@ static const struct attached_volume *find_trusted(const struct gossip_bucket *bu
                    quorum_cover_is_trusted(&peer->quorum, attached)
                ? attached
                : NULL;
+}
+
+static bool holds_applied(const struct attached_volume *attached)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    return replica_vector_covers(&state->held, &state->applied);
 }
 
 /* Seeding */
@@ -174,10 +184,10 @@ static int continue_pass(struct gossip_bucket *bucket, struct bucket_backlog *ba
     struct pass *pass = &backlog->pass;
     int rv = 0;
     while (rv == 0 && bucket->update->reads < STEP_READS) {
-        rv = replica_backlog_next(attached->volume, pass->after.length > 0 ? &pass->after : NULL,
-                                  &pass->after);
+        struct replica_content_id content;
+        rv = replica_backlog_next(attached->volume, &pass->cursor, &content);
         if (rv == 0)
-            rv = examine_record(bucket, backlog, attached, &pass->after);
+            rv = examine_record(bucket, backlog, attached, &content);
     }
     if (rv == REPLICA_E_NOTFOUND)
         end_pass(bucket, backlog);
@@ -186,19 +196,42 @@ static int continue_pass(struct gossip_bucket *bucket, struct bucket_backlog *ba
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* Records of proposals are of no interest until their commits are applied. */
+static bool is_outdated(const struct pass *last, const struct attached_volume *attached)
+{
+    const bool has_added = last->added_n != attached->voting->cover.added_n;
+    if (last->seq == replica_volume_state(attached->volume)->applied_seq)
+        return has_added && last->lacked_data;
+    return has_added || last->records > 0 || !holds_applied(attached);
+}
+
 /* When the next pass is due; UINT64_MAX: there is no reason for one. */
 static uint64_t next_pass_ms(const struct gossip_bucket *bucket, const struct bucket_backlog *backlog,
                              const struct attached_volume *attached)
 {
     const struct pass *last = &backlog->last;
-    if (last->found.number == 0)
+    const uint64_t duration_ms = backlog->ended_ms - last->began_ms;
+    if (last->found.number == 0 || backlog->has_uploaded)
         return bucket->time.now_ms;
-    if (last->added_n == attached->voting->cover.added_n &&
-        (last->records == 0 || last->seq == replica_volume_state(attached->volume)->applied_seq))
-        return last->records == 0 ? UINT64_MAX : backlog->ended_ms + IDLE_MS + last->records;
+    if (!is_outdated(last, attached))
+        return last->records == 0 && last->added_n == attached->voting->cover.added_n
+                   ? UINT64_MAX
+                   : backlog->ended_ms + IDLE_MS + PAUSE_FACTOR * duration_ms;
     return backlog->ended_ms + (bucket->time.now_ms < backlog->hurried_until_ms
-                                    ? HURRIED_PAUSE_MS
-                                    : PAUSE_MS + last->records / RECORDS_PER_MS);
+                                    ? HURRIED_PAUSE_MS + duration_ms
+                                    : PAUSE_MS + PAUSE_FACTOR * duration_ms);
+}
+
+static void begin_pass(const struct gossip_bucket *bucket, struct bucket_backlog *backlog,
+                       const struct attached_volume *attached)
+{
+    backlog->has_uploaded = false;
+    backlog->pass = (struct pass){.is_running = true,
+                                  .lacked_data = !holds_applied(attached),
+                                  .began_ms = bucket->time.now_ms,
+                                  .seq = replica_volume_state(attached->volume)->applied_seq,
+                                  .added_n = attached->voting->cover.added_n,
+                                  .added_bytes = attached->voting->cover.added_bytes};
 }
 
 static void close_backlog(struct gossip_bucket *bucket, struct bucket_volume *volume)
@@ -231,10 +264,7 @@ static int tick_backlog(struct gossip_bucket *bucket, struct bucket_volume *volu
         return seed(bucket, backlog, attached->volume);
     at_ms = next_pass_ms(bucket, backlog, attached);
     if (!backlog->pass.is_running && bucket->time.now_ms >= at_ms)
-        backlog->pass = (struct pass){.is_running = true,
-                                      .seq = replica_volume_state(attached->volume)->applied_seq,
-                                      .added_n = attached->voting->cover.added_n,
-                                      .added_bytes = attached->voting->cover.added_bytes};
+        begin_pass(bucket, backlog, attached);
     else if (!backlog->pass.is_running && at_ms != UINT64_MAX)
         gossip_update_wake(bucket->update, at_ms);
     return backlog->pass.is_running ? continue_pass(bucket, backlog, attached) : 0;
@@ -286,6 +316,21 @@ struct bucket_backlog_status bucket_backlog_status(const struct gossip_bucket *b
     return status;
 }
 
+void bucket_backlog_note_uploaded(struct bucket_volume *volume)
+{
+    if (volume->backlog != NULL)
+        volume->backlog->has_uploaded = true;
+}
+
+/* Whether the last pass has found data to upload, or the next one may. */
+static bool has_work(const struct bucket_backlog *backlog, const struct attached_volume *attached)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    return backlog->last.found.number == 0 || backlog->last.found.stored_bytes > 0 ||
+           is_outdated(&backlog->last, attached) ||
+           !replica_vector_covers(&state->applied, &state->committed);
+}
+
 bool bucket_backlog_hurry(struct gossip_bucket *bucket)
 {
     bool will_shrink = false;
@@ -295,12 +340,9 @@ bool bucket_backlog_hurry(struct gossip_bucket *bucket)
         const struct attached_volume *attached = backlog == NULL ? NULL : find_trusted(bucket, volume);
         struct bucket_backlog_status status = {.code = 0};
         if (attached == NULL || bucket_entry(bucket, volume)->deleted ||
-            bucket_entry(bucket, volume)->bucket.is_fenced)
+            bucket_owner_is_fenced(bucket, volume) || !has_work(backlog, attached))
             continue;
         bucket_backlog_drain_error(volume, &status);
-        if (!backlog->pass.is_running && (backlog->last.found.stored_bytes == 0 || status.code != 0) &&
-            next_pass_ms(bucket, backlog, attached) >= backlog->ended_ms + IDLE_MS)
-            continue;
         backlog->hurried_until_ms = bucket->time.now_ms + HURRY_MS;
         gossip_update_wake(bucket->update, bucket->time.now_ms + HURRIED_PAUSE_MS);
         will_shrink = will_shrink || status.code == 0;

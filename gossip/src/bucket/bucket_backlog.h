@@ -42,6 +42,8 @@ struct bucket_backlog_survey {
 /* All zero unless this node has a seat whose map is trustworthy. */
 struct bucket_backlog_survey bucket_backlog_survey(const struct gossip_bucket *bucket,
                                                    const struct bucket_volume *volume);
+/* This voter has uploaded some of its backlog, so the next pass is worth its cost. */
+void bucket_backlog_note_uploaded(struct bucket_volume *volume);
 /* Sets the code and the reason. */
 void bucket_backlog_drain_error(const struct bucket_volume *volume, struct bucket_backlog_status *status);
 

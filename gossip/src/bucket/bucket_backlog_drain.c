@@ -48,13 +48,13 @@ struct drain {
 struct round {
     enum { ROUND_IDLE, ROUND_COLLECTING, ROUND_PLANNING, ROUND_UPLOADING } phase;
     enum { SOURCE_MAP, SOURCE_RECORDS, SOURCE_NONE } source;
-    struct replica_buffer position;  /* in the map */
-    struct replica_content_id after; /* in the records; length 0: at the beginning */
+    struct replica_buffer position; /* in the map */
+    struct replica_backlog_cursor cursor;
     struct item *items;
     size_t items_n, items_capacity, planned_n;
     struct bucket_plan plan;
     uint64_t budget; /* bytes that may still be planned */
-    bool is_archiver;
+    bool is_archiver, has_uploaded;
     char damaged[ORDER_MAX]; /* a current file whose data is neither here nor in the bucket */
 };
 
@@ -106,6 +106,8 @@ static void end_round(struct gossip_bucket *bucket, struct bucket_archiver *arch
     archiver->survey = code == 0 ? bucket_backlog_survey(bucket, archiver->volume).number : 0;
     archiver->due_ms = 0;
     archiver->ended_ms = bucket->time.now_ms;
+    if (archiver->round.has_uploaded)
+        bucket_backlog_note_uploaded(archiver->volume);
     for (size_t i = 0; i < archiver->drains_n; i++)
         if (archiver->drains[i].state == DRAIN_IN_ROUND)
             archiver->drains[i].state = DRAIN_OVER;
@@ -225,11 +227,11 @@ static int collect_some(struct gossip_bucket *bucket, struct bucket_archiver *ar
                                        &bucket->update->reads, collect_if_recorded, &collecting);
         is_complete = rv == 0;
     } else {
-        rv = replica_backlog_next(collecting.replica, round->after.length > 0 ? &round->after : NULL,
-                                  &round->after);
+        struct replica_content_id content;
+        rv = replica_backlog_next(collecting.replica, &round->cursor, &content);
         is_complete = rv == REPLICA_E_NOTFOUND;
         if (rv == 0)
-            rv = collect_content(&collecting, &round->after);
+            rv = collect_content(&collecting, &content);
     }
     if (rv != 0 && rv != REPLICA_E_AGAIN && !is_complete)
         return rv;
@@ -268,6 +270,7 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
         return 0;
     }
     archiver->code = 0;
+    archiver->round.has_uploaded = true;
     end_batch(bucket, archiver);
     return 0;
 }

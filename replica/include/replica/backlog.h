@@ -16,8 +16,16 @@ void replica_backlog_remove(const struct replica_volume *volume, const struct re
                             struct replica_kv_batch *log);
 int replica_backlog_has(const struct replica_volume *volume, const struct replica_content_id *content,
                         bool *ret_has);
-/* The content with the lowest id above `after`, or the first one if that is NULL. Further error: NOTFOUND. */
-int replica_backlog_next(const struct replica_volume *volume, const struct replica_content_id *after,
+
+/* A position in a backlog, whose contents are ordered by id. Caller-owned; a zeroed struct is at the beginning. It reads
+ * several records at a time, so it may yield a content that has been removed since. */
+#define REPLICA_BACKLOG_AHEAD 64
+struct replica_backlog_cursor {
+    struct replica_content_id contents[REPLICA_BACKLOG_AHEAD];
+    size_t n, at;
+};
+/* Further error: NOTFOUND, at the end. */
+int replica_backlog_next(const struct replica_volume *volume, struct replica_backlog_cursor *cursor,
                          struct replica_content_id *ret_content);
 
 int replica_backlog_is_seeded(const struct replica_volume *volume, bool *ret_is_seeded);

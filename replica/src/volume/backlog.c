@@ -43,25 +43,36 @@ int replica_backlog_has(const struct replica_volume *volume, const struct replic
     return has_record(volume, replica_log_key_backlog(&volume->state.id, content), ret_has);
 }
 
-int replica_backlog_next(const struct replica_volume *volume, const struct replica_content_id *after,
-                         struct replica_content_id *ret_content)
+static int read_ahead(const struct replica_volume *volume, struct replica_backlog_cursor *ahead)
 {
     struct replica_log_key from =
-        replica_log_key_backlog(&volume->state.id, after != NULL ? after : &(struct replica_content_id){0});
+        replica_log_key_backlog(&volume->state.id, &ahead->contents[ahead->n > 0 ? ahead->n - 1 : 0]);
     const size_t prefix = from.size - REPLICA_CONTENT_ID_SIZE;
     struct replica_kv_cursor *cursor;
     const uint8_t *key;
     size_t n;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
+    const int rv = replica_kv_cursor_open(volume->log, &cursor);
     if (rv != 0)
         return rv;
     from.bytes[from.size++] = 0; /* the lowest key above that record */
-    replica_kv_cursor_seek(cursor, from.bytes, from.size);
-    if (replica_kv_cursor_within(cursor, from.bytes, prefix, REPLICA_CONTENT_ID_SIZE, &key, &n))
-        replica_content_id_decode(key + prefix, ret_content);
-    else
-        rv = REPLICA_E_NOTFOUND;
-    return replica_kv_cursor_end(&cursor, rv);
+    ahead->n = ahead->at = 0;
+    for (replica_kv_cursor_seek(cursor, from.bytes, from.size);
+         ahead->n < REPLICA_BACKLOG_AHEAD &&
+         replica_kv_cursor_within(cursor, from.bytes, prefix, REPLICA_CONTENT_ID_SIZE, &key, &n);
+         replica_kv_cursor_next(cursor))
+        replica_content_id_decode(key + prefix, &ahead->contents[ahead->n++]);
+    return replica_kv_cursor_end(&cursor, 0);
+}
+
+int replica_backlog_next(const struct replica_volume *volume, struct replica_backlog_cursor *cursor,
+                         struct replica_content_id *ret_content)
+{
+    const bool may_have_more = cursor->n == 0 || cursor->n == REPLICA_BACKLOG_AHEAD;
+    const int rv = cursor->at == cursor->n && may_have_more ? read_ahead(volume, cursor) : 0;
+    if (rv != 0 || cursor->at == cursor->n)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    *ret_content = cursor->contents[cursor->at++];
+    return 0;
 }
 
 int replica_backlog_is_seeded(const struct replica_volume *volume, bool *ret_is_seeded)

@@ -7,6 +7,10 @@
 #include <assert.h>
 #include <string.h>
 
+/* A larger catalog commit is not pushed. The seats got it from its coordinator, and its copies would take more than half
+ * of the link that many writers are waiting for. */
+#define CATALOG_PUSH_SIZE_MAX (32 * 1024)
+
 /* Giving */
 
 /* Appends an actor's records from seq on to the answer; none if the first of them has left the log. AGAIN:
@@ -172,18 +176,16 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
     return give_deltas(replication, attached, &from->store, &pull, update);
 }
 
-/* Zero if the last of the records cannot be read. */
-static struct replica_id last_writer(const struct replica_buffer *records, size_t count)
+/* False if the last of the records cannot be read. */
+static bool read_last(const struct replica_buffer *records, size_t count, struct replica_delta *ret_delta)
 {
     struct replica_pack_reader reader;
-    struct replica_delta delta;
     const uint8_t *record = NULL;
     size_t size = 0;
     replica_pack_reader_init(&reader, records->data, records->size);
     for (size_t i = 0; i < count; i++)
         replica_pack_read_bin(&reader, REPLICA_DELTA_SIZE_MAX, &record, &size);
-    return !reader.failed && replica_delta_decode(record, size, &delta) == 0 ? delta.node
-                                                                             : (struct replica_id){{0}};
+    return !reader.failed && replica_delta_decode(record, size, ret_delta) == 0;
 }
 
 /* Only the coordinator counts the acks. The other seats learn of the commit here, and pass it on to their subscribers. The
@@ -191,17 +193,23 @@ static struct replica_id last_writer(const struct replica_buffer *records, size_
 static void push_committed(struct gossip_replication *replication, const struct attached_volume *attached,
                            const struct replica_buffer *records, size_t count, struct gossip_update *update)
 {
-    const struct replica_id writer = last_writer(records, count);
+    struct replica_delta last;
+    const bool is_sound = read_last(records, count, &last);
+    const struct replica_id writer = is_sound ? last.node : (struct replica_id){{0}};
+    const bool is_bulk =
+        is_sound && last.tag.action == REPLICA_TAG_CATALOG && records->size > CATALOG_PUSH_SIZE_MAX;
+    const struct replica_buffer none = {.size = 0};
     struct gossip_seats seats;
     struct replica_id to;
     gossip_configuration_seats(replication_configuration(replication, attached), &seats);
     for (size_t i = 0; i < seats.n; i++)
         if (!replica_id_equal(&seats.stores[i], &replication->self) &&
             gossip_member_is_alive(replication->member, &seats.stores[i]))
-            send_deltas(attached, &seats.stores[i], MESSAGE_PUSH, records, count, false, true, update);
+            send_deltas(attached, &seats.stores[i], MESSAGE_PUSH, is_bulk ? &none : records,
+                        is_bulk ? 0 : count, false, true, update);
     if (gossip_seats_index(&seats, &writer) < 0 && gossip_member_is_alive(replication->member, &writer))
         send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, true, update);
-    for (uint32_t i = 0; i < replication->options.fanout; i++)
+    for (uint32_t i = 0; i < replication->options.fanout && !is_bulk; i++)
         if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
             !replica_id_equal(&to, &writer))
             send_deltas(attached, &to, MESSAGE_PUSH, records, count, false, true, update);

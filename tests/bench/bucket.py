@@ -9,7 +9,7 @@ import sys
 import unittest
 
 import remora
-from measure import GIB, Speed
+from measure import GIB, Latency, Speed
 from object_store import LINK
 from warm_memory import WarmMemory
 from yardsticks import make_file, make_files, remove
@@ -218,5 +218,22 @@ def juicefs_small(bench):
     beside_juicefs(bench, "small files", lambda path: make_files(path, count, SMALL_SIZE), count * SMALL_SIZE)
 
 
+def bucket_commit_small(bench):
+    """a cache commits a file of 4 KiB to three voters, with a bucket and without one"""
+    if not is_installed("bucket-commit-small", "minio"):
+        return
+    from bucket_cluster import BucketCluster
+    with BucketCluster(3, ["--bucket-archive-interval", "5", "--bucket-owner-interval", "20"]) as cluster:
+        cluster.create("v")
+        cluster[1].cli("volume", "create", "plain")
+        with cluster.add_cache("writer").api() as api, bench.work("small commit, with a bucket", Latency(1.1), pairs=bench.scaled(1000)) as work:
+            views = {name: api.view(name) for name in ("v", "plain")}
+            for i in work.pairs():
+                for name in sorted(views, reverse=i % 2 == 1):
+                    api.write(views[name], f"f{i % 100}", os.urandom(4096))
+                    with work.ours(*cluster.nodes) if name == "v" else work.yardstick("without a bucket", *cluster.nodes):
+                        api.commit(views[name])
+
+
 ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "bucket-read-mounted": bucket_read_mounted,
-        "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}
+        "bucket-commit-small": bucket_commit_small, "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}

@@ -16,6 +16,7 @@ os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release
 import buckets
 import remora
 from fanout_links import PAYLOAD, SWITCH, Host, make_switch, private_directory
+from warm_memory import WarmMemory
 
 MIB = 1 << 20
 PORT = 7410
@@ -58,10 +59,12 @@ def measure(options, directory, server):
         with open(f"{node.data}.shard", "wb") as file:
             file.write(os.urandom(options.size * MIB))
     received = sum(host.received() for host in hosts[:VOTERS])
+    memory = WarmMemory(2 * options.n * options.size * MIB, directory)  # for the writers' stores and the bucket
     began = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(options.n) as pool:
         list(pool.map(lambda node: node.cli("put", "v", f"{node.data}.shard", f"/{node.name}"), nodes[VOTERS:]))
     took = time.monotonic() - began
+    memory.close()
     received = sum(host.received() for host in hosts[:VOTERS]) - received
     shard_s = options.size * MIB / (options.rate * 1e6 / 8 * PAYLOAD)
     print(f"{options.n} writers: {took / shard_s:.2f} shard times ({took:.2f} s); "

@@ -17,14 +17,13 @@
 #include "replica/mutant.h"
 #include "swarm/swarm_table.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* After a failed upload, commits go to the voters without trying the bucket. The pause doubles with each failure. */
 #define PAUSE_MS_MIN 10000
 #define PAUSE_MS_MAX 120000
-#define KEEP_AFTER_SHARE                                                                                     \
-    4 /* The collector hears of uploads that have lasted for this fraction of grace_ms. */
+/* The collector hears of uploads that have lasted for this fraction of grace_ms. */
+#define KEEP_AFTER_SHARE   4
 #define INSIST_MS          10000
 #define WRITTEN_MAX        (1 << 19) /* more than one commit has; the oldest are forgotten */
 #define OFFERS_RUNNING_MAX 4         /* stages of offers; further offers collect in the next one */
@@ -52,8 +51,8 @@ struct stage {
     size_t at, kept;    /* SCANNING and PLANNING: the next item; SCANNING: how many stay */
     uint64_t new_bytes; /* of the items that stay, or of the offers so far */
     bool has_claimed;   /* An item that stays is claimed by others. */
-    bool
-        is_ahead; /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
+    /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
+    bool is_ahead;
     bool has_deferred; /* Another stage is uploading one of them. */
     uint64_t releases; /* of the volume, when the scan began */
     uint64_t check_at_ms;
@@ -67,8 +66,7 @@ struct stage {
 };
 
 struct written {
-    struct swarm_node
-        node; /* Its hash stands for the content. After a collision, data takes the slower way. */
+    struct swarm_node node; /* Its hash stands for the content. */
     struct written *newer;
     uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
 };
@@ -82,8 +80,8 @@ struct bucket_stages {
     /* The uploads of the current generation, whose locations this node may not have applied yet. */
     struct replica_vector unapplied;
     uint64_t generation;
-    uint64_t
-        offered_ms; /* wall time: when the oldest upload began whose offers no commit has taken; 0: none */
+    /* Wall time: when the oldest upload began whose offers no commit has taken; 0: none. */
+    uint64_t offered_ms;
     uint64_t last_offered_ms; /* when the newest such upload began */
     uint64_t pause_ms, paused_until_ms, insist_until_ms;
 };

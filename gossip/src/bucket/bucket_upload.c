@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FETCHING_MAX                                                                                         \
-    2 /* objects whose fetched pieces take space in the store: one arrives while one leaves */
+/* Objects whose fetched pieces take space in the store: one arrives while one leaves. */
+#define FETCHING_MAX  2
 #define TRANSFERS_MAX 256   /* of one upload, including those that wait for their registration */
 #define QUIET_MS      2000  /* enough for the registrations, or the commits, of a crowd */
 #define APPLY_WAIT_MS 30000 /* without any commit being applied */
@@ -303,9 +303,21 @@ static int on_owner_checked(struct gossip_bucket *bucket, void *context, const s
     return 0;
 }
 
+/* An upload begins with one digest and then doubles their number, so that its first PUT does not wait for the CPU time
+ * of all others. */
+static size_t count_undigested(const struct upload *upload)
+{
+    size_t n = 0;
+    for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
+        n += transfer->stage <= TRANSFER_DIGESTING;
+    return n;
+}
+
 /* AGAIN: no transfer can be added now. A voter issues its own ids, so it makes the check of bucket_register.c itself. */
 static int add_new(struct gossip_bucket *bucket, struct upload *upload)
 {
+    const bool is_seat =
+        gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
     struct bucket_span missing;
     uint32_t count;
     int rv;
@@ -314,12 +326,13 @@ static int add_new(struct gossip_bucket *bucket, struct upload *upload)
     if (upload->packer.span == upload->plan.spans_n || upload->is_packer_waiting ||
         bucket->time.now_ms < upload->pack_at_ms)
         return REPLICA_E_AGAIN;
-    if (gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self) &&
-        !bucket_owner_is_confirmed(upload->volume)) {
+    if (is_seat && !bucket_owner_is_confirmed(upload->volume)) {
         upload->is_packer_waiting = true;
         rv = bucket_owner_check(bucket, upload->volume, on_owner_checked, upload);
         return rv != 0 ? rv : REPLICA_E_AGAIN;
     }
+    if (!is_seat && count_undigested(upload) > upload->digested)
+        return REPLICA_E_AGAIN;
     rv = bucket_upload_pack(bucket, upload, &missing);
     if (rv == REPLICA_E_AGAIN)
         bucket->update->again = true;

@@ -296,6 +296,8 @@ static int on_digest(struct gossip_bucket *bucket, void *context, const struct b
     if (answer->size != sizeof transfer->digest)
         return REPLICA_E_CORRUPT;
     memcpy(transfer->digest, answer->data, answer->size);
+    transfer->upload->digested++;
+    bucket->update->again = true;
     return ask_for_url(bucket, transfer);
 }
 

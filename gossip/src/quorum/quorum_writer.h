@@ -106,9 +106,8 @@ struct commit {
     uint32_t hashed, stored;     /* of its chunks */
     uint64_t op_count, byte_count;
     struct commit_upload upload;
-    struct replica_vector
-        deps;         /* what it depends on beyond its view: its locations, or the deps of its parts */
-    uint64_t minting; /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
+    struct replica_vector deps; /* beyond its view: its locations, or the deps of its parts */
+    uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */
     uint64_t epoch;                        /* PREPARING and MINTING: of the configuration asked */

@@ -38,6 +38,7 @@ struct registration {
     struct bucket_volume *volume;
     struct bucket_caller caller;
     enum { REGISTRATION_CHECKING, REGISTRATION_READY, REGISTRATION_COMMITTING } stage;
+    uint64_t batch; /* COMMITTING: the number of its commit */
     struct bucket_ticket ticket;
     struct replica_object object; /* A zero id: the locations lie in objects that the catalog has. */
     uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE]; /* WRITE_URL */

@@ -1,7 +1,8 @@
 /* The registrations that a voter works on, and the catalog commits that it makes of them.
  *
- * One commit is in flight at a time, and takes all registrations that have become ready meanwhile. They are compared with
- * the catalog in the step that begins the commit, so that an entry which exists is not written again. */
+ * A commit takes all registrations that have become ready since the last one. Another one begins when it has ended, or
+ * earlier if enough new objects wait to fill it. Registrations are compared with the catalog in the step that begins their
+ * commit, so that an entry which exists is not written again. */
 #include "bucket/bucket_register.h"
 
 #include "bucket/bucket_job.h"
@@ -15,13 +16,15 @@
 /* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
 #define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 
-#define CROWD_WRITERS 100 /* that wait for one voter at once */
-#define CROWD_BITS    1024
+#define COMMITS_IN_FLIGHT_MAX 8
+#define CROWD_WRITERS         100 /* that wait for one voter at once */
+#define CROWD_BITS            1024
 
 struct bucket_registrar {
     struct registration *first, **end; /* in the order of their arrival */
     size_t queued;                     /* their locations */
-    bool is_committing;
+    size_t commits;                    /* in flight */
+    uint64_t batch;                    /* the number of the next one */
 };
 
 /* What one commit adds. */
@@ -88,8 +91,8 @@ static bool is_crowded(const struct bucket_registrar *registrar)
     return writers == CROWD_WRITERS;
 }
 
-/* Answers all registrations of the commit that has ended. dot: NULL if there was nothing to commit. */
-static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, int code,
+/* Answers all registrations of a commit that has ended. dot: NULL if there was nothing to commit. */
+static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t batch, int code,
                       const char *reason, const struct replica_dot *dot)
 {
     struct replica_vector vector = replica_volume_state(bucket_replica(bucket, volume))->applied;
@@ -104,7 +107,7 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
     replica_pack_bool(&payload, is_crowded(volume->registrar));
     for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
         next = at->next;
-        if (at->stage != REGISTRATION_COMMITTING)
+        if (at->stage != REGISTRATION_COMMITTING || at->batch != batch)
             continue;
         if (code == 0)
             bucket_remote_answer(bucket, &at->caller, &payload);
@@ -113,7 +116,6 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
         bucket_register_batch_remove(at);
     }
     replica_buffer_close(&payload);
-    volume->registrar->is_committing = false;
 }
 
 static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -124,8 +126,9 @@ static int on_committed(struct gossip_bucket *bucket, void *context, const struc
     struct gossip_token token;
     const char *packed;
     size_t n;
+    first->volume->registrar->commits--;
     if (answer->code != 0) {
-        end_batch(bucket, first->volume, answer->code, answer->reason, NULL);
+        end_batch(bucket, first->volume, first->batch, answer->code, answer->reason, NULL);
         return 0;
     }
     replica_pack_reader_init(&reader, answer->data, answer->size);
@@ -134,7 +137,7 @@ static int on_committed(struct gossip_bucket *bucket, void *context, const struc
         memcpy(text, packed, n);
     if (gossip_token_parse(text, &token) != 0)
         return REPLICA_E_CORRUPT;
-    end_batch(bucket, first->volume, 0, "", &token.dot);
+    end_batch(bucket, first->volume, first->batch, 0, "", &token.dot);
     return 0;
 }
 
@@ -197,10 +200,6 @@ static int take_new(struct gossip_bucket *bucket, const struct registration *reg
         return rv;
     if (!is_young(bucket, &object->id) && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_AGE))
         return REPLICA_E_STALE;
-    for (const struct registration *other = registration->volume->registrar->first; other != registration;
-         other = other->next)
-        if (other->stage == REGISTRATION_COMMITTING && replica_id_equal(&other->object.id, &object->id))
-            return 0;
     rv = 0;
     for (size_t i = 0; i < registration->locations_n && rv == 0; i++)
         rv = lies_in(&registration->locations[i].extent, object)
@@ -257,6 +256,7 @@ static int take(struct gossip_bucket *bucket, struct registration *registration,
                                                           : take_new(bucket, registration, batch);
     if (rv == 0)
         registration->stage = REGISTRATION_COMMITTING;
+    registration->batch = registration->volume->registrar->batch;
     if (rv != REPLICA_E_STALE && rv != REPLICA_E_INVALID)
         return rv;
     batch->n = n_before;
@@ -304,12 +304,36 @@ static int list_locations(struct batch *batch)
     return rv;
 }
 
+/* Whether another request is committing the same object. */
+static bool is_in_flight(const struct bucket_registrar *registrar, const struct registration *registration)
+{
+    const struct registration *other = replica_id_is_zero(&registration->object.id) ? NULL : registrar->first;
+    while (other != NULL && (other->stage != REGISTRATION_COMMITTING ||
+                             !replica_id_equal(&other->object.id, &registration->object.id)))
+        other = other->next;
+    return other != NULL;
+}
+
+/* Inherited locations wait for all commits in flight, because the map does not show these yet. */
+static bool is_commit_due(const struct bucket_registrar *registrar)
+{
+    size_t ops = 0;
+    if (registrar->commits == 0 || registrar->commits == COMMITS_IN_FLIGHT_MAX)
+        return registrar->commits == 0;
+    for (const struct registration *at = registrar->first; at != NULL; at = at->next) {
+        if (at->stage == REGISTRATION_READY && replica_id_is_zero(&at->object.id))
+            return false;
+        ops += at->stage == REGISTRATION_READY ? 1 + at->locations_n : 0;
+    }
+    return ops >= BATCH_OPS_MAX / 2;
+}
+
 static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
 {
     int rv = 0;
     for (struct registration *at = registrar->first, *next; at != NULL && rv == 0; at = next) {
         next = at->next;
-        if (at->stage == REGISTRATION_READY)
+        if (at->stage == REGISTRATION_READY && !is_in_flight(registrar, at))
             rv = batch->list.op_count + batch->n + 1 + at->locations_n > BATCH_OPS_MAX ||
                          bucket->update->reads >= GOSSIP_STEP_READS_MAX
                      ? REPLICA_E_AGAIN
@@ -322,21 +346,24 @@ static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *reg
 
 static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
+    struct bucket_registrar *registrar = volume->registrar;
     struct batch batch = {.n = 0};
     struct registration *first;
     int rv;
-    if (volume->registrar == NULL || volume->registrar->is_committing)
+    if (registrar == NULL || !is_commit_due(registrar))
         return 0;
-    rv = fill_batch(bucket, volume->registrar, &batch);
+    rv = fill_batch(bucket, registrar, &batch);
     free(batch.locations);
-    for (first = volume->registrar->first; first != NULL && first->stage != REGISTRATION_COMMITTING;)
+    first = registrar->first;
+    while (first != NULL && (first->stage != REGISTRATION_COMMITTING || first->batch != registrar->batch))
         first = first->next;
+    registrar->batch++;
     if (rv == 0 && batch.list.op_count > 0) {
-        volume->registrar->is_committing = true;
+        registrar->commits++;
         return bucket_call_commit(bucket, &volume->id, &batch.list, on_committed, first);
     }
     if (rv == 0 && first != NULL)
-        end_batch(bucket, volume, 0, "", NULL);
+        end_batch(bucket, volume, first->batch, 0, "", NULL);
     replica_op_list_close(&batch.list);
     return rv;
 }

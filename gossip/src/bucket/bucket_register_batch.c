@@ -18,6 +18,7 @@
 
 #define COMMITS_IN_FLIGHT_MAX 8
 #define CROWD_WRITERS         100 /* that wait for one voter at once */
+#define CROWD_MS              1000 /* for which that counts, so that the last ones of a crowd hear of it, too */
 #define CROWD_BITS            1024
 
 struct bucket_registrar {
@@ -25,6 +26,7 @@ struct bucket_registrar {
     size_t queued;                     /* their locations */
     size_t commits;                    /* in flight */
     uint64_t batch;                    /* the number of the next one */
+    uint64_t crowded_until_ms;
 };
 
 /* What one commit adds. */
@@ -101,10 +103,12 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
         code = REPLICA_E_BUSY;
         reason = "the volume's voters are changing";
     }
+    if (is_crowded(volume->registrar))
+        volume->registrar->crowded_until_ms = bucket->time.now_ms + CROWD_MS;
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 2);
     replica_vector_pack(&payload, &vector);
-    replica_pack_bool(&payload, is_crowded(volume->registrar));
+    replica_pack_bool(&payload, bucket->time.now_ms < volume->registrar->crowded_until_ms);
     for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
         next = at->next;
         if (at->stage != REGISTRATION_COMMITTING || at->batch != batch)

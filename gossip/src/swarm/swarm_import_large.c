@@ -410,6 +410,9 @@ static uint32_t tolerated_ms(const struct gossip_swarm *swarm, const struct swar
         return BUCKET_LEASE_NEVER;
     if (holder->state != SWARM_WHOLE && !holder->imports) /* The lease was granted before it said so. */
         return (uint32_t)(swarm->now_ms - holder->heard_ms) + REFERRED_MS;
+    if (holder->state == SWARM_WHOLE &&
+        holder->imports) /* It has just finished, and many may be waiting for it. */
+        return SWARM_PATIENCE * patience_ms;
     return swarm->now_ms < holder->gained_ms + patience_ms ? SWARM_PATIENCE * patience_ms : patience_ms;
 }
 

@@ -371,7 +371,8 @@ static bool request_lease(struct swarm_job *job)
         const struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_fetch, timer);
         const uint32_t age_ms = tolerated_ms(swarm, fetch->import);
         request.content = fetch->content;
-        request.interest |= (uint64_t)1 << fetch->content.root[0] % 64;
+        /* Some callers fetch in the order of the ids, whose first bytes then hardly differ. */
+        request.interest |= (uint64_t)1 << fetch->content.root[REPLICA_HASH_SIZE - 1] % 64;
         request.age_ms = age_ms < request.age_ms ? age_ms : request.age_ms;
     }
     if (!job->is_block || (index != NULL && swarm->now_ms < index->used_ms + SCAN_MS))

@@ -23,6 +23,8 @@ EVP_sha256
 _GLOBAL_OFFSET_TABLE_
 __assert_fail
 __memcpy_chk
+__memset_chk
+__popcountdi2
 __snprintf_chk
 __stack_chk_fail
 __vsnprintf_chk
@@ -48,6 +50,7 @@ strncmp
 strnlen
 strrchr
 strspn
+strstr
 vsnprintf
 END
 sort -u -o "$work/allowed" "$work/allowed"

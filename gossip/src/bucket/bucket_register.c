@@ -36,9 +36,12 @@ struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const s
 {
     struct bucket_ticket ticket;
     gossip_random_id(&bucket->random, &ticket.nonce);
-    ticket.object = derive_id(&ticket.nonce, writer, size, index_size, bucket->time.wall_ms);
-    if (REPLICA_MUTANT(BUCKET_REUSE_NAMES))
-        ticket.object = *writer;
+    uint64_t wall_ms = bucket->time.wall_ms;
+    if (REPLICA_MUTANT(BUCKET_REUSE_NAMES)) { /* Equal sizes get the same name for four seconds. */
+        ticket.nonce = *writer;
+        wall_ms -= wall_ms % 4000;
+    }
+    ticket.object = derive_id(&ticket.nonce, writer, size, index_size, wall_ms);
     return ticket;
 }
 

@@ -149,7 +149,7 @@ class Server:
         with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
             if not self.s3.list_buckets()["Buckets"]:
                 self.s3.create_bucket(Bucket="bucket")
-            self.s3.put_object(Bucket="bucket", Key="ready", Body=b"1")
+            self.s3.put_object(Bucket="bucket", Key="ready", Body=bytes(4096))  # SeaweedFS accepts tiny objects long before others.
             return self.s3.delete_object(Bucket="bucket", Key="ready")
         return False
 

@@ -149,7 +149,7 @@ class Server:
         with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
             if not self.s3.list_buckets()["Buckets"]:
                 self.s3.create_bucket(Bucket="bucket")
-            self.s3.put_object(Bucket="bucket", Key="ready", Body=bytes(4096))  # SeaweedFS accepts tiny objects long before others.
+            self.s3.put_object(Bucket="bucket", Key="ready", Body=b"1")
             return self.s3.delete_object(Bucket="bucket", Key="ready")
         return False
 
@@ -187,6 +187,13 @@ class SeaweedFs(Server):
         return [program("weed"), "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32",
                 "-s3", "-s3.port.iceberg=0", f"-filer.localSocket={self.directory}/filer.sock", f"-s3.localSocket={self.directory}/s3.sock",
                 *(f"-{name}={port}" for name, port in zip(names, self.ports))], {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
+
+    def is_ready(self):
+        """After its first object, it can stall the next one for 20 s, which is longer than a node waits."""
+        if not super().is_ready():
+            return False
+        self.s3.put_object(Bucket="bucket", Key="ready", Body=os.urandom(4096))
+        return self.s3.delete_object(Bucket="bucket", Key="ready")
 
 
 class Garage(Server):

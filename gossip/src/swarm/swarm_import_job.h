@@ -65,6 +65,7 @@ struct swarm_job {
     /* Small contents */
     struct swarm_link fetches; /* by their `timer` */
     struct replica_content_id content;
+    size_t asked_n; /* the fetches that waited when the lease was requested */
     bool is_block;
     uint32_t block;
     struct replica_extent *listed; /* CHOOSING: the files of the block that the index lists */

@@ -19,6 +19,8 @@
 #define REFERRALS_MAX 3 /* After so many peers have failed, a fetch takes any lease over. */
 /* A node that has imported a block of an object so recently needs no further interest for the next one. */
 #define SCAN_MS 10000
+/* Neither does a node that fetches so many whole files at once, as `get` and `warm` do for a tree. */
+#define BULK_FETCHES 64
 /* A writer whose answers take longer is slower than one connection to a bucket. */
 #define SLOW_WRITER_MS 1000
 
@@ -326,6 +328,14 @@ static void refer_fetches(struct swarm_job *job, const struct replica_id *store)
     }
 }
 
+static size_t count_fetches(const struct swarm_job *job)
+{
+    size_t n = 0;
+    for (const struct swarm_link *link = job->fetches.next; link != &job->fetches; link = link->next)
+        n++;
+    return n;
+}
+
 static bool start_alone(struct swarm_job *job)
 {
     const struct swarm_fetch *fetch = first_fetch(&job->fetches);
@@ -341,13 +351,14 @@ static int on_leased(struct gossip_bucket *bucket, void *context, const struct b
     bool is_granted;
     bucket_lease_read_answer(answer, 1, 1, &verdicts);
     /* Without a tracker, only the node's own interest can justify a block. */
-    is_granted = verdicts.verdicts[0] == BUCKET_LEASE_GRANTED &&
-                 (answer->code == 0 || job->fetches.next != job->fetches.prev);
+    is_granted =
+        verdicts.verdicts[0] == BUCKET_LEASE_GRANTED && (answer->code == 0 || count_fetches(job) > 1);
     if (verdicts.verdicts[0] >= BUCKET_LEASE_REFERRED)
         refer_fetches(job, &verdicts.stores[verdicts.verdicts[0] - BUCKET_LEASE_REFERRED]);
     else if (job->is_block ? is_granted && start_block(job) : start_alone(job))
         return swarm_import_leave(swarm);
-    else if (job->is_block)
+    else if (job->is_block &&
+             (is_granted || count_fetches(job) <= job->asked_n)) /* Otherwise the interest has grown. */
         swarm_import_small_release(job, &(struct bucket_answer){.code = 0});
     end_job(job);
     return swarm_import_leave(swarm);
@@ -375,7 +386,9 @@ static bool request_lease(struct swarm_job *job)
         request.interest |= (uint64_t)1 << fetch->content.root[REPLICA_HASH_SIZE - 1] % 64;
         request.age_ms = age_ms < request.age_ms ? age_ms : request.age_ms;
     }
-    if (!job->is_block || (index != NULL && swarm->now_ms < index->used_ms + SCAN_MS))
+    job->asked_n = count_fetches(job);
+    if (!job->is_block || (swarm->fetches.n >= BULK_FETCHES && !first_fetch(&job->fetches)->is_awaited) ||
+        (index != NULL && swarm->now_ms < index->used_ms + SCAN_MS))
         request.interest = BUCKET_LEASE_DEMANDED;
     if (job->is_block) {
         request.object = job->download.object;

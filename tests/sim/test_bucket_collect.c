@@ -1,7 +1,9 @@
 /* Garbage collection in a bucket (gossip/src/bucket/bucket_collect.h). */
 #include "bucket_support.h"
 
+#include "bucket/bucket_census.h"
 #include "quorum/quorum.h"
+#include "replica/merkle.h"
 
 #include <stdio.h>
 
@@ -178,6 +180,76 @@ static void many_small_objects_are_merged(void **state)
     end_cluster(&test);
 }
 
+static void full_packs_of_tiny_files_are_left_alone(void **state)
+{
+    struct bucket_census census = {.n = 0};
+    struct bucket_tally *tally;
+    (void)state;
+    for (uint8_t i = 1; i <= 100; i++) {
+        assert_int_equal(bucket_census_add(&census, &(struct replica_id){{i}}, &tally), 0);
+        *tally = (struct bucket_tally){.id = {{i}},
+                                       .size = 240000,
+                                       .index_size = 30000,
+                                       .used_bytes = 210000,
+                                       .used_n = 700,
+                                       .is_registered = true};
+    }
+    bucket_census_decide(&census, 16 << 20, (struct bucket_census_times){.young_ms = 1});
+    for (size_t i = 0; i < census.capacity; i++)
+        assert_int_equal(census.tallies[i].fate, BUCKET_FATE_STAYS);
+    bucket_census_clear(&census);
+}
+
+static int count_location(void *context, const struct replica_location *location)
+{
+    (void)location;
+    ++*(size_t *)context;
+    return 0;
+}
+
+/* Each version inherits locations in objects that the newest one still uses. In the end, an old version comes back. */
+static void the_locations_of_old_versions_of_an_edited_file_go(void **state)
+{
+    const size_t size = 3 * LARGE;
+    uint8_t *bytes = malloc(size);
+    struct replica_content_id old;
+    struct replica_buffer read = {.size = 0};
+    struct test_bucket test;
+    size_t reads = 0, n = 0;
+    (void)state;
+    begin_cluster(&test, 9);
+    test_fill(bytes, size, 1);
+    for (uint8_t version = 0; version < 4; version++) {
+        bytes[size - 1] = version;
+        assert_int_equal(
+            world_edit_put(test.three.world, WRITER, &test.three.views[WRITER], "log", bytes, size), 0);
+        commit_writer(&test);
+        reload_all(&test);
+    }
+    bytes[size - 1] = 2;
+    replica_merkle_content(bytes, size, &old);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(
+        replica_catalog_locations(
+            replica_volume_map(world_volume(test.three.world, 0, &test.three.volume)),
+            replica_volume_state(world_volume(test.three.world, 0, &test.three.volume))->applied_seq, &old,
+            &reads, count_location, &n),
+        0);
+    assert_int_equal(n, 0);
+    assert_int_equal(world_edit_put(test.three.world, WRITER, &test.three.views[WRITER], "log", bytes, size),
+                     0);
+    commit_writer(&test);
+    world_node_crash(test.three.world, WRITER, false);
+    reload_all(&test);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_int_equal(world_view_read(test.three.world, READER, &test.three.views[READER], "log", &read), 0);
+    assert_memory_equal(read.data, bytes, size);
+    assert_in_range(data_bytes(&test), size, size * 13 / 10);
+    replica_buffer_close(&read);
+    free(bytes);
+    end_cluster(&test);
+}
+
 /* The writer stalls after two voters are ready. The archiver never hears of its proposal, nor that it wants its objects kept. */
 static int stall_writer(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
@@ -297,6 +369,8 @@ int main(void)
         cmocka_unit_test(a_sparse_pack_is_repacked),
         cmocka_unit_test(many_small_objects_are_merged),
         cmocka_unit_test(an_object_stays_while_any_voter_has_prepared_a_commit_with_it),
+        cmocka_unit_test(full_packs_of_tiny_files_are_left_alone),
+        cmocka_unit_test(the_locations_of_old_versions_of_an_edited_file_go),
         cmocka_unit_test(a_false_claim_does_not_replace_a_true_one),
         cmocka_unit_test(nothing_is_deleted_while_a_voter_is_away),
         cmocka_unit_test(nothing_is_deleted_without_a_new_recovery_point),

@@ -106,8 +106,8 @@ static void a_takeover_needs_a_voter_without_a_majority(void **state)
     assert_int_equal(take_over(&three, CACHE, false, NULL), REPLICA_E_DENIED);
     world_node_crash(three.world, SURVIVOR, true);
     world_node_boot(three.world, SURVIVOR);
-    assert_int_not_equal(take_over(&three, SURVIVOR, false, NULL),
-                         0); /* It has not looked for the others yet. */
+    assert_int_equal(take_over(&three, SURVIVOR, false, NULL),
+                     REPLICA_E_BUSY); /* It has not looked for the others yet. */
     assert_int_equal(voters_at(&three, SURVIVOR)->voters_n, VOTERS);
     test_three_end(&three);
 }

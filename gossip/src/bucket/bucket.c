@@ -5,6 +5,7 @@
 #include "bucket/bucket_backlog.h"
 #include "bucket/bucket_check.h"
 #include "bucket/bucket_collect.h"
+#include "bucket/bucket_deputy.h"
 #include "bucket/bucket_owner.h"
 #include "bucket/bucket_point.h"
 #include "bucket/bucket_probe.h"
@@ -20,12 +21,19 @@
 
 #define MINUTE_MS (60 * 1000)
 
-static const struct bucket_part *const PARTS[] = {
-    /* In the order in which they tick and are closed. */
-    &bucket_owner_part,     &bucket_points_part,  &bucket_upload_part,  &bucket_register_part,
-    &bucket_read_urls_part, &bucket_probe_part,   &bucket_backlog_part, &bucket_backlog_drain_part,
-    &bucket_stage_part,     &bucket_audit_part,   &bucket_check_part,   &bucket_collect_part,
-    &bucket_job_part,       &bucket_recover_part, /* last, because it writes to the map */
+static const struct bucket_part
+    *const
+        PARTS[] =
+            {
+                /* In the order in which they tick and are closed. */
+                &bucket_owner_part,         &bucket_deputy_part,
+                &bucket_points_part,        &bucket_upload_part,
+                &bucket_register_part,      &bucket_read_urls_part,
+                &bucket_probe_part,         &bucket_backlog_part,
+                &bucket_backlog_drain_part, &bucket_stage_part,
+                &bucket_audit_part,         &bucket_check_part,
+                &bucket_collect_part,       &bucket_job_part,
+                &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
@@ -89,14 +97,22 @@ static bool has_bucket(const struct gossip_bucket *bucket, const struct replica_
     return entry != NULL && entry->bucket.address[0] != '\0' && gossip_peer_volume(bucket->peer, id) != NULL;
 }
 
+static struct bucket_volume *find_known(const struct gossip_bucket *bucket, const struct replica_id *id)
+{
+    for (size_t i = 0; i < bucket->volumes_n; i++)
+        if (replica_id_equal(&bucket->volumes[i]->id, id))
+            return bucket->volumes[i];
+    return NULL;
+}
+
 struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct replica_id *id)
 {
     struct bucket_volume *volume;
     if (!has_bucket(bucket, id))
         return NULL;
-    for (size_t i = 0; i < bucket->volumes_n; i++)
-        if (replica_id_equal(&bucket->volumes[i]->id, id))
-            return bucket->volumes[i];
+    volume = find_known(bucket, id);
+    if (volume != NULL)
+        return volume;
     volume = calloc(1, sizeof *volume);
     if (volume == NULL || replica_grow(&bucket->volumes, bucket->volumes_n, &bucket->volumes_capacity,
                                        sizeof(struct bucket_volume *)) != 0) {
@@ -140,14 +156,21 @@ struct replica_volume *bucket_replica(const struct gossip_bucket *bucket, const 
     return replica;
 }
 
-struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
-                                         const struct gossip_volume *entry)
+struct replica_id bucket_first_voter(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                                     const struct bucket_volume *volume)
 {
     const struct gossip_configuration *configuration = &entry->configuration;
     for (size_t i = 0; i < configuration->voters_n; i++)
-        if (gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]))
+        if (gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]) &&
+            !bucket_deputy_passes_over(volume, &configuration->voters[i]))
             return configuration->voters[i];
     return configuration->voters[0];
+}
+
+struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
+                                         const struct gossip_volume *entry)
+{
+    return bucket_first_voter(bucket, entry, find_known(bucket, &entry->id));
 }
 
 bool bucket_is_archiver(const struct gossip_bucket *bucket, const struct bucket_volume *volume)

@@ -22,7 +22,6 @@
 /* An attached volume that has a bucket. Each part keeps its own state behind a pointer, which is NULL at first. */
 struct bucket_volume {
     struct replica_id id;
-    struct bucket_grants *grants;
     struct bucket_uploads *uploads;
     struct bucket_stages *stages;
     struct bucket_registrar *registrar;
@@ -32,6 +31,7 @@ struct bucket_volume {
     struct bucket_checker *checker;
     struct bucket_points *points;
     struct bucket_owner *owner;
+    struct bucket_deputy *deputy;
     struct bucket_collector *collector;
     struct bucket_audit *audit;
 };
@@ -87,7 +87,10 @@ struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct rep
 const struct gossip_volume *bucket_entry(const struct gossip_bucket *bucket,
                                          const struct bucket_volume *volume);
 struct replica_volume *bucket_replica(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
-/* The voter that archives and collects: the first one that seems alive. Nodes may disagree, so nothing may rely on there
+/* The first voter that seems alive, unless `volume` (may be NULL) passes it over (bucket_deputy.h). */
+struct replica_id bucket_first_voter(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                                     const struct bucket_volume *volume);
+/* The voter that archives and collects: that one. Nodes may disagree, so nothing may rely on there
  * being only one. */
 struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
                                          const struct gossip_volume *entry);
@@ -147,6 +150,7 @@ enum bucket_method {
     BUCKET_METHOD_STOP_STATE,
     BUCKET_METHOD_LEASE,
     BUCKET_METHOD_KEEP,
+    BUCKET_METHOD_DUTY,
     BUCKET_METHODS_N
 };
 

@@ -21,7 +21,8 @@ static size_t bitmap_size(size_t objects_n)
 
 static bool is_in_force(const struct gossip_volume *entry, uint64_t epoch)
 {
-    return entry != NULL && entry->configuration.epoch == epoch && entry->configuration.phase == GOSSIP_PHASE_FINAL;
+    return entry != NULL && entry->configuration.epoch == epoch &&
+           entry->configuration.phase == GOSSIP_PHASE_FINAL;
 }
 
 /* Asking */
@@ -59,11 +60,13 @@ static int hear_voter(struct gossip_bucket *bucket, void *context, const struct 
     return --poll->waiting > 0 ? 0 : end_poll(bucket, poll);
 }
 
-int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *volume, struct bucket_poll *poll)
+int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                      struct bucket_poll *poll)
 {
     const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
     struct replica_buffer payload;
-    struct bucket_question question = {.volume = volume->id, .method = BUCKET_METHOD_AUDIT, .payload = &payload};
+    struct bucket_question question = {
+        .volume = volume->id, .method = BUCKET_METHOD_AUDIT, .payload = &payload};
     int rv = 0;
     assert(poll->n > 0);
     assert(poll->n <= BUCKET_AUDIT_OBJECTS_MAX);
@@ -124,8 +127,9 @@ static void close_audit(struct gossip_bucket *bucket, struct bucket_volume *volu
         end_audit(volume, REPLICA_E_BUSY, "its audit was interrupted");
 }
 
-int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct bucket_caller *caller,
-                        const struct gossip_principal *from, struct replica_pack_reader *payload)
+int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                        const struct bucket_caller *caller, const struct gossip_principal *from,
+                        struct replica_pack_reader *payload)
 {
     struct bucket_audit head = {.bucket = bucket, .volume = volume, .caller = *caller};
     const uint8_t *ids;
@@ -151,15 +155,30 @@ int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volu
     return 0;
 }
 
+static const struct replica_id *find_audited(const struct bucket_audit *audit, const struct replica_id *id)
+{
+    return bsearch(id, audit->objects, audit->n, sizeof *id, compare_objects);
+}
+
+static void mark_needed(struct bucket_audit *audit, const struct replica_id *audited)
+{
+    const size_t index = audited == NULL ? 0 : (size_t)(audited - audit->objects);
+    audit->needed[index / 8] |= (uint8_t)((audited != NULL) << index % 8);
+}
+
 static int audit_group(void *context, struct bucket_group *group)
 {
     struct bucket_audit *audit = context;
+    const struct replica_id content_id = replica_catalog_content_id(&group->locations[0].extent.content),
+                            *content = find_audited(audit, &content_id);
     bool is_known = false, is_referenced = false;
     for (size_t i = 0; i < group->n; i++) {
         const struct replica_location *location = &group->locations[i];
-        const struct replica_id *object =
-            bsearch(&location->object, audit->objects, audit->n, sizeof *object, compare_objects);
-        if (object == NULL || (location->is_retired && bucket_usage_is_replaced(group, location)))
+        const struct replica_id *object = find_audited(audit, &location->object);
+        if (!location->is_retired)
+            mark_needed(audit, object);
+        if (!location->is_retired || (object == NULL && content == NULL) ||
+            bucket_usage_is_replaced(group, location))
             continue;
         if (!is_known) {
             const int rv = bucket_usage_is_referenced(audit->bucket, audit->volume, group, &is_referenced);
@@ -167,9 +186,9 @@ static int audit_group(void *context, struct bucket_group *group)
                 return rv;
             is_known = true;
         }
-        if (is_referenced || !location->is_retired) {
-            const size_t index = (size_t)(object - audit->objects);
-            audit->needed[index / 8] |= (uint8_t)(1 << index % 8);
+        if (is_referenced) {
+            mark_needed(audit, object);
+            mark_needed(audit, content);
         }
     }
     return 0;

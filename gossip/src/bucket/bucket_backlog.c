@@ -243,6 +243,12 @@ static void close_backlog(struct gossip_bucket *bucket, struct bucket_volume *vo
     volume->backlog = NULL;
 }
 
+void bucket_backlog_reseed(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    replica_backlog_clear_seeded(bucket_replica(bucket, volume), &bucket->update->log);
+    close_backlog(bucket, volume);
+}
+
 /* While the map is behind, a content may seem to be unreferenced. So all state is dropped then, and rebuilt afterwards. */
 static int tick_backlog(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {

@@ -7,6 +7,9 @@
 
 #include "bucket/bucket.h"
 
+/* The voter has come to hold commits without examining their contents, so it seeds its backlog again. */
+void bucket_backlog_reseed(struct gossip_bucket *bucket, struct bucket_volume *volume);
+
 extern const struct bucket_part bucket_backlog_part, bucket_backlog_drain_part;
 
 struct bucket_backlog_status {

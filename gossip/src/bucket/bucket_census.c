@@ -1,5 +1,8 @@
 #include "bucket/bucket_census.h"
 
+#include "bucket/bucket_register.h"
+#include "replica/hlc.h"
+
 #include <stdlib.h>
 
 #define CAPACITY_MIN 64
@@ -22,7 +25,9 @@ void bucket_census_clear(struct bucket_census *census)
 static struct bucket_tally *find_slot(const struct bucket_census *census, const struct replica_id *id)
 {
     const size_t mask = census->capacity - 1;
-    size_t at = (size_t)gossip_mix(replica_u64_decode(id->bytes) ^ gossip_mix(replica_u64_decode(id->bytes + 8))) & mask;
+    size_t at =
+        (size_t)gossip_mix(replica_u64_decode(id->bytes) ^ gossip_mix(replica_u64_decode(id->bytes + 8))) &
+        mask;
     while (!replica_id_is_zero(&census->tallies[at].id) && !replica_id_equal(&census->tallies[at].id, id))
         at = (at + 1) & mask;
     return &census->tallies[at];
@@ -49,9 +54,11 @@ static int grow_table(struct bucket_census *census)
     return 0;
 }
 
-int bucket_census_add(struct bucket_census *census, const struct replica_id *id, struct bucket_tally **ret_tally)
+int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
+                      struct bucket_tally **ret_tally)
 {
-    const uint64_t shard = census->digits == 0 ? 0 : replica_u64_decode(id->bytes) >> (64 - 4 * census->digits);
+    const uint64_t shard =
+        census->digits == 0 ? 0 : replica_u64_decode(id->bytes) >> (64 - 4 * census->digits);
     struct bucket_tally *tally = bucket_census_find(census, id);
     if (tally == NULL && shard == census->shard && !replica_id_is_zero(id)) {
         if (census->n == BUCKET_CENSUS_MAX)
@@ -64,6 +71,13 @@ int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
     }
     *ret_tally = tally;
     return 0;
+}
+
+struct bucket_tally *bucket_census_find_content(const struct bucket_census *census,
+                                                const struct bucket_group *group)
+{
+    const struct replica_id id = replica_catalog_content_id(&group->locations[0].extent.content);
+    return bucket_census_find(census, &id);
 }
 
 /* Counting */
@@ -86,25 +100,51 @@ static bool mark_slots(uint8_t *marks, const struct replica_extent *extent)
     return is_new;
 }
 
-int bucket_census_count(struct bucket_census *census, struct bucket_group *group, bool is_referenced)
+static int count_objects(struct bucket_census *census, struct bucket_group *group, bool is_referenced)
 {
     const bool has_choice = is_referenced && group->n > 1;
-    uint8_t *marks = has_choice ? calloc(replica_extent_slots(group->locations[0].extent.content.length), 1) : NULL;
+    uint8_t *marks =
+        has_choice ? calloc(replica_extent_slots(group->locations[0].extent.content.length), 1) : NULL;
     if (has_choice && marks == NULL)
         return REPLICA_E_NOMEM;
     qsort(group->locations, group->n, sizeof group->locations[0], compare_preference);
     for (size_t i = 0; i < group->n; i++) {
         const struct replica_location *location = &group->locations[i];
         struct bucket_tally *tally = bucket_census_find(census, &location->object);
-        const bool is_used = is_referenced && !location->is_retired && (!has_choice || mark_slots(marks, &location->extent));
+        const bool is_used =
+            is_referenced && !location->is_retired && (!has_choice || mark_slots(marks, &location->extent));
         if (tally == NULL)
             continue;
         tally->has_locations = true;
-        tally->is_used = tally->is_used || is_used;
+        tally->used_n += is_used;
         tally->used_bytes += is_used ? replica_extent_size(&location->extent) : 0;
     }
     free(marks);
     return 0;
+}
+
+/* A content with a single location has inherited nothing, and that location goes with its object. */
+static int count_content(struct bucket_census *census, const struct bucket_group *group, bool is_referenced,
+                         uint64_t young_ms)
+{
+    const struct replica_content_id *content = &group->locations[0].extent.content;
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct bucket_tally *tally = bucket_census_find(census, &id);
+    bool is_garbage = !is_referenced && group->n > 1 && replica_extent_slots(content->length) > 1;
+    for (size_t i = 0; i < group->n; i++) {
+        const uint64_t hlc = group->locations[i].stamp.hlc;
+        is_garbage = is_garbage && replica_hlc_to_ms(hlc) < young_ms;
+        if (tally != NULL && hlc < tally->retired_hlc)
+            tally->has_locations = true;
+    }
+    return is_garbage ? bucket_census_add(census, &id, &tally) : 0;
+}
+
+int bucket_census_count(struct bucket_census *census, struct bucket_group *group, bool is_referenced,
+                        uint64_t young_ms)
+{
+    const int rv = count_content(census, group, is_referenced, young_ms);
+    return rv != 0 ? rv : count_objects(census, group, is_referenced);
 }
 
 /* Deciding */
@@ -115,9 +155,11 @@ static bool is_sparse(const struct bucket_tally *tally)
     return tally->used_bytes * 100 < (tally->size - tally->index_size) * USED_PERCENT;
 }
 
+/* A pack of tiny files is full long before it is large. */
 static bool is_small(const struct bucket_tally *tally, uint64_t object_bytes)
 {
-    return tally->size < object_bytes / SMALL_SHARE && tally->used_bytes <= tally->size;
+    return tally->size < object_bytes / SMALL_SHARE && tally->used_bytes <= tally->size &&
+           tally->used_n < BUCKET_REGISTER_LOCATIONS_MAX / SMALL_SHARE;
 }
 
 /* An object in use stays for now. */
@@ -129,7 +171,7 @@ static enum bucket_fate first_fate(const struct bucket_tally *tally, struct buck
         return BUCKET_FATE_AUDIT;
     if (tally->retired_hlc != 0)
         return tally->retired_hlc <= times.final_hlc ? BUCKET_FATE_FORGET : BUCKET_FATE_STAYS;
-    if (tally->is_used || replica_catalog_object_ms(&tally->id) >= times.young_ms)
+    if (tally->used_n > 0 || replica_catalog_object_ms(&tally->id) >= times.young_ms)
         return BUCKET_FATE_STAYS;
     /* A duplicate counts as unused, but the location that is preferred may be a false claim. */
     return tally->has_locations ? BUCKET_FATE_REPACK : BUCKET_FATE_RETIRE;
@@ -137,11 +179,12 @@ static enum bucket_fate first_fate(const struct bucket_tally *tally, struct buck
 
 static bool may_repack(const struct bucket_tally *tally, struct bucket_census_times times)
 {
-    return tally->is_used && tally->is_registered && tally->retired_hlc == 0 &&
+    return tally->used_n > 0 && tally->is_registered && tally->retired_hlc == 0 &&
            replica_catalog_object_ms(&tally->id) < times.young_ms;
 }
 
-void bucket_census_decide(struct bucket_census *census, uint64_t object_bytes, struct bucket_census_times times)
+void bucket_census_decide(struct bucket_census *census, uint64_t object_bytes,
+                          struct bucket_census_times times)
 {
     uint64_t used = 0, waste = 0, small_n = 0;
     for (size_t i = 0; i < census->capacity; i++) {

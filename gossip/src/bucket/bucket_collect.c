@@ -7,11 +7,14 @@
 
 #include <stdlib.h>
 
-#define CALLERS_MAX   16
-#define FIRST_MS      (5 * 60 * 1000) /* until an archiver's first round, so that restarts cannot starve collection */
-#define READY_MS      20000           /* for which a caller waits until a round can begin */
+#define CALLERS_MAX 16
+#define FIRST_MS                                                                                             \
+    (5 * 60 * 1000)         /* until an archiver's first round, so that restarts cannot starve collection */
+#define READY_MS      20000 /* for which a caller waits until a round can begin */
 #define LOOK_AGAIN_MS 200
-#define KEEP_SHARE    8 /* Writers repeat KEEP so many times in a grace period. */
+#define KEEP_SHARE    8 /* Writers repeat KEEP so many times in a grace period, … */
+#define KEEP_MS_MAX                                                                                          \
+    60000 /* … and often enough that a voter which has restarted hears it before its first round. */
 
 struct bucket_collector {
     struct bucket_round *round; /* NULL: none is running */
@@ -34,6 +37,7 @@ static struct bucket_collector *open_collector(struct bucket_volume *volume)
 
 int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t since_ms)
 {
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
     const uint32_t period_ms = bucket->options.grace_ms / KEEP_SHARE + 1;
     struct bucket_collector *collector = open_collector(volume);
     struct replica_buffer payload;
@@ -41,11 +45,16 @@ int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volu
     if (collector == NULL)
         return REPLICA_E_NOMEM;
     if (bucket->time.now_ms >= collector->keep_at_ms) {
-        collector->keep_at_ms = bucket->time.now_ms + period_ms;
+        collector->keep_at_ms = bucket->time.now_ms + (period_ms < KEEP_MS_MAX ? period_ms : KEEP_MS_MAX);
         replica_buffer_init(&payload);
         replica_pack_uint(&payload, since_ms);
-        rv = bucket_remote_ask(bucket, &(struct bucket_question){.volume = volume->id,
-            .to = bucket_choose_archiver(bucket, bucket_entry(bucket, volume)), .method = BUCKET_METHOD_KEEP, .payload = &payload}, NULL, NULL);
+        for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++)
+            rv = bucket_remote_ask(bucket,
+                                   &(struct bucket_question){.volume = volume->id,
+                                                             .to = configuration->voters[i],
+                                                             .method = BUCKET_METHOD_KEEP,
+                                                             .payload = &payload},
+                                   NULL, NULL);
         replica_buffer_close(&payload);
     }
     gossip_update_wake(bucket->update, collector->keep_at_ms);
@@ -62,8 +71,9 @@ static void expire_kept(const struct gossip_bucket *bucket, struct bucket_collec
     collector->kept_until_ms = now_ms + half_ms;
 }
 
-int bucket_collect_keep_method(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct bucket_caller *caller,
-                               const struct gossip_principal *from, struct replica_pack_reader *payload)
+int bucket_collect_keep_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                               const struct bucket_caller *caller, const struct gossip_principal *from,
+                               struct replica_pack_reader *payload)
 {
     struct bucket_collector *collector = open_collector(volume);
     uint64_t since_ms;
@@ -92,7 +102,8 @@ static uint64_t find_young_ms(const struct gossip_bucket *bucket, struct bucket_
 
 /* Rounds */
 
-static void fail_callers(struct gossip_bucket *bucket, struct bucket_collector *collector, int code, const char *reason)
+static void fail_callers(struct gossip_bucket *bucket, struct bucket_collector *collector, int code,
+                         const char *reason)
 {
     while (collector->callers_n > 0)
         bucket_remote_fail(bucket, &collector->callers[--collector->callers_n], code, reason);
@@ -125,7 +136,8 @@ static void end_round(struct gossip_bucket *bucket, struct bucket_collector *col
             bucket_remote_fail(bucket, &collector->callers[i], round->code, round->reason);
     replica_buffer_close(&payload);
     collector->callers_n -= collector->served_n;
-    memmove(collector->callers, collector->callers + collector->served_n, collector->callers_n * sizeof collector->callers[0]);
+    memmove(collector->callers, collector->callers + collector->served_n,
+            collector->callers_n * sizeof collector->callers[0]);
     collector->served_n = 0;
     collector->asked_ms = bucket->time.now_ms;
     collector->due_ms = bucket->time.now_ms + bucket->options.collect_ms;
@@ -146,7 +158,8 @@ static int begin_round(struct gossip_bucket *bucket, struct bucket_volume *volum
     if (!is_ready(bucket, volume)) {
         if (bucket->time.now_ms >= collector->asked_ms + READY_MS)
             fail_callers(bucket, collector, REPLICA_E_UNAVAILABLE,
-                         "the voter is still catching up, or cannot reach the bucket; `remora volume bucket` shows its state");
+                         "the voter is still catching up, or cannot reach the bucket; `remora volume bucket` "
+                         "shows its state");
         gossip_update_wake(bucket->update, bucket->time.now_ms + LOOK_AGAIN_MS);
         return 0;
     }
@@ -165,7 +178,8 @@ static void stop_collecting(struct gossip_bucket *bucket, struct bucket_collecto
     drop_round(collector);
     collector->due_ms = 0;
     fail_callers(bucket, collector, REPLICA_E_BUSY,
-                 "this voter does not collect the volume's garbage now: another one does, or the volume is deleted or fenced");
+                 "this voter does not collect the volume's garbage now: another one does, or the volume is "
+                 "deleted or fenced");
 }
 
 static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *volume)
@@ -194,8 +208,9 @@ static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *vo
     return rv;
 }
 
-int bucket_collect_method(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct bucket_caller *caller,
-                          const struct gossip_principal *from, struct replica_pack_reader *payload)
+int bucket_collect_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                          const struct bucket_caller *caller, const struct gossip_principal *from,
+                          struct replica_pack_reader *payload)
 {
     struct bucket_collector *collector = open_collector(volume);
     (void)from;
@@ -203,7 +218,8 @@ int bucket_collect_method(struct gossip_bucket *bucket, struct bucket_volume *vo
     if (collector == NULL)
         return REPLICA_E_NOMEM;
     if (collector->callers_n == CALLERS_MAX) {
-        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "too many callers wait for this volume's garbage collection");
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY,
+                           "too many callers wait for this volume's garbage collection");
         return 0;
     }
     if (collector->callers_n == 0)

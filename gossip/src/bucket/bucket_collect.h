@@ -15,7 +15,7 @@
 
 #include "bucket/bucket.h"
 
-/* For a writer whose uploads no commit references yet: asks the archiver not to retire the objects that were issued since
+/* For a writer whose uploads no commit references yet: asks the voters not to retire the objects that were issued since
  * then. Call it in every tick for as long as that holds. It only saves work, and nothing depends on it. Errors: NOMEM. */
 int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t since_ms);
 

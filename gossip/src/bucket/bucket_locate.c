@@ -31,6 +31,13 @@ static int score(const struct replica_location *location)
     return 2 * !location->is_retired + replica_id_is_zero(&location->claimant);
 }
 
+/* Of equals the older one, because any writer can add a false claim to an object after the true one. */
+static bool is_better(const struct replica_location *location, const struct replica_location *best)
+{
+    return score(location) != score(best) ? score(location) > score(best)
+                                          : replica_stamp_compare(&location->stamp, &best->stamp) < 0;
+}
+
 static int choose(const struct bucket_located *located, uint32_t slot, const struct bucket_avoided *avoided,
                   struct replica_location *ret_location)
 {
@@ -38,7 +45,7 @@ static int choose(const struct bucket_located *located, uint32_t slot, const str
     for (size_t i = 0; i < located->n && located->locations[i].extent.first <= slot; i++) {
         const struct replica_location *location = &located->locations[i];
         if (slot - location->extent.first < location->extent.count &&
-            !is_avoided(avoided, &location->object) && (best == NULL || score(location) > score(best)))
+            !is_avoided(avoided, &location->object) && (best == NULL || is_better(location, best)))
             best = location;
     }
     if (best == NULL)

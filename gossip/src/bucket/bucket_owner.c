@@ -23,6 +23,7 @@ enum owner_state { OWNER_UNKNOWN, OWNER_CONFIRMED, OWNER_LOST };
 struct bucket_owner {
     struct bucket_volume *volume;
     enum owner_state state;
+    uint64_t epoch; /* to which the state applies; a takeover moves the volume to the next one */
     bool is_signing, is_fencing;
     bool is_withdrawal; /* The last sign that this voter has begun is one. */
     uint64_t sign_at_ms, fence_at_ms;
@@ -59,11 +60,23 @@ const char *bucket_owner_error(const struct gossip_bucket *bucket, const struct 
 {
     if (bucket_entry(bucket, volume)->bucket.is_fenced &&
         (volume->owner == NULL || volume->owner->state != OWNER_LOST))
-        return "another volume has claimed the prefix in the bucket, " FENCED_TEXT;
+        return "the prefix in the bucket has another owner, or a newer state that `remora volume recover` "
+               "can bring back, " FENCED_TEXT;
     return volume->owner == NULL ? "" : volume->owner->error;
 }
 
 /* Checks */
+
+static void follow_epoch(const struct gossip_bucket *bucket, struct bucket_owner *owner)
+{
+    const uint64_t epoch = bucket_entry(bucket, owner->volume)->bucket.epoch;
+    if (owner->epoch != epoch && owner->state != OWNER_UNKNOWN) {
+        owner->state = OWNER_UNKNOWN;
+        owner->error[0] = '\0';
+        owner->sign_at_ms = 0;
+    }
+    owner->epoch = epoch;
+}
 
 static int on_claims(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
@@ -74,6 +87,10 @@ static int on_claims(struct gossip_bucket *bucket, void *context, const struct b
         return bucket_job_fail(bucket, context, REPLICA_E_DELETED, "the volume was deleted");
     if (owner == NULL)
         return REPLICA_E_NOMEM;
+    if (job->entry.bucket.epoch != bucket_entry(bucket, volume)->bucket.epoch)
+        return bucket_job_fail(bucket, context, REPLICA_E_BUSY,
+                               "the cluster was recovered meanwhile; try again");
+    follow_epoch(bucket, owner);
     if (answer->code == REPLICA_E_EXISTS && owner->state != OWNER_LOST) {
         owner->state = OWNER_LOST;
         snprintf(owner->error, sizeof owner->error, "%s, " FENCED_TEXT, answer->reason);
@@ -86,6 +103,16 @@ static int on_claims(struct gossip_bucket *bucket, void *context, const struct b
         bucket->update->again = true;
     }
     return bucket_job_finish(bucket, context, answer);
+}
+
+void bucket_owner_yield_to_point(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    volume->owner->state = OWNER_LOST;
+    snprintf(volume->owner->error, sizeof volume->owner->error,
+             "the bucket has commits that the voters have lost (`remora volume recover NEW --from %s` brings "
+             "them back), " FENCED_TEXT,
+             bucket_entry(bucket, volume)->bucket.address);
+    bucket->update->again = true;
 }
 
 static int check_claims(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -178,7 +205,9 @@ static int fence_when_due(struct gossip_bucket *bucket, struct bucket_owner *own
 {
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_CONTROL,
-        .control = {.kind = GOSSIP_CONTROL_SET, .name = entry->name, .settings.bucket.is_fenced = true}};
+        .control = {.kind = GOSSIP_CONTROL_SET,
+                    .name = entry->name,
+                    .settings.bucket = {.epoch = owner->epoch, .is_fenced = true}}};
     if (owner->is_fencing)
         return 0;
     if (bucket->time.now_ms < owner->fence_at_ms) {
@@ -195,6 +224,8 @@ static int tick_owner(struct gossip_bucket *bucket, struct bucket_volume *volume
     const struct replica_id archiver = bucket_choose_archiver(bucket, entry);
     if (entry->bucket.is_fenced)
         return 0;
+    if (volume->owner != NULL)
+        follow_epoch(bucket, volume->owner);
     if (bucket_owner_is_fenced(bucket, volume)) /* The name of a deleted volume may be another's by now. */
         return entry->deleted ? 0 : fence_when_due(bucket, volume->owner, entry);
     if (!replica_id_equal(&archiver, &bucket->peer->self) || bucket->is_stopping ||

@@ -42,6 +42,10 @@ int bucket_owner_sign(struct gossip_bucket *bucket, const struct gossip_volume *
 
 /* bucket_owner.c */
 
+/* The bucket has commits that the volume lacks, and that its next point would supersede, so the volume is fenced. Its
+ * ownership must have been confirmed. */
+void bucket_owner_yield_to_point(struct gossip_bucket *bucket, struct bucket_volume *volume);
+
 extern const struct bucket_part bucket_owner_part;
 
 /* Why the volume is fenced, or else why the last sign of life failed; "" if neither is so. Borrowed for the step. */

@@ -30,7 +30,8 @@ bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket
     const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, points->volume));
     const struct bucket_point *last = &points->last;
     return points->needs_base || last->epoch != entry->bucket.epoch ||
-           !replica_vector_covers(&last->vector, &state->applied) || strcmp(last->name, entry->name) != 0 ||
+           !replica_vector_covers(&last->vector, &state->applied) ||
+           !replica_vector_covers(&state->applied, &last->vector) || strcmp(last->name, entry->name) != 0 ||
            last->history_ms != entry->history_ms || last->frees_history != entry->frees_history ||
            last->features != entry->features || last->voters_wanted != entry->voters_wanted;
 }

@@ -208,7 +208,8 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
     int rv;
     if (bucket_owner_is_fenced(bucket, volume))
         return bucket_job_fail(bucket, round, REPLICA_E_READONLY, "%s", bucket_owner_error(bucket, volume));
-    if (round->export == NULL || round->puts_n == PUTS_MAX)
+    /* An export that starts over may drain first, and a job has one kind of call in flight at a time. */
+    if (round->export == NULL || round->puts_n == PUTS_MAX || (!round->has_begun_export && round->puts_n > 0))
         return 0;
     if (round->parts_n == BUCKET_POINT_PARTS_MAX)
         return bucket_job_fail(bucket, round, REPLICA_E_TOOBIG,
@@ -282,16 +283,48 @@ static int choose_export(struct gossip_bucket *bucket, void *job, const struct b
 
 /* The cut */
 
+/* Whether the volume has the commits of the last point. After a reload it does, unless its voters were restored from a
+ * snapshot, or a takeover has discarded them. Restored voters reuse dots, so the point's mark is looked up by its id. */
+static int has_last_point(const struct gossip_bucket *bucket, const struct point_round *round, bool *ret_has)
+{
+    const struct gossip_configuration *configuration =
+        &bucket_entry(bucket, round->points->volume)->configuration;
+    const struct replica_volume *replica = replica_of(bucket, round);
+    const struct bucket_point *last = &round->points->last;
+    uint64_t hlc;
+    int rv;
+    *ret_has = true;
+    if (!replica_id_equal(&last->archive.volume, &round->job.entry.id) ||
+        REPLICA_MUTANT(POINT_OVER_NEWER_ONE))
+        return 0;
+    for (size_t i = 0; i < last->vector.n; i++) {
+        const struct replica_dot dot = {last->vector.entries[i].actor, last->vector.entries[i].seq};
+        if (dot.actor.epoch >= configuration->cut.since && !gossip_configuration_admits(configuration, &dot))
+            *ret_has = false;
+    }
+    rv = replica_volume_find_hlc(replica, &bucket->update->log, &last->archive.stamp.commit, &hlc);
+    if (rv == REPLICA_E_NOTFOUND && last->archive.stamp.hlc > replica_volume_state(replica)->swept_floor)
+        *ret_has = false;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_round *round = job;
-    const int rv = replica_volume_find_hlc(replica_of(bucket, round), &bucket->update->log, &round->mark,
-                                           &round->cut.hlc);
+    bool has_last = true;
+    int rv = replica_volume_find_hlc(replica_of(bucket, round), &bucket->update->log, &round->mark,
+                                     &round->cut.hlc);
     (void)answer;
     if (rv == REPLICA_E_NOTFOUND)
         return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
                                "this voter lacks the commit that marks the recovery point; try again");
     round->cut.commit = round->mark;
+    if (rv == 0)
+        rv = has_last_point(bucket, round, &has_last);
+    if (rv == 0 && !has_last) {
+        bucket_owner_yield_to_point(bucket, round->points->volume);
+        return bucket_point_round_tick(bucket, round);
+    }
     return rv != 0 ? rv : drain_then(bucket, round, choose_export);
 }
 

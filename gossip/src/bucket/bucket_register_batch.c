@@ -212,6 +212,16 @@ static int take_new(struct gossip_bucket *bucket, const struct registration *reg
     return rv != 0 ? rv : replica_catalog_edit_add_object(&batch->list, object);
 }
 
+/* The collector may be about to remove a location of that name, so it must not be written again. */
+static int check_content(struct gossip_bucket *bucket, struct replica_volume *replica,
+                         const struct replica_content_id *content)
+{
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct replica_object none;
+    const int rv = find_object(bucket, replica, &id, &none);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int take_inherited(struct gossip_bucket *bucket, const struct registration *registration,
                           struct batch *batch)
 {
@@ -221,7 +231,10 @@ static int take_inherited(struct gossip_bucket *bucket, const struct registratio
         const struct replica_location *location = &registration->locations[i];
         struct replica_object object;
         bool exists = false;
-        rv = find_object(bucket, replica, &location->object, &object);
+        if (i == 0 || !replica_content_id_equal(&location->extent.content, &location[-1].extent.content))
+            rv = check_content(bucket, replica, &location->extent.content);
+        if (rv == 0)
+            rv = find_object(bucket, replica, &location->object, &object);
         if (rv == 0)
             rv = lies_in(&location->extent, &object) ? has_location(bucket, replica, location, &exists)
                                                      : REPLICA_E_INVALID;

@@ -8,6 +8,7 @@
 #include "bucket/bucket_audit.h"
 #include "bucket/bucket_check.h"
 #include "bucket/bucket_collect.h"
+#include "bucket/bucket_deputy.h"
 #include "bucket/bucket_lease.h"
 #include "bucket/bucket_point.h"
 #include "bucket/bucket_probe.h"
@@ -49,6 +50,7 @@ static const struct method {
     [BUCKET_METHOD_CHECK] = {MAY_READ, bucket_check_method},
     [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
     [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},
+    [BUCKET_METHOD_DUTY] = {HAS_SEAT, bucket_deputy_method},
     [BUCKET_METHOD_AUDIT] = {HAS_SEAT, bucket_audit_method},
 };
 
@@ -117,6 +119,8 @@ static void send_ask(struct gossip_bucket *bucket, struct asking *asking, uint32
     const uint64_t now_ms = bucket->time.now_ms;
     const bool is_silent =
         now_ms >= asking->heard_ms + SWITCH_MS && now_ms >= asking->switched_ms + SWITCH_MS;
+    if (is_silent) /* A cache does not know whom the voters pass over, so it tries the others too. */
+        asking->to_archiver = false;
     if (entry != NULL && asking->to_archiver) {
         asking->to = bucket_choose_archiver(bucket, entry);
     } else if (entry != NULL && asking->may_switch && (is_silent || replica_id_is_zero(&asking->to))) {

@@ -71,8 +71,9 @@ static int flush_edits(struct bucket_round *round, bool is_complete)
 
 static int edit_object(struct bucket_round *round, const struct bucket_tally *tally)
 {
-    if (round->stage == ROUND_RETIRING && (tally->fate == BUCKET_FATE_RETIRE || tally->fate == BUCKET_FATE_REPACK)) {
-        round->totals.retired_objects++;
+    if (round->stage == ROUND_RETIRING &&
+        (tally->fate == BUCKET_FATE_RETIRE || tally->fate == BUCKET_FATE_REPACK)) {
+        round->totals.retired_objects += tally->is_listed || tally->is_registered;
         round->totals.waiting_bytes += tally->size;
         return replica_catalog_edit_retire(&round->edits, &tally->id);
     }
@@ -80,7 +81,8 @@ static int edit_object(struct bucket_round *round, const struct bucket_tally *ta
         return replica_catalog_edit_remove_object(&round->edits, &tally->id);
     if (round->stage == ROUND_FORGETTING && tally->fate == BUCKET_FATE_FORGET)
         return replica_catalog_edit_forget_retired(&round->edits, &tally->id);
-    if (round->stage == ROUND_FORGETTING && (tally->fate == BUCKET_FATE_WAITS || tally->fate == BUCKET_FATE_AUDIT))
+    if (round->stage == ROUND_FORGETTING &&
+        (tally->fate == BUCKET_FATE_WAITS || tally->fate == BUCKET_FATE_AUDIT))
         round->totals.waiting_bytes += tally->size;
     return 0;
 }
@@ -88,19 +90,27 @@ static int edit_object(struct bucket_round *round, const struct bucket_tally *ta
 static int edit_objects(struct bucket_round *round)
 {
     int rv = 0;
-    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < EDITS_MAX; round->next++)
+    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < EDITS_MAX;
+         round->next++)
         rv = edit_object(round, &round->census.tallies[round->next]);
     return rv != 0 ? rv : flush_edits(round, round->next == round->census.capacity);
+}
+
+static bool is_deleted(const struct bucket_tally *tally)
+{
+    return tally != NULL && tally->fate == BUCKET_FATE_DELETED;
 }
 
 static int unlocate_group(void *context, struct bucket_group *group)
 {
     struct bucket_round *round = context;
+    const struct bucket_tally *content = bucket_census_find_content(&round->census, group);
     for (size_t i = 0; i < group->n; i++) {
-        const struct bucket_tally *tally = bucket_census_find(&round->census, &group->locations[i].object);
-        const int rv = tally != NULL && tally->fate == BUCKET_FATE_DELETED
-                           ? replica_catalog_edit_remove_location(&round->edits, &group->locations[i])
-                           : 0;
+        const struct replica_location *location = &group->locations[i];
+        const bool goes =
+            is_deleted(bucket_census_find(&round->census, &location->object)) ||
+            (is_deleted(content) && location->is_retired && location->stamp.hlc < content->retired_hlc);
+        const int rv = goes ? replica_catalog_edit_remove_location(&round->edits, location) : 0;
         if (rv != 0)
             return rv;
     }
@@ -110,7 +120,7 @@ static int unlocate_group(void *context, struct bucket_group *group)
 static int remove_locations(struct bucket_round *round)
 {
     int rv = 0;
-    if (!round->is_scanned && round->totals.deleted_objects > 0)
+    if (!round->is_scanned && round->has_deleted)
         rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, unlocate_group, round);
     round->is_scanned = rv == 0;
     return rv != 0 && rv != REPLICA_E_AGAIN ? rv : flush_edits(round, round->is_scanned);
@@ -134,7 +144,8 @@ static int split_shard(struct bucket_round *round)
         return REPLICA_E_AGAIN;
     }
     round->is_waiting = true;
-    bucket_round_hear(round, &(struct bucket_answer){.code = REPLICA_E_TOOBIG, .reason = "the prefix has too many objects"});
+    bucket_round_hear(round, &(struct bucket_answer){.code = REPLICA_E_TOOBIG,
+                                                     .reason = "the prefix has too many objects"});
     bucket_round_enter(round, ROUND_DONE);
     return 0;
 }
@@ -167,7 +178,7 @@ int bucket_round_continue(struct bucket_round *round)
     const uint32_t shards = (uint32_t)1 << 4 * round->census.digits;
     if (before == ROUND_FORGETTING && round->stage == ROUND_DONE && round->census.shard + 1 < shards)
         start_shard(round, round->census.digits, round->census.shard + 1);
-    if (rv == REPLICA_E_AGAIN) /* The pause lets commits overtake a long scan. */
+    if (rv == REPLICA_E_AGAIN)
         gossip_update_wake(round->bucket->update, round->bucket->time.now_ms + 1);
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }

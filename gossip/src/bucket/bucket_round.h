@@ -35,7 +35,7 @@ struct bucket_round {
     size_t next; /* slot of the census */
     struct replica_buffer position;
     struct bucket_usage usage;
-    bool is_scanned;
+    bool is_scanned, has_deleted;
     char listed[GOSSIP_BUCKET_KEY_MAX + 1]; /* the last key */
     struct replica_op_list edits;
     struct replica_location *moving; /* REPACKING: the next upload */

@@ -36,8 +36,10 @@ static int scan_catalog(struct bucket_round *round)
     const uint64_t seq = replica_volume_state(replica)->applied_seq;
     size_t *reads = &round->bucket->update->reads;
     const int rv = round->stage == ROUND_OBJECTS
-            ? replica_catalog_scan_objects(map, seq, &round->position, SCAN_RECORDS_MAX, reads, add_object, &round->census)
-            : replica_catalog_scan_retired(map, seq, &round->position, SCAN_RECORDS_MAX, reads, add_retirement, &round->census);
+                       ? replica_catalog_scan_objects(map, seq, &round->position, SCAN_RECORDS_MAX, reads,
+                                                      add_object, &round->census)
+                       : replica_catalog_scan_retired(map, seq, &round->position, SCAN_RECORDS_MAX, reads,
+                                                      add_retirement, &round->census);
     if (rv == 0)
         bucket_round_enter(round, round->stage + 1);
     return rv == 0 ? REPLICA_E_AGAIN : rv;
@@ -97,7 +99,8 @@ static int add_page(struct bucket_round *round, const struct bucket_answer *page
 
 static int on_page(struct gossip_bucket *bucket, void *context, const struct bucket_answer *page)
 {
-    const struct bucket_answer malformed = {.code = REPLICA_E_IO, .reason = "the bucket's listing is malformed or unsorted"};
+    const struct bucket_answer malformed = {.code = REPLICA_E_IO,
+                                            .reason = "the bucket's listing is malformed or unsorted"};
     struct bucket_round *round = context;
     const int rv = page->code == 0 ? add_page(round, page) : 0;
     (void)bucket;
@@ -116,7 +119,8 @@ static int list_objects(struct bucket_round *round)
         bucket_round_enter(round, ROUND_COUNTING);
         return REPLICA_E_AGAIN;
     }
-    snprintf(prefix, sizeof prefix, REPLICA_CATALOG_DATA "%.*x", (int)round->census.digits, round->census.shard);
+    snprintf(prefix, sizeof prefix, REPLICA_CATALOG_DATA "%.*x", (int)round->census.digits,
+             round->census.shard);
     order = bucket_call_new_order(GOSSIP_BUCKET_LIST, bucket_entry(round->bucket, round->volume), prefix);
     if (order != NULL)
         memcpy(order->other_key, round->listed, sizeof order->other_key);
@@ -131,7 +135,7 @@ static int count_group(void *context, struct bucket_group *group)
     struct bucket_round *round = context;
     bool is_referenced;
     const int rv = bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced);
-    return rv != 0 ? rv : bucket_census_count(&round->census, group, is_referenced);
+    return rv != 0 ? rv : bucket_census_count(&round->census, group, is_referenced, round->young_ms);
 }
 
 static uint64_t before(uint64_t time, uint64_t period)
@@ -146,8 +150,10 @@ static int count_use(struct bucket_round *round)
     const int rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, count_group, round);
     if (rv != 0)
         return rv;
-    bucket_census_decide(&round->census, bucket->options.object_bytes,
-        (struct bucket_census_times){.young_ms = round->young_ms,
+    bucket_census_decide(
+        &round->census, bucket->options.object_bytes,
+        (struct bucket_census_times){
+            .young_ms = round->young_ms,
             .grace_hlc = replica_hlc_from_ms(before(bucket->time.wall_ms, bucket->options.grace_ms)),
             .final_hlc = before(floor, replica_hlc_from_ms(FINAL_MS))});
     bucket_round_enter(round, ROUND_REPACKING);

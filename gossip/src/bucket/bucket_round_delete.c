@@ -44,9 +44,11 @@ static int on_deleted(struct gossip_bucket *bucket, void *context, const struct 
 {
     struct bucket_round *round = context;
     for (size_t n = answer->code == 0 ? count_next(round) : 0; n > 0; n--) {
-        struct bucket_tally *tally = bucket_census_find(&round->census, &round->poll.objects[round->deleted_n++]);
+        struct bucket_tally *tally =
+            bucket_census_find(&round->census, &round->poll.objects[round->deleted_n++]);
         tally->fate = BUCKET_FATE_DELETED;
-        round->totals.deleted_objects++;
+        round->has_deleted = true;
+        round->totals.deleted_objects += tally->is_listed;
         round->totals.deleted_bytes += tally->is_listed ? tally->size : 0;
     }
     return announce_next(bucket, round, answer);
@@ -73,7 +75,8 @@ static int announce_next(struct gossip_bucket *bucket, void *context, const stru
         return 0;
     replica_buffer_init(&keys);
     pack_next_keys(round, &keys);
-    rv = keys.failed ? REPLICA_E_NOMEM : bucket_owner_announce(bucket, round->volume, &keys, on_announced, round);
+    rv = keys.failed ? REPLICA_E_NOMEM
+                     : bucket_owner_announce(bucket, round->volume, &keys, on_announced, round);
     replica_buffer_close(&keys);
     return rv;
 }

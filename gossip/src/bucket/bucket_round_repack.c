@@ -8,8 +8,16 @@
 
 static bool is_leaving(const struct bucket_tally *tally)
 {
-    return tally != NULL &&
-           (tally->fate == BUCKET_FATE_REPACK || tally->fate == BUCKET_FATE_WAITS || tally->fate == BUCKET_FATE_AUDIT);
+    return tally != NULL && (tally->fate == BUCKET_FATE_REPACK || tally->fate == BUCKET_FATE_WAITS ||
+                             tally->fate == BUCKET_FATE_AUDIT);
+}
+
+/* Whether this shard has to take care of the location, because its object or its content is leaving. */
+static bool is_to_move(const struct bucket_round *round, const struct bucket_group *group,
+                       const struct replica_location *location)
+{
+    return is_leaving(bucket_census_find(&round->census, &location->object)) ||
+           (location->is_retired && is_leaving(bucket_census_find_content(&round->census, group)));
 }
 
 static int select_group(void *context, struct bucket_group *group)
@@ -18,12 +26,12 @@ static int select_group(void *context, struct bucket_group *group)
     bool has_leaving = false, is_referenced = false;
     int rv;
     for (size_t i = 0; i < group->n; i++)
-        if (is_leaving(bucket_census_find(&round->census, &group->locations[i].object)))
+        if (is_to_move(round, group, &group->locations[i]))
             has_leaving = group->locations[i].is_retired = true;
     rv = has_leaving ? bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced) : 0;
     for (size_t i = 0; rv == 0 && is_referenced && i < group->n; i++) {
         struct replica_location *location = &group->locations[i];
-        if (!is_leaving(bucket_census_find(&round->census, &location->object)) || bucket_usage_is_replaced(group, location))
+        if (!is_to_move(round, group, location) || bucket_usage_is_replaced(group, location))
             continue;
         rv = replica_grow(&round->moving, round->moving_n, &round->moving_capacity, sizeof *location);
         if (rv == 0)
@@ -52,7 +60,7 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
         struct bucket_tally *tally = bucket_census_find(&round->census, &round->moving[i].object);
         if (is_success)
             round->totals.repacked_bytes += replica_extent_size(&round->moving[i].extent);
-        else if (tally->fate == BUCKET_FATE_REPACK)
+        else if (tally != NULL && tally->fate == BUCKET_FATE_REPACK)
             tally->fate = BUCKET_FATE_STAYS;
     }
     round->moving_n = 0;
@@ -68,7 +76,8 @@ static int upload_moving(struct bucket_round *round)
     qsort(round->moving, round->moving_n, sizeof *round->moving, compare_places);
     for (size_t i = 0; i < round->moving_n; i++) {
         const struct replica_extent *extent = &round->moving[i].extent;
-        spans[i] = (struct bucket_span){.content = extent->content, .first = extent->first, .count = extent->count};
+        spans[i] =
+            (struct bucket_span){.content = extent->content, .first = extent->first, .count = extent->count};
     }
     round->is_waiting = true;
     rv = bucket_upload_start(round->bucket, round->volume, spans, round->moving_n, on_uploaded, round);

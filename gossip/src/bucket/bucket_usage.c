@@ -36,7 +36,8 @@ static int add_to_group(void *context, const struct replica_location *location)
     struct bucket_group *group = &grouping->usage->group;
     int rv = 0;
     if (group->n == GROUP_MAX ||
-        (group->n > 0 && !replica_content_id_equal(&group->locations[0].extent.content, &location->extent.content)))
+        (group->n > 0 &&
+         !replica_content_id_equal(&group->locations[0].extent.content, &location->extent.content)))
         rv = end_group(grouping);
     if (rv == 0)
         rv = replica_grow(&group->locations, group->n, &grouping->usage->capacity, sizeof *location);
@@ -45,16 +46,19 @@ static int add_to_group(void *context, const struct replica_location *location)
     return rv;
 }
 
-int bucket_usage_scan(struct gossip_bucket *bucket, const struct bucket_volume *volume, struct bucket_usage *usage,
-                      bucket_usage_fn *visit, void *context)
+int bucket_usage_scan(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                      struct bucket_usage *usage, bucket_usage_fn *visit, void *context)
 {
     const struct replica_volume *replica = bucket_replica(bucket, volume);
     struct grouping grouping = {.usage = usage, .visit = visit, .context = context};
     int rv = REPLICA_E_AGAIN;
-    while (rv == REPLICA_E_AGAIN && bucket->update->reads < GOSSIP_STEP_READS_MAX)
-        rv = replica_catalog_scan_locations(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
-                                            &usage->position, SCAN_RECORDS_MAX, &bucket->update->reads, add_to_group,
-                                            &grouping);
+    if (bucket->time.now_ms < usage->resume_ms)
+        return rv;
+    usage->resume_ms = bucket->time.now_ms + 1;
+    while (rv == REPLICA_E_AGAIN && bucket->update->reads < GOSSIP_STEP_READS_MAX / 2)
+        rv = replica_catalog_scan_locations(
+            replica_volume_map(replica), replica_volume_state(replica)->applied_seq, &usage->position,
+            SCAN_RECORDS_MAX, &bucket->update->reads, add_to_group, &grouping);
     if (rv != 0)
         return rv > 0 ? REPLICA_E_AGAIN : rv;
     rv = end_group(&grouping);

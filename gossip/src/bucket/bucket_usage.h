@@ -17,15 +17,17 @@ struct bucket_usage {
     struct replica_buffer position;
     struct bucket_group group;
     size_t capacity;
+    uint64_t resume_ms;
 };
 /* Frees the memory, and goes back to the beginning. */
 void bucket_usage_close(struct bucket_usage *usage);
 
 /* A positive result pauses the scan after this group. */
 typedef int bucket_usage_fn(void *context, struct bucket_group *group);
-/* Continues the scan in the newest state, within the step's budget. Returns AGAIN until it has ended. */
-int bucket_usage_scan(struct gossip_bucket *bucket, const struct bucket_volume *volume, struct bucket_usage *usage,
-                      bucket_usage_fn *visit, void *context);
+/* Continues the scan in the newest state, within half of the step's budget, and at most once a millisecond so that
+ * commits overtake it. Returns AGAIN until it has ended. */
+int bucket_usage_scan(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                      struct bucket_usage *usage, bucket_usage_fn *visit, void *context);
 
 /* Whether anything of the volume on this node references the group's content: a version, a view or a commit in flight. */
 int bucket_usage_is_referenced(struct gossip_bucket *bucket, const struct bucket_volume *volume,

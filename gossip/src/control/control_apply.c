@@ -30,7 +30,8 @@ static void apply_settings(const struct control_proposal *proposal, struct gossi
         volume->bucket = *bucket;
         volume->bucket.epoch = bucket->epoch > 0 ? bucket->epoch : 1;
     }
-    if (bucket->is_fenced && volume->bucket.address[0] != '\0')
+    if (bucket->is_fenced && volume->bucket.address[0] != '\0' &&
+        (bucket->epoch == 0 || bucket->epoch == volume->bucket.epoch))
         volume->bucket.is_fenced = true;
     if (proposal->settings.has_history)
         volume->history_ms = proposal->settings.history_ms;

@@ -52,8 +52,11 @@ static void seat_alone(struct gossip_configuration *configuration, const struct 
 void control_takeover_volume(struct gossip_control *control, const struct replica_id *id,
                              const struct replica_vector *kept, uint64_t promised)
 {
-    struct gossip_configuration *configuration =
-        &control_registry_find(&control->registry, id)->configuration;
+    struct gossip_volume *volume = control_registry_find(&control->registry, id);
+    struct gossip_configuration *configuration = &volume->configuration;
+    /* Former voters that go on elsewhere must lose the prefix, or each side would collect the other's objects. */
+    if (volume->bucket.address[0] != '\0' && !REPLICA_MUTANT(TAKE_OVER_SAME_OWNER))
+        volume->bucket.epoch++;
     gossip_configuration_add_cut(configuration, kept, &configuration->cut);
     seat_alone(configuration, &control->self);
     configuration->minting = configuration->epoch;

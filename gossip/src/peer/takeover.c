@@ -1,6 +1,7 @@
 /* A takeover (gossip/takeover.h): whether this node may take over, what that costs, and what it keeps of each volume. */
 #include "gossip/takeover.h"
 
+#include "bucket/bucket_backlog.h"
 #include "control/control.h"
 #include "peer/peer.h"
 #include "replica/history.h"
@@ -81,6 +82,10 @@ static bool is_applying(const struct gossip_peer *peer)
 static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const char **ret_reason)
 {
     const struct gossip_control *control = peer->control;
+    /* Voters that have just died still seem alive, so a leader must be known too. */
+    const bool has_majority = control_takeover_has_majority(control, &control->members);
+    struct gossip_control_status status;
+    gossip_control_status(control, &status);
     *ret_reason =
         "only a storage node whose credential covers all volumes can recover the cluster; run the command on "
         "the surviving voter";
@@ -90,11 +95,11 @@ static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const
     *ret_reason = "a majority of the cluster's voters is alive, so there is nothing to recover; lost voters "
                   "are replaced "
                   "automatically";
-    if (control_takeover_has_majority(control, &control->members))
+    if (has_majority && !control_members_is_lost(control) && !replica_id_is_zero(&status.leader))
         return REPLICA_E_REFUSED;
     *ret_reason =
         "this node is still looking for the other voters, or applying commits; try again in a few seconds";
-    if (now_ms < peer->quorum.began_ms + 2 * (uint64_t)control->options.away_ms ||
+    if (has_majority || now_ms < peer->quorum.began_ms + 2 * (uint64_t)control->options.away_ms ||
         !peer_kept_is_known_of_seats(peer) || is_applying(peer))
         return REPLICA_E_BUSY;
     return 0;
@@ -105,10 +110,14 @@ static int take_volume(struct gossip_peer *peer, struct attached_volume *attache
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_vector kept = find_kept(state), applied = state->applied;
+    struct bucket_volume *in_bucket = bucket_find(peer->bucket, &attached->id);
+    const bool is_incomplete = !replica_vector_covers(&state->held, &applied);
     /* The only voter must hold all that it shows, or it could never mint. Reads of missing data fail as for damage. */
     const int rv = replica_volume_hold_all(attached->volume, &applied);
     if (rv != 0)
         return rv;
+    if (in_bucket != NULL && is_incomplete)
+        bucket_backlog_reseed(peer->bucket, in_bucket);
     replica_volume_order_undo(attached->volume, &update->log);
     attached->loaded_seq = state->applied_seq;
     attached_volume_mark(attached, peer->batch, update);

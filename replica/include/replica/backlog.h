@@ -29,6 +29,7 @@ int replica_backlog_next(const struct replica_volume *volume, struct replica_bac
                          struct replica_content_id *ret_content);
 
 int replica_backlog_is_seeded(const struct replica_volume *volume, bool *ret_is_seeded);
+void replica_backlog_clear_seeded(const struct replica_volume *volume, struct replica_kv_batch *log);
 void replica_backlog_set_seeded(const struct replica_volume *volume, struct replica_kv_batch *log);
 
 /* Visits the contents that proposals and unapplied deltas need, and then those of all kept versions, history and tags

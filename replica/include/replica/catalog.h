@@ -24,7 +24,10 @@ bool replica_catalog_has_path(struct replica_path path);
 /* An object's id has 10 random bytes, and then the time at which a voter issued it, in ms since 1970. */
 struct replica_id replica_catalog_object_id(const struct replica_id *random, uint64_t wall_ms);
 uint64_t replica_catalog_object_ms(const struct replica_id *object);
-/* Its key below the volume's prefix. */
+/* The id under which a *content* of several slots is retired. That retires the locations which it has until then, in any
+ * object. Each edit of a large file inherits locations in objects that stay in use, so they could not go otherwise. */
+struct replica_id replica_catalog_content_id(const struct replica_content_id *content);
+/* An object's key below the volume's prefix. */
 #define REPLICA_CATALOG_DATA     "data/"
 #define REPLICA_CATALOG_KEY_SIZE (sizeof REPLICA_CATALOG_DATA + 2 * (size_t)REPLICA_ID_SIZE)
 void replica_catalog_object_key(const struct replica_id *object, char ret_key[REPLICA_CATALOG_KEY_SIZE]);

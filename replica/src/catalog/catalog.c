@@ -28,6 +28,14 @@ uint64_t replica_catalog_object_ms(const struct replica_id *object)
     return replica_u64_decode(object->bytes + REPLICA_ID_SIZE - 8) & (((uint64_t)1 << 48) - 1);
 }
 
+struct replica_id replica_catalog_content_id(const struct replica_content_id *content)
+{
+    struct replica_id random;
+    memcpy(random.bytes, content->root, sizeof random.bytes);
+    replica_u64_encode(replica_u64_decode(content->root) ^ content->length, random.bytes);
+    return replica_catalog_object_id(&random, 0 /* No object is issued at that time. */);
+}
+
 void replica_catalog_object_key(const struct replica_id *object, char ret_key[REPLICA_CATALOG_KEY_SIZE])
 {
     memcpy(ret_key, REPLICA_CATALOG_DATA, sizeof REPLICA_CATALOG_DATA);
@@ -152,6 +160,12 @@ int replica_catalog_has_location(const struct replica_map *map, uint64_t seq,
 
 /* Scans */
 
+/* The last retirement that was looked up. */
+struct known_retirement {
+    struct replica_id id;
+    struct replica_stamp stamp;
+};
+
 /* A scan of the live entries of one directory, as far as their names start with a prefix. */
 struct scan {
     const struct replica_map *map;
@@ -167,8 +181,7 @@ struct scan {
     } visit;
     void *context;
     const struct replica_content_id *content; /* If it is not NULL, other contents are skipped. */
-    struct replica_id last_object;            /* the last one whose retirement was looked up */
-    struct replica_stamp last_retirement;
+    struct known_retirement of_object, of_content;
 };
 
 static int take_record(struct scan *scan, struct replica_kv_cursor *cursor, struct replica_path name)
@@ -218,25 +231,34 @@ static int scan_directory(struct scan *scan)
     return replica_kv_cursor_end(&cursor, rv);
 }
 
+static int look_up_retirement(const struct scan *scan, const struct replica_id *id,
+                              struct known_retirement *known)
+{
+    if (replica_id_equal(&known->id, id))
+        return 0;
+    known->id = *id;
+    ++*scan->reads;
+    return replica_catalog_retirement(scan->map, scan->seq, id, &known->stamp);
+}
+
 static int take_location(struct scan *scan, struct replica_path name, const struct replica_version *version)
 {
     struct replica_pack_reader reader = value_of(version);
     struct replica_location location;
+    int rv;
     (void)name;
     if (replica_catalog_read_location(&reader, &location) != 0 ||
         (scan->content != NULL && !replica_content_id_equal(scan->content, &location.extent.content)))
         return 0;
-    if (!replica_id_equal(&scan->last_object, &location.object)) {
-        const int rv =
-            replica_catalog_retirement(scan->map, scan->seq, &location.object, &scan->last_retirement);
-        if (rv != 0)
-            return rv;
-        scan->last_object = location.object;
-        ++*scan->reads;
-    }
+    rv = look_up_retirement(scan, &location.object, &scan->of_object);
     location.stamp = version->stamp;
-    location.is_retired = !replica_stamp_is_zero(&scan->last_retirement);
-    return scan->visit.location(scan->context, &location);
+    location.is_retired = !replica_stamp_is_zero(&scan->of_object.stamp);
+    if (rv == 0 && replica_extent_slots(location.extent.content.length) > 1) {
+        const struct replica_id id = replica_catalog_content_id(&location.extent.content);
+        rv = look_up_retirement(scan, &id, &scan->of_content);
+        location.is_retired = location.is_retired || location.stamp.hlc < scan->of_content.stamp.hlc;
+    }
+    return rv != 0 ? rv : scan->visit.location(scan->context, &location);
 }
 
 static int take_object(struct scan *scan, struct replica_path name, const struct replica_version *version)

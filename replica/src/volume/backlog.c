@@ -80,6 +80,12 @@ int replica_backlog_is_seeded(const struct replica_volume *volume, bool *ret_is_
     return has_record(volume, replica_log_key_seeded(&volume->state.id), ret_is_seeded);
 }
 
+void replica_backlog_clear_seeded(const struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    const struct replica_log_key key = replica_log_key_seeded(&volume->state.id);
+    replica_kv_batch_delete(log, key.bytes, key.size);
+}
+
 void replica_backlog_set_seeded(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
     const struct replica_log_key key = replica_log_key_seeded(&volume->state.id);

@@ -89,6 +89,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_bucket_collect/a_false_claim_does_not_replace_a_true_one",
     [REPLICA_MUTANT_BUCKET_DELETE_BEFORE_POINT] =
         "test_bucket_collect/nothing_is_deleted_without_a_new_recovery_point",
+    [REPLICA_MUTANT_TAKE_OVER_SAME_OWNER] =
+        "test_bucket_duty/a_takeover_fences_the_former_voters_that_go_on_elsewhere",
+    [REPLICA_MUTANT_POINT_OVER_NEWER_ONE] =
+        "test_bucket_duty/a_survivor_that_is_behind_the_bucket_leaves_it_alone",
     [REPLICA_MUTANT_TAKE_OVER_IN_SILENCE] =
         "test_world_takeover/former_voters_that_return_together_follow_the_survivor",
     [REPLICA_MUTANT_SEAT_WITHOUT_LOG] = "test_world_safeguards/who_does_not_get_the_log_gets_no_seat",

@@ -66,8 +66,11 @@ static void print_volume(const struct replica_pack_reader *volume)
     else
         printf("  %s: this node has no complete replica, so it stays unavailable until its voters return\n",
                name);
+    if (bucket[0] != '\0' && strcmp(state, "recovered") == 0)
+        printf("    if its bucket has newer commits, the volume becomes read-only, and `remora doctor` says "
+               "so\n");
     if (bucket[0] != '\0' && strcmp(state, "healthy") != 0)
-        printf("    its bucket may have a newer state: `remora volume recover NAME --from %s`\n", bucket);
+        printf("    `remora volume recover NEW --from %s` then brings the bucket's state back\n", bucket);
 }
 
 static void print_plan(const struct replica_pack_reader *map)

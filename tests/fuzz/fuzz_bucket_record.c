@@ -1,5 +1,5 @@
 /* Keys, recovery points and announcements, as anybody may have put them into a bucket, and the answer to STATUS. */
-#include "bucket/bucket_record.h"
+#include "bucket/format/bucket_record.h"
 #include "gossip/bucket_check.h"
 #include "gossip/bucket_status.h"
 

@@ -4,7 +4,7 @@
 
 #include "bucket_support.h"
 
-#include "bucket/bucket_record.h"
+#include "bucket/format/bucket_record.h"
 #include "gossip/bucket_status.h"
 
 /* Makes a request of the module bucket. */

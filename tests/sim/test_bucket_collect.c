@@ -1,7 +1,7 @@
-/* Garbage collection in a bucket (gossip/src/bucket/bucket_collect.h). */
+/* Garbage collection in a bucket (gossip/src/bucket/gc/bucket_collect.h). */
 #include "bucket_support.h"
 
-#include "bucket/bucket_census.h"
+#include "bucket/gc/bucket_census.h"
 #include "quorum/quorum.h"
 #include "replica/merkle.h"
 

@@ -1,7 +1,7 @@
 /* The bucket as a source of the swarm: what readers get, and how much the bucket sends for it. */
 #include "bucket_support.h"
 
-#include "bucket/bucket_read.h"
+#include "bucket/read/bucket_read.h"
 #include "replica/merkle.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* What voters accept in WRITE_URL and REGISTER, and what they refuse. The test makes the calls in place of a cache. */
 #include "bucket_support.h"
 
-#include "bucket/bucket_register.h"
+#include "bucket/write/bucket_register.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
 

@@ -2,7 +2,7 @@
 #include "bucket_support.h"
 #include "change_support.h"
 
-#include "bucket/bucket_backlog.h"
+#include "bucket/backlog/bucket_backlog.h"
 #include "peer/peer.h"
 #include "replica/backlog.h"
 

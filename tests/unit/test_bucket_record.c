@@ -1,5 +1,5 @@
 /* The keys and records of recovery points and of ownership. */
-#include "bucket/bucket_record.h"
+#include "bucket/format/bucket_record.h"
 #include "replica/error.h"
 
 #include <setjmp.h>

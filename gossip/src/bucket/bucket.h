@@ -6,6 +6,16 @@
  *   bucket.c         the volumes that have a bucket, and the table of parts
  *   bucket_call.c    calls to the shell and to this peer
  *   bucket_remote.c  calls between nodes, and the table of their methods
+ *   bucket_job.c     chains of calls that are cancelled as a whole
+ *   write/           uploads, their registration at a voter, and the upload phase of a commit
+ *   read/            locations, presigned URLs and leases, for the swarm
+ *   backlog/         what a voter keeps by its bytes, until it is in the bucket
+ *   owner/           who owns a prefix, who archives, and the probe of a new bucket
+ *   point/           recovery points
+ *   recover/         a volume from its newest point
+ *   gc/              garbage collection
+ *   check/           fsck and verify
+ *   format/          keys and records
  *
  * The update and the time of the running step are in struct gossip_bucket, so that no function has to pass them on. */
 #ifndef GOSSIP_SRC_BUCKET_H

@@ -7,7 +7,7 @@
 #define GOSSIP_SRC_BUCKET_JOB_H
 
 #include "bucket/bucket.h"
-#include "bucket/bucket_key.h"
+#include "bucket/format/bucket_key.h"
 
 /* An object that a LIST has returned. */
 struct bucket_listed {

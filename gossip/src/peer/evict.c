@@ -13,7 +13,7 @@
  * the work at once, and the caller finds the result when it asks again. */
 #include "peer/peer.h"
 
-#include "bucket/bucket_backlog.h"
+#include "bucket/backlog/bucket_backlog.h"
 #include "gossip/cache.h"
 #include "quorum/quorum_writer.h"
 #include "replica/error.h"

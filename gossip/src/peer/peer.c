@@ -2,7 +2,7 @@
 #include "peer/peer.h"
 
 #include "bucket/bucket.h"
-#include "bucket/bucket_check.h"
+#include "bucket/check/bucket_check.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"

@@ -2,8 +2,8 @@
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
-#include "bucket/bucket_recover.h"
-#include "bucket/bucket_stage.h"
+#include "bucket/recover/bucket_recover.h"
+#include "bucket/write/bucket_stage.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
 

@@ -1,6 +1,7 @@
 /* The steps of a peer: each event goes to the module that it concerns, and what modules have to say to each
  * other (notes) is delivered before the step ends. So each of them sees the others' news in the very step
- * that made it, and none calls another one.
+ * that made it, and none calls another one. The exception is the module bucket: the quorum writer and the swarm start
+ * their uploads and downloads by calling it.
  *
  * Invariant: after a step no note is left. A failure of the store ends the step as it is; what it had written
  * is dropped with the whole update. */

@@ -1,7 +1,7 @@
 /* A takeover (gossip/takeover.h): whether this node may take over, what that costs, and what it keeps of each volume. */
 #include "gossip/takeover.h"
 
-#include "bucket/bucket_backlog.h"
+#include "bucket/backlog/bucket_backlog.h"
 #include "control/control.h"
 #include "peer/peer.h"
 #include "replica/history.h"

@@ -1,7 +1,7 @@
-/* The phase UPLOADING of a commit to a volume with a bucket: its new data goes there (bucket/bucket_stage.h), and the
+/* The phase UPLOADING of a commit to a volume with a bucket: its new data goes there (bucket/write/bucket_stage.h), and the
  * commits of the locations become part of its deps. The voters fetch whatever the bucket did not get. */
-#include "bucket/bucket_register.h"
-#include "bucket/bucket_stage.h"
+#include "bucket/write/bucket_register.h"
+#include "bucket/write/bucket_stage.h"
 #include "quorum/quorum_writer.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"

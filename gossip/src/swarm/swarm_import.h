@@ -1,5 +1,5 @@
 /* The bucket as a source of the swarm. A fetch of a content that has locations *imports* what no peer of its zone has. It
- * leases each range first (bucket/bucket_lease.h), so that one node downloads the range and the others get it from there.
+ * leases each range first (bucket/read/bucket_lease.h), so that one node downloads the range and the others get it from there.
  *
  *   importing ──an object is missing or wrong──▸ other locations ──▸ reload the replica ──▸ importing
  *       │                                                                   │ twice

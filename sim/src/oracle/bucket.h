@@ -10,7 +10,7 @@
 
 #include "oracle/promises.h"
 
-#include "bucket/bucket_record.h"
+#include "bucket/format/bucket_record.h"
 #include "replica/catalog.h"
 
 /* A recovery point, imported into a volume of its own. */

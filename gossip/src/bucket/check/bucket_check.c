@@ -1,0 +1,404 @@
+/* The checks of a volume: their callers, their pages, and the order of their stages. */
+#include "bucket/check/bucket_check.h"
+
+#include "bucket/backlog/bucket_backlog.h"
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+#include "replica/backlog.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CHECKS_MAX    4     /* of one volume at a time */
+#define PAGE_MS       500   /* for which a caller waits for a page */
+#define ABANDONED_MS  30000 /* after the last request */
+#define CATCH_UP_MS   30000
+#define POLL_MS       10
+#define WALK_RECORDS  16
+#define RETIRED_MAX   1000 /* in one commit, whose op list must fit into its record */
+#define REQUEST_ITEMS 5
+
+struct bucket_checker {
+    struct check *checks[CHECKS_MAX];
+};
+
+/* For the stages */
+
+void bucket_check_fail(struct gossip_bucket *bucket, struct check *check, int code, const char *reason)
+{
+    if (check->code == 0) {
+        check->code = code;
+        snprintf(check->reason, sizeof check->reason, "%s", reason);
+    }
+    bucket->update->again = true;
+}
+
+int bucket_check_on_done(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct check *check = context;
+    check->calls_n--;
+    if (answer->code != 0)
+        bucket_check_fail(bucket, check, answer->code, answer->reason);
+    bucket->update->again = true;
+    return 0;
+}
+
+int bucket_check_note(struct gossip_bucket *bucket, struct check *check, struct bucket_id_set *set,
+                      const struct replica_id *id)
+{
+    const int rv = bucket_id_set_add(set, id);
+    if (rv == REPLICA_E_TOOBIG)
+        bucket_check_fail(
+            bucket, check, rv,
+            "millions of objects or files in the bucket are missing or wrong; restore the bucket first");
+    return rv == REPLICA_E_NOMEM ? rv : 0;
+}
+
+struct walking {
+    struct gossip_bucket *bucket;
+    struct check *check;
+    replica_map_walk_fn visit;
+    void *context;
+};
+
+static int visit_kept(void *context, const struct replica_content_id *content)
+{
+    const struct walking *walking = context;
+    const struct replica_id key = bucket_id_set_key(content);
+    bool is_in_version = false;
+    int rv = 0;
+    if (walking->check->is_second_run && !bucket_id_set_has(&walking->check->reread, &key))
+        return 0;
+    if (content->length > 0 && !bucket_id_set_has(&walking->check->seen, &key))
+        rv = replica_map_refers(walking->bucket->peer->map, &walking->check->volume->id, content,
+                                &is_in_version);
+    walking->bucket->update->reads += 2;
+    if (rv != 0 || !is_in_version)
+        return rv;
+    if (bucket_id_set_add(&walking->check->seen, &key) == REPLICA_E_NOMEM)
+        return REPLICA_E_NOMEM;
+    return walking->visit(walking->context, content);
+}
+
+static int visit_file(void *context, struct replica_path path, const struct replica_entry *entry)
+{
+    (void)path;
+    return entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT
+               ? visit_kept(context, &entry->blob.content)
+               : 0;
+}
+
+int bucket_check_walk(struct gossip_bucket *bucket, struct check *check, const char *path,
+                      replica_map_walk_fn visit, void *context)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, check->volume);
+    struct walking walking = {bucket, check, visit, context};
+    if (path[0] == '\0')
+        return replica_backlog_walk_kept(replica, &check->position, WALK_RECORDS, &bucket->update->reads,
+                                         visit_kept, &walking);
+    return replica_map_files(replica_volume_map(replica), (struct replica_path){path, strlen(path)},
+                             &check->position, WALK_RECORDS, &bucket->update->reads, visit_file, &walking);
+}
+
+/* Stages */
+
+static bool has_caught_up(struct gossip_bucket *bucket, struct check *check)
+{
+    const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, check->volume));
+    if (bucket_backlog_survey(bucket, check->volume).number > 0 &&
+        replica_vector_covers(&state->applied, &check->target) &&
+        replica_vector_covers(&state->held, &check->target))
+        return true;
+    if (bucket->time.now_ms >= check->began_ms + CATCH_UP_MS)
+        bucket_check_fail(bucket, check, REPLICA_E_UNAVAILABLE,
+                          "the voter that checks the bucket is still catching up; try again later");
+    gossip_update_wake(bucket->update, bucket->time.now_ms + POLL_MS);
+    return false;
+}
+
+/* An object is retired even if some of its data is lost. Otherwise a writer that has the data would not upload it. */
+static int retire_some(struct gossip_bucket *bucket, struct check *check)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, check->volume);
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    struct replica_op_list list = {.op_count = 0};
+    int rv = 0;
+    while (rv == 0 && check->retired_slot < check->bad_objects.capacity && list.op_count < RETIRED_MAX &&
+           bucket->update->reads < CHECK_STEP_READS) {
+        const struct replica_id *id = &check->bad_objects.slots[check->retired_slot++];
+        struct replica_stamp retirement;
+        if (replica_id_is_zero(id))
+            continue;
+        bucket->update->reads++;
+        rv = replica_catalog_retirement(replica_volume_map(replica), seq, id, &retirement);
+        if (rv == 0 && replica_stamp_is_zero(&retirement))
+            rv = replica_catalog_edit_retire(&list, id);
+    }
+    if (rv == 0 && list.op_count > 0) {
+        check->calls_n++;
+        rv = bucket_call_commit(bucket, &check->volume->id, &list, bucket_check_on_done, check);
+    }
+    replica_op_list_close(&list);
+    return rv == 0 && (check->calls_n > 0 || check->retired_slot < check->bad_objects.capacity)
+               ? REPLICA_E_AGAIN
+               : rv;
+}
+
+static int run_stage(struct gossip_bucket *bucket, struct check *check)
+{
+    switch (check->stage) {
+    case CHECK_LISTING:
+        return bucket_check_list(bucket, check);
+    case CHECK_READING:
+        return check->totals.repairs ? bucket_check_read(bucket, check) : 0;
+    case CHECK_FILES:
+        return bucket_check_files(bucket, check);
+    case CHECK_RETIRING:
+        return check->totals.repairs ? retire_some(bucket, check) : 0;
+    default:
+        return 0;
+    }
+}
+
+static void close_stages(struct gossip_bucket *bucket, struct check *check)
+{
+    bucket_call_forget(bucket, check);
+    bucket_check_list_close(check);
+    bucket_check_read_close(bucket, check);
+    bucket_check_files_close(bucket, check);
+    bucket_id_set_clear(&check->seen);
+    replica_buffer_close(&check->position);
+}
+
+static void end_check(struct gossip_bucket *bucket, struct check *check)
+{
+    close_stages(bucket, check);
+    bucket_id_set_clear(&check->bad_objects);
+    bucket_id_set_clear(&check->damaged);
+    bucket_id_set_clear(&check->unjudged);
+    bucket_id_set_clear(&check->reread);
+    check->stage = CHECK_ENDED;
+}
+
+static void enter_next_stage(struct gossip_bucket *bucket, struct check *check)
+{
+    close_stages(bucket, check);
+    check->stage++;
+    if (check->stage == CHECK_ENDED && check->reread.n > 0 && !check->is_second_run) {
+        check->stage = CHECK_READING;
+        check->is_second_run = true;
+        check->retired_slot = 0;
+    }
+}
+
+static int continue_check(struct gossip_bucket *bucket, struct check *check)
+{
+    int rv = 0;
+    if (check->stage != CHECK_WAITING && bucket_backlog_survey(bucket, check->volume).number == 0)
+        bucket_check_fail(bucket, check, REPLICA_E_UNAVAILABLE,
+                          "the voter that checked the bucket has fallen behind or been replaced; try again");
+    while (rv == 0 && check->code == 0 && check->stage != CHECK_ENDED && check->calls_n == 0 &&
+           check->findings.size < CHECK_FINDINGS_BYTES) {
+        if (check->stage == CHECK_WAITING && !has_caught_up(bucket, check))
+            break;
+        if (bucket->update->reads >= CHECK_STEP_READS) {
+            bucket->update->again = true;
+            break;
+        }
+        rv = run_stage(bucket, check);
+        if (rv == 0)
+            enter_next_stage(bucket, check);
+        rv = rv == REPLICA_E_AGAIN ? 0 : rv;
+    }
+    if (check->code != 0 || check->stage == CHECK_ENDED)
+        end_check(bucket, check);
+    return rv;
+}
+
+/* Pages */
+
+static void send_page(struct gossip_bucket *bucket, struct check *check)
+{
+    check->has_caller = false;
+    if (check->code != 0 && check->totals.findings_n == 0) {
+        bucket_remote_fail(bucket, &check->caller, check->code, check->reason);
+        return;
+    }
+    check->totals.is_last = check->stage == CHECK_ENDED && check->code == 0;
+    replica_buffer_clear(&check->last_page);
+    gossip_bucket_check_pack_page(&check->last_page, &check->totals);
+    replica_buffer_append(&check->last_page, check->findings.data, check->findings.size);
+    check->last_page.failed = check->last_page.failed || check->findings.failed;
+    replica_buffer_clear(&check->findings);
+    check->totals.findings_n = 0;
+    check->pages_n++;
+    bucket_remote_answer(bucket, &check->caller, &check->last_page);
+    bucket->update->again = true;
+}
+
+static void remove_check(struct gossip_bucket *bucket, struct check **slot)
+{
+    struct check *check = *slot;
+    if (check == NULL)
+        return;
+    if (check->has_caller)
+        bucket_remote_fail(bucket, &check->caller, REPLICA_E_UNAVAILABLE, "the voter has given up the check");
+    end_check(bucket, check);
+    replica_buffer_close(&check->findings);
+    replica_buffer_close(&check->last_page);
+    free(check);
+    *slot = NULL;
+}
+
+static int tick_checks(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    const uint64_t now_ms = bucket->time.now_ms;
+    for (size_t i = 0; volume->checker != NULL && i < CHECKS_MAX; i++) {
+        struct check *check = volume->checker->checks[i];
+        const int rv = check == NULL || check->stage == CHECK_ENDED ? 0 : continue_check(bucket, check);
+        if (rv != 0)
+            return rv;
+        if (check == NULL)
+            continue;
+        if (check->has_caller &&
+            (check->stage == CHECK_ENDED || check->findings.size >= CHECK_FINDINGS_BYTES ||
+             now_ms >= check->asked_ms + PAGE_MS))
+            send_page(bucket, check);
+        if (now_ms >= check->asked_ms + ABANDONED_MS)
+            remove_check(bucket, &volume->checker->checks[i]);
+        else
+            gossip_update_wake(bucket->update,
+                               check->asked_ms + (check->has_caller ? PAGE_MS : ABANDONED_MS));
+    }
+    return 0;
+}
+
+static void close_checks(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    for (size_t i = 0; volume->checker != NULL && i < CHECKS_MAX; i++)
+        remove_check(bucket, &volume->checker->checks[i]);
+    free(volume->checker);
+    volume->checker = NULL;
+}
+
+const struct bucket_part bucket_check_part = {.tick = tick_checks, .close = close_checks};
+
+size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_id *volume,
+                            struct replica_id *ret_stores, size_t max)
+{
+    const struct gossip_peer *peer = bucket->peer;
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct bucket_volume *found = bucket_find(bucket, volume);
+    bool is_repairing = false;
+    size_t n = 0, first;
+    for (size_t i = 0; found != NULL && found->checker != NULL && i < CHECKS_MAX; i++) {
+        const struct check *check = found->checker->checks[i];
+        if (check == NULL || check->stage != CHECK_FILES || !check->totals.repairs)
+            continue;
+        is_repairing = true;
+        if (n < max && !replica_id_equal(&check->caller.store, &peer->self))
+            ret_stores[n++] = check->caller.store;
+    }
+    if (!is_repairing || attached->readers_n == 0)
+        return n;
+    first = (size_t)gossip_random_below(&bucket->random, attached->readers_n);
+    for (size_t i = 0; i < attached->readers_n && n < max; i++) {
+        const struct replica_id *reader = &attached->readers[(first + i) % attached->readers_n];
+        if (!gossip_control_has_seat(peer->control, volume, reader) &&
+            gossip_member_is_alive(peer->member, reader))
+            ret_stores[n++] = *reader;
+    }
+    return n;
+}
+
+/* Requests */
+
+void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct gossip_peer_request *request,
+                               struct replica_buffer *out)
+{
+    const struct gossip_bucket_check *check = request->bucket->check;
+    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, &request->volume);
+    replica_pack_array(out, REQUEST_ITEMS);
+    replica_pack_id(out, &check->id);
+    replica_pack_uint(out, check->page);
+    replica_pack_bool(out, check->repairs);
+    replica_pack_str(out, check->path.size > 0 ? check->path.text : "", check->path.size);
+    replica_vector_pack(out, replica != NULL ? &replica_volume_state(replica)->applied
+                                             : &(struct replica_vector){.n = 0});
+}
+
+/* The slot of that check. Otherwise a free one, or else that of the check that has been over for the longest time. */
+static struct check **find_check_slot(struct bucket_checker *checker, const struct replica_id *id)
+{
+    struct check **best = NULL;
+    for (size_t i = 0; i < CHECKS_MAX; i++) {
+        const struct check *check = checker->checks[i];
+        if (check != NULL && replica_id_equal(&check->id, id))
+            return &checker->checks[i];
+        if (check == NULL || (check->stage == CHECK_ENDED &&
+                              (best == NULL || (*best != NULL && check->asked_ms < (*best)->asked_ms))))
+            best = &checker->checks[i];
+    }
+    return best;
+}
+
+static void ask_for_page(struct gossip_bucket *bucket, struct check *check,
+                         const struct bucket_caller *caller, uint64_t page)
+{
+    check->asked_ms = bucket->time.now_ms;
+    bucket->update->again = true;
+    if (check->pages_n > 0 && page == check->pages_n - 1) {
+        bucket_remote_answer(bucket, caller, &check->last_page);
+    } else if (page != check->pages_n || check->has_caller) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_INVALID,
+                           "the pages of a check must be requested in order");
+    } else {
+        check->has_caller = true;
+        check->caller = *caller;
+    }
+}
+
+int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                        const struct bucket_caller *caller, const struct gossip_principal *from,
+                        struct replica_pack_reader *payload)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, volume);
+    struct gossip_bucket_check request;
+    struct replica_vector target;
+    struct check **slot;
+    size_t n;
+    replica_pack_read_array(payload, SIZE_MAX, &n);
+    replica_pack_read_id(payload, &request.id);
+    replica_pack_read_uint(payload, UINT64_MAX, &request.page);
+    replica_pack_read_bool(payload, &request.repairs);
+    replica_pack_read_str(payload, REPLICA_PATH_MAX, &request.path.text, &request.path.size);
+    if (replica_vector_read(payload, &target) != 0 || payload->failed ||
+        !replica_path_is_canonical(request.path.text, request.path.size))
+        return REPLICA_E_MALFORMED;
+    if (volume->checker == NULL && (volume->checker = calloc(1, sizeof *volume->checker)) == NULL)
+        return REPLICA_E_NOMEM;
+    slot = find_check_slot(volume->checker, &request.id);
+    if (slot != NULL && *slot != NULL && replica_id_equal(&(*slot)->id, &request.id)) {
+        ask_for_page(bucket, *slot, caller, request.page);
+    } else if (request.page > 0) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_UNAVAILABLE,
+                           "the voter that checked the bucket has restarted or been replaced; try again");
+    } else if (slot == NULL) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY,
+                           "too many checks of this bucket are running; try again later");
+    } else {
+        remove_check(bucket, slot);
+        if ((*slot = calloc(1, sizeof **slot)) == NULL)
+            return REPLICA_E_NOMEM;
+        **slot = (struct check){.volume = volume,
+                                .id = request.id,
+                                .target = target,
+                                .began_ms = bucket->time.now_ms,
+                                .totals.repairs = request.repairs &&
+                                                  gossip_principal_may(from, entry->name, true) &&
+                                                  !entry->deleted && !bucket_owner_is_fenced(bucket, volume)};
+        memcpy((*slot)->path, request.path.text, request.path.size);
+        ask_for_page(bucket, *slot, caller, 0);
+    }
+    return 0;
+}

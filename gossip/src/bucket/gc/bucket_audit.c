@@ -1,0 +1,224 @@
+#include "bucket/gc/bucket_audit.h"
+
+#include "bucket/gc/bucket_usage.h"
+#include "peer/peer.h"
+#include "replica/mutant.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CATCH_UP_MS   30000 /* for which a voter tries to apply the retirements */
+#define LOOK_AGAIN_MS 100
+#define VOTERS_CHANGE "the volume's voters are changing; garbage is deleted when the change is complete"
+
+_Static_assert(sizeof(struct replica_id) == REPLICA_ID_SIZE, "an array of ids is sent as it is");
+
+static size_t bitmap_size(size_t objects_n)
+{
+    return (objects_n + 7) / 8;
+}
+
+static bool is_in_force(const struct gossip_volume *entry, uint64_t epoch)
+{
+    return entry != NULL && entry->configuration.epoch == epoch &&
+           entry->configuration.phase == GOSSIP_PHASE_FINAL;
+}
+
+/* Asking */
+
+static int fail_poll(struct gossip_bucket *bucket, struct bucket_poll *poll, int code, const char *reason)
+{
+    bucket_call_forget(bucket, poll);
+    return poll->done(bucket, poll->context, &(struct bucket_answer){.code = code, .reason = reason});
+}
+
+static int end_poll(struct gossip_bucket *bucket, struct bucket_poll *poll)
+{
+    size_t kept = 0;
+    if (!is_in_force(gossip_control_volume(bucket->peer->control, &poll->volume), poll->epoch))
+        return fail_poll(bucket, poll, REPLICA_E_BUSY, VOTERS_CHANGE);
+    for (size_t i = 0; i < poll->n; i++)
+        if ((poll->needed[i / 8] >> i % 8 & 1) == 0)
+            poll->objects[kept++] = poll->objects[i];
+    poll->n = kept;
+    return poll->done(bucket, poll->context, &(struct bucket_answer){.reason = ""});
+}
+
+static int hear_voter(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_poll *poll = context;
+    if (answer->code != 0 || answer->size != bitmap_size(poll->n)) {
+        char name[GOSSIP_NAME_MAX + 1], reason[BUCKET_REASON_MAX];
+        gossip_member_name(bucket->peer->member, &answer->from, name);
+        snprintf(reason, sizeof reason, "all voters must confirm a deletion, and %s did not: %.1000s", name,
+                 answer->code != 0 ? answer->reason : "its answer is malformed");
+        return fail_poll(bucket, poll, answer->code != 0 ? answer->code : REPLICA_E_IO, reason);
+    }
+    for (size_t i = 0; i < answer->size; i++)
+        poll->needed[i] |= answer->data[i];
+    return --poll->waiting > 0 ? 0 : end_poll(bucket, poll);
+}
+
+int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                      struct bucket_poll *poll)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
+    struct replica_buffer payload;
+    struct bucket_question question = {
+        .volume = volume->id, .method = BUCKET_METHOD_AUDIT, .payload = &payload};
+    int rv = 0;
+    assert(poll->n > 0);
+    assert(poll->n <= BUCKET_AUDIT_OBJECTS_MAX);
+    poll->volume = volume->id;
+    poll->epoch = configuration->epoch;
+    replica_buffer_init(&payload);
+    replica_pack_uint(&payload, poll->epoch);
+    replica_vector_pack(&payload, &replica_volume_state(bucket_replica(bucket, volume))->applied);
+    replica_pack_bin(&payload, poll->objects, poll->n * REPLICA_ID_SIZE);
+    for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
+        question.to = configuration->voters[i];
+        if (REPLICA_MUTANT(BUCKET_AUDIT_ALONE) && !replica_id_equal(&question.to, &bucket->peer->self))
+            continue;
+        poll->waiting++;
+        rv = bucket_remote_ask(bucket, &question, hear_voter, poll);
+    }
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+/* Answering */
+
+/* A voter audits for one caller at a time. */
+struct bucket_audit {
+    struct gossip_bucket *bucket;
+    struct bucket_volume *volume;
+    struct bucket_caller caller;
+    uint64_t epoch, deadline_ms;
+    struct replica_vector retirements;
+    struct bucket_usage usage;
+    uint8_t needed[BUCKET_AUDIT_OBJECTS_MAX / 8];
+    size_t n;
+    struct replica_id objects[];
+};
+
+static int compare_objects(const void *a, const void *b)
+{
+    return replica_id_compare(a, b);
+}
+
+static void end_audit(struct bucket_volume *volume, int code, const char *reason)
+{
+    struct bucket_audit *audit = volume->audit;
+    if (code == 0)
+        bucket_remote_answer(audit->bucket, &audit->caller,
+                             &(struct replica_buffer){.data = audit->needed, .size = bitmap_size(audit->n)});
+    else
+        bucket_remote_fail(audit->bucket, &audit->caller, code, reason);
+    bucket_usage_close(&audit->usage);
+    free(audit);
+    volume->audit = NULL;
+}
+
+static void close_audit(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    (void)bucket;
+    if (volume->audit != NULL)
+        end_audit(volume, REPLICA_E_BUSY, "its audit was interrupted");
+}
+
+int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                        const struct bucket_caller *caller, const struct gossip_principal *from,
+                        struct replica_pack_reader *payload)
+{
+    struct bucket_audit head = {.bucket = bucket, .volume = volume, .caller = *caller};
+    const uint8_t *ids;
+    size_t size;
+    (void)from;
+    replica_pack_read_uint(payload, UINT64_MAX, &head.epoch);
+    replica_vector_read(payload, &head.retirements);
+    replica_pack_read_bin(payload, (size_t)BUCKET_AUDIT_OBJECTS_MAX * REPLICA_ID_SIZE, &ids, &size);
+    if (payload->failed || size == 0 || size % REPLICA_ID_SIZE != 0)
+        return REPLICA_E_MALFORMED;
+    for (size_t at = REPLICA_ID_SIZE; at < size; at += REPLICA_ID_SIZE)
+        if (memcmp(ids + at - REPLICA_ID_SIZE, ids + at, REPLICA_ID_SIZE) >= 0)
+            return REPLICA_E_MALFORMED;
+    close_audit(bucket, volume);
+    volume->audit = malloc(sizeof head + size);
+    if (volume->audit == NULL)
+        return REPLICA_E_NOMEM;
+    head.n = size / REPLICA_ID_SIZE;
+    head.deadline_ms = bucket->time.now_ms + CATCH_UP_MS;
+    *volume->audit = head;
+    memcpy(volume->audit->objects, ids, size);
+    bucket->update->again = true;
+    return 0;
+}
+
+static const struct replica_id *find_audited(const struct bucket_audit *audit, const struct replica_id *id)
+{
+    return bsearch(id, audit->objects, audit->n, sizeof *id, compare_objects);
+}
+
+static void mark_needed(struct bucket_audit *audit, const struct replica_id *audited)
+{
+    const size_t index = audited == NULL ? 0 : (size_t)(audited - audit->objects);
+    audit->needed[index / 8] |= (uint8_t)((audited != NULL) << index % 8);
+}
+
+static int audit_group(void *context, struct bucket_group *group)
+{
+    struct bucket_audit *audit = context;
+    const struct replica_id content_id = replica_catalog_content_id(&group->locations[0].extent.content),
+                            *content = find_audited(audit, &content_id);
+    bool is_known = false, is_referenced = false;
+    for (size_t i = 0; i < group->n; i++) {
+        const struct replica_location *location = &group->locations[i];
+        const struct replica_id *object = find_audited(audit, &location->object);
+        if (!location->is_retired)
+            mark_needed(audit, object);
+        if (!location->is_retired || (object == NULL && content == NULL) ||
+            bucket_usage_is_replaced(group, location))
+            continue;
+        if (!is_known) {
+            const int rv = bucket_usage_is_referenced(audit->bucket, audit->volume, group, &is_referenced);
+            if (rv != 0)
+                return rv;
+            is_known = true;
+        }
+        if (is_referenced) {
+            mark_needed(audit, object);
+            mark_needed(audit, content);
+        }
+    }
+    return 0;
+}
+
+static int continue_audit(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_audit *audit = volume->audit;
+    const struct replica_volume_state *state;
+    int rv;
+    if (audit == NULL)
+        return 0;
+    if (!is_in_force(bucket_entry(bucket, volume), audit->epoch)) {
+        end_audit(volume, REPLICA_E_BUSY, VOTERS_CHANGE);
+        return 0;
+    }
+    state = replica_volume_state(bucket_replica(bucket, volume));
+    if (!replica_vector_covers(&state->applied, &audit->retirements) || state->map_lost ||
+        !peer_kept_is_known(bucket->peer)) {
+        gossip_update_wake(bucket->update, bucket->time.now_ms + LOOK_AGAIN_MS);
+        if (bucket->time.now_ms >= audit->deadline_ms)
+            end_audit(volume, REPLICA_E_BUSY, "it is still catching up");
+        return 0;
+    }
+    rv = bucket_usage_scan(bucket, volume, &audit->usage, audit_group, audit);
+    if (rv == 0)
+        end_audit(volume, 0, "");
+    if (rv == REPLICA_E_AGAIN)
+        gossip_update_wake(bucket->update, bucket->time.now_ms + 1);
+    return rv == REPLICA_E_AGAIN ? 0 : rv;
+}
+
+const struct bucket_part bucket_audit_part = {.tick = continue_audit, .close = close_audit};

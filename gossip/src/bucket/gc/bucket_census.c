@@ -1,0 +1,205 @@
+#include "bucket/gc/bucket_census.h"
+
+#include "bucket/write/bucket_register.h"
+#include "replica/hlc.h"
+
+#include <stdlib.h>
+
+#define CAPACITY_MIN 64
+/* With less than this share in use an object is sparse, and sparse objects are repacked once their waste exceeds
+ * WASTE_PERCENT of all data in use. The bucket thus holds at most 1 / 0.85 + 0.1 = 1.28 times that data. */
+#define USED_PERCENT  85
+#define WASTE_PERCENT 10
+/* Objects below 1/16 of the usual size are merged once there are so many, because each costs readers a request. */
+#define SMALL_SHARE 16
+#define SMALL_MIN   64
+
+void bucket_census_clear(struct bucket_census *census)
+{
+    free(census->tallies);
+    *census = (struct bucket_census){.digits = census->digits, .shard = census->shard};
+}
+
+/* The table */
+
+static struct bucket_tally *find_slot(const struct bucket_census *census, const struct replica_id *id)
+{
+    const size_t mask = census->capacity - 1;
+    size_t at =
+        (size_t)gossip_mix(replica_u64_decode(id->bytes) ^ gossip_mix(replica_u64_decode(id->bytes + 8))) &
+        mask;
+    while (!replica_id_is_zero(&census->tallies[at].id) && !replica_id_equal(&census->tallies[at].id, id))
+        at = (at + 1) & mask;
+    return &census->tallies[at];
+}
+
+struct bucket_tally *bucket_census_find(const struct bucket_census *census, const struct replica_id *id)
+{
+    struct bucket_tally *tally = census->n == 0 ? NULL : find_slot(census, id);
+    return tally == NULL || replica_id_is_zero(&tally->id) ? NULL : tally;
+}
+
+static int grow_table(struct bucket_census *census)
+{
+    struct bucket_census grown = *census;
+    grown.capacity = census->capacity == 0 ? CAPACITY_MIN : 2 * census->capacity;
+    grown.tallies = calloc(grown.capacity, sizeof *grown.tallies);
+    if (grown.tallies == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; i < census->capacity; i++)
+        if (!replica_id_is_zero(&census->tallies[i].id))
+            *find_slot(&grown, &census->tallies[i].id) = census->tallies[i];
+    free(census->tallies);
+    *census = grown;
+    return 0;
+}
+
+int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
+                      struct bucket_tally **ret_tally)
+{
+    const uint64_t shard =
+        census->digits == 0 ? 0 : replica_u64_decode(id->bytes) >> (64 - 4 * census->digits);
+    struct bucket_tally *tally = bucket_census_find(census, id);
+    if (tally == NULL && shard == census->shard && !replica_id_is_zero(id)) {
+        if (census->n == BUCKET_CENSUS_MAX)
+            return REPLICA_E_TOOBIG;
+        if (2 * census->n >= census->capacity && grow_table(census) != 0)
+            return REPLICA_E_NOMEM;
+        tally = find_slot(census, id);
+        tally->id = *id;
+        census->n++;
+    }
+    *ret_tally = tally;
+    return 0;
+}
+
+struct bucket_tally *bucket_census_find_content(const struct bucket_census *census,
+                                                const struct bucket_group *group)
+{
+    const struct replica_id id = replica_catalog_content_id(&group->locations[0].extent.content);
+    return bucket_census_find(census, &id);
+}
+
+/* Counting */
+
+/* Verified locations first, and then by object, so that all contents of duplicate packs prefer the same pack. */
+static int compare_preference(const void *a, const void *b)
+{
+    const struct replica_location *x = a, *y = b;
+    int order = replica_id_compare(&x->claimant, &y->claimant);
+    if (order == 0)
+        order = replica_id_compare(&x->object, &y->object);
+    return order != 0 ? order : (x->extent.first > y->extent.first) - (x->extent.first < y->extent.first);
+}
+
+/* Marks the slots of an extent. False: all were marked before. */
+static bool mark_slots(uint8_t *marks, const struct replica_extent *extent)
+{
+    const bool is_new = memchr(marks + extent->first, 0, extent->count) != NULL;
+    memset(marks + extent->first, 1, extent->count);
+    return is_new;
+}
+
+static int count_objects(struct bucket_census *census, struct bucket_group *group, bool is_referenced)
+{
+    const bool has_choice = is_referenced && group->n > 1;
+    uint8_t *marks =
+        has_choice ? calloc(replica_extent_slots(group->locations[0].extent.content.length), 1) : NULL;
+    if (has_choice && marks == NULL)
+        return REPLICA_E_NOMEM;
+    qsort(group->locations, group->n, sizeof group->locations[0], compare_preference);
+    for (size_t i = 0; i < group->n; i++) {
+        const struct replica_location *location = &group->locations[i];
+        struct bucket_tally *tally = bucket_census_find(census, &location->object);
+        const bool is_used =
+            is_referenced && !location->is_retired && (!has_choice || mark_slots(marks, &location->extent));
+        if (tally == NULL)
+            continue;
+        tally->has_locations = true;
+        tally->used_n += is_used;
+        tally->used_bytes += is_used ? replica_extent_size(&location->extent) : 0;
+    }
+    free(marks);
+    return 0;
+}
+
+/* A content with a single location has inherited nothing, and that location goes with its object. */
+static int count_content(struct bucket_census *census, const struct bucket_group *group, bool is_referenced,
+                         uint64_t young_ms)
+{
+    const struct replica_content_id *content = &group->locations[0].extent.content;
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct bucket_tally *tally = bucket_census_find(census, &id);
+    bool is_garbage = !is_referenced && group->n > 1 && replica_extent_slots(content->length) > 1;
+    for (size_t i = 0; i < group->n; i++) {
+        const uint64_t hlc = group->locations[i].stamp.hlc;
+        is_garbage = is_garbage && replica_hlc_to_ms(hlc) < young_ms;
+        if (tally != NULL && hlc < tally->retired_hlc)
+            tally->has_locations = true;
+    }
+    return is_garbage ? bucket_census_add(census, &id, &tally) : 0;
+}
+
+int bucket_census_count(struct bucket_census *census, struct bucket_group *group, bool is_referenced,
+                        uint64_t young_ms)
+{
+    const int rv = count_content(census, group, is_referenced, young_ms);
+    return rv != 0 ? rv : count_objects(census, group, is_referenced);
+}
+
+/* Deciding */
+
+/* Versions that share bytes count them once each, so an object that they would multiply is never sparse. */
+static bool is_sparse(const struct bucket_tally *tally)
+{
+    return tally->used_bytes * 100 < (tally->size - tally->index_size) * USED_PERCENT;
+}
+
+/* A pack of tiny files is full long before it is large. */
+static bool is_small(const struct bucket_tally *tally, uint64_t object_bytes)
+{
+    return tally->size < object_bytes / SMALL_SHARE && tally->used_bytes <= tally->size &&
+           tally->used_n < BUCKET_REGISTER_LOCATIONS_MAX / SMALL_SHARE;
+}
+
+/* An object in use stays for now. */
+static enum bucket_fate first_fate(const struct bucket_tally *tally, struct bucket_census_times times)
+{
+    if (tally->retired_hlc > times.grace_hlc)
+        return BUCKET_FATE_WAITS;
+    if (tally->retired_hlc != 0 && (tally->is_listed || tally->is_registered || tally->has_locations))
+        return BUCKET_FATE_AUDIT;
+    if (tally->retired_hlc != 0)
+        return tally->retired_hlc <= times.final_hlc ? BUCKET_FATE_FORGET : BUCKET_FATE_STAYS;
+    if (tally->used_n > 0 || replica_catalog_object_ms(&tally->id) >= times.young_ms)
+        return BUCKET_FATE_STAYS;
+    /* A duplicate counts as unused, but the location that is preferred may be a false claim. */
+    return tally->has_locations ? BUCKET_FATE_REPACK : BUCKET_FATE_RETIRE;
+}
+
+static bool may_repack(const struct bucket_tally *tally, struct bucket_census_times times)
+{
+    return tally->used_n > 0 && tally->is_registered && tally->retired_hlc == 0 &&
+           replica_catalog_object_ms(&tally->id) < times.young_ms;
+}
+
+void bucket_census_decide(struct bucket_census *census, uint64_t object_bytes,
+                          struct bucket_census_times times)
+{
+    uint64_t used = 0, waste = 0, small_n = 0;
+    for (size_t i = 0; i < census->capacity; i++) {
+        struct bucket_tally *tally = &census->tallies[i];
+        if (replica_id_is_zero(&tally->id))
+            continue;
+        tally->fate = first_fate(tally, times);
+        used += tally->used_bytes < tally->size ? tally->used_bytes : tally->size;
+        waste += may_repack(tally, times) && is_sparse(tally) ? tally->size - tally->used_bytes : 0;
+        small_n += may_repack(tally, times) && is_small(tally, object_bytes);
+    }
+    for (size_t i = 0; i < census->capacity; i++) {
+        struct bucket_tally *tally = &census->tallies[i];
+        if (may_repack(tally, times) && ((waste * 100 > used * WASTE_PERCENT && is_sparse(tally)) ||
+                                         (small_n >= SMALL_MIN && is_small(tally, object_bytes))))
+            tally->fate = BUCKET_FATE_REPACK;
+    }
+}

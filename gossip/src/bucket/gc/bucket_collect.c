@@ -1,0 +1,240 @@
+/* When a round of garbage collection runs, and who hears of its result. */
+#include "bucket/gc/bucket_collect.h"
+
+#include "bucket/gc/bucket_round.h"
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+
+#include <stdlib.h>
+
+#define CALLERS_MAX 16
+#define FIRST_MS                                                                                             \
+    (5 * 60 * 1000)         /* until an archiver's first round, so that restarts cannot starve collection */
+#define READY_MS      20000 /* for which a caller waits until a round can begin */
+#define LOOK_AGAIN_MS 200
+#define KEEP_SHARE    8 /* Writers repeat KEEP so many times in a grace period, … */
+#define KEEP_MS_MAX                                                                                          \
+    60000 /* … and often enough that a voter which has restarted hears it before its first round. */
+
+struct bucket_collector {
+    struct bucket_round *round; /* NULL: none is running */
+    uint64_t due_ms, asked_ms;
+    struct bucket_caller callers[CALLERS_MAX];
+    size_t callers_n, served_n; /* The first served_n had asked before the running round began. */
+    /* The earliest time that writers have named in this half of a grace period, and in the previous one. 0: none. */
+    uint64_t kept_ms[2], kept_until_ms;
+    uint64_t keep_at_ms; /* when this node, as a writer, sends KEEP next */
+};
+
+static struct bucket_collector *open_collector(struct bucket_volume *volume)
+{
+    if (volume->collector == NULL)
+        volume->collector = calloc(1, sizeof *volume->collector);
+    return volume->collector;
+}
+
+/* Uploads that no commit references yet */
+
+int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t since_ms)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
+    const uint32_t period_ms = bucket->options.grace_ms / KEEP_SHARE + 1;
+    struct bucket_collector *collector = open_collector(volume);
+    struct replica_buffer payload;
+    int rv = 0;
+    if (collector == NULL)
+        return REPLICA_E_NOMEM;
+    if (bucket->time.now_ms >= collector->keep_at_ms) {
+        collector->keep_at_ms = bucket->time.now_ms + (period_ms < KEEP_MS_MAX ? period_ms : KEEP_MS_MAX);
+        replica_buffer_init(&payload);
+        replica_pack_uint(&payload, since_ms);
+        for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++)
+            rv = bucket_remote_ask(bucket,
+                                   &(struct bucket_question){.volume = volume->id,
+                                                             .to = configuration->voters[i],
+                                                             .method = BUCKET_METHOD_KEEP,
+                                                             .payload = &payload},
+                                   NULL, NULL);
+        replica_buffer_close(&payload);
+    }
+    gossip_update_wake(bucket->update, collector->keep_at_ms);
+    return rv;
+}
+
+static void expire_kept(const struct gossip_bucket *bucket, struct bucket_collector *collector)
+{
+    const uint64_t half_ms = bucket->options.grace_ms / 2, now_ms = bucket->time.now_ms;
+    if (now_ms < collector->kept_until_ms)
+        return;
+    collector->kept_ms[1] = now_ms < collector->kept_until_ms + half_ms ? collector->kept_ms[0] : 0;
+    collector->kept_ms[0] = 0;
+    collector->kept_until_ms = now_ms + half_ms;
+}
+
+int bucket_collect_keep_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                               const struct bucket_caller *caller, const struct gossip_principal *from,
+                               struct replica_pack_reader *payload)
+{
+    struct bucket_collector *collector = open_collector(volume);
+    uint64_t since_ms;
+    (void)from;
+    if (collector == NULL)
+        return REPLICA_E_NOMEM;
+    if (replica_pack_read_uint(payload, UINT64_MAX, &since_ms) != 0)
+        return REPLICA_E_MALFORMED;
+    expire_kept(bucket, collector);
+    if (collector->kept_ms[0] == 0 || since_ms < collector->kept_ms[0])
+        collector->kept_ms[0] = since_ms;
+    bucket_remote_answer(bucket, caller, NULL);
+    return 0;
+}
+
+static uint64_t find_young_ms(const struct gossip_bucket *bucket, struct bucket_collector *collector)
+{
+    const uint64_t wall_ms = bucket->time.wall_ms;
+    uint64_t young_ms = wall_ms > bucket->options.grace_ms ? wall_ms - bucket->options.grace_ms : 0;
+    expire_kept(bucket, collector);
+    for (size_t i = 0; i < 2; i++)
+        if (collector->kept_ms[i] != 0 && collector->kept_ms[i] < young_ms)
+            young_ms = collector->kept_ms[i];
+    return young_ms;
+}
+
+/* Rounds */
+
+static void fail_callers(struct gossip_bucket *bucket, struct bucket_collector *collector, int code,
+                         const char *reason)
+{
+    while (collector->callers_n > 0)
+        bucket_remote_fail(bucket, &collector->callers[--collector->callers_n], code, reason);
+    collector->served_n = 0;
+}
+
+static void drop_round(struct bucket_collector *collector)
+{
+    if (collector->round != NULL)
+        bucket_round_close(collector->round);
+    free(collector->round);
+    collector->round = NULL;
+}
+
+static void end_round(struct gossip_bucket *bucket, struct bucket_collector *collector)
+{
+    const struct bucket_round *round = collector->round;
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, GOSSIP_BUCKET_COLLECTED_ITEMS);
+    replica_pack_uint(&payload, round->totals.retired_objects);
+    replica_pack_uint(&payload, round->totals.deleted_objects);
+    replica_pack_uint(&payload, round->totals.deleted_bytes);
+    replica_pack_uint(&payload, round->totals.repacked_bytes);
+    replica_pack_uint(&payload, round->totals.waiting_bytes);
+    for (size_t i = 0; i < collector->served_n; i++)
+        if (round->code == 0)
+            bucket_remote_answer(bucket, &collector->callers[i], &payload);
+        else
+            bucket_remote_fail(bucket, &collector->callers[i], round->code, round->reason);
+    replica_buffer_close(&payload);
+    collector->callers_n -= collector->served_n;
+    memmove(collector->callers, collector->callers + collector->served_n,
+            collector->callers_n * sizeof collector->callers[0]);
+    collector->served_n = 0;
+    collector->asked_ms = bucket->time.now_ms;
+    collector->due_ms = bucket->time.now_ms + bucket->options.collect_ms;
+    drop_round(collector);
+    bucket->update->again = true;
+}
+
+/* A map that is incomplete would make objects in use look like garbage. */
+static bool is_ready(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, volume));
+    return bucket_owner_is_confirmed(volume) && peer_kept_is_known(bucket->peer) && !state->map_lost;
+}
+
+static int begin_round(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_collector *collector = volume->collector;
+    if (!is_ready(bucket, volume)) {
+        if (bucket->time.now_ms >= collector->asked_ms + READY_MS)
+            fail_callers(bucket, collector, REPLICA_E_UNAVAILABLE,
+                         "the voter is still catching up, or cannot reach the bucket; `remora volume bucket` "
+                         "shows its state");
+        gossip_update_wake(bucket->update, bucket->time.now_ms + LOOK_AGAIN_MS);
+        return 0;
+    }
+    collector->round = calloc(1, sizeof *collector->round);
+    if (collector->round == NULL)
+        return REPLICA_E_NOMEM;
+    collector->round->bucket = bucket;
+    collector->round->volume = volume;
+    collector->round->young_ms = find_young_ms(bucket, collector);
+    collector->served_n = collector->callers_n;
+    return 0;
+}
+
+static void stop_collecting(struct gossip_bucket *bucket, struct bucket_collector *collector)
+{
+    drop_round(collector);
+    collector->due_ms = 0;
+    fail_callers(bucket, collector, REPLICA_E_BUSY,
+                 "this voter does not collect the volume's garbage now: another one does, or the volume is "
+                 "deleted or fenced");
+}
+
+static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    const uint32_t collect_ms = bucket->options.collect_ms;
+    struct bucket_collector *collector;
+    int rv = 0;
+    if (!bucket_is_archiver(bucket, volume)) {
+        if (volume->collector != NULL)
+            stop_collecting(bucket, volume->collector);
+        return 0;
+    }
+    collector = open_collector(volume);
+    if (collector == NULL)
+        return REPLICA_E_NOMEM;
+    if (collector->due_ms == 0)
+        collector->due_ms = bucket->time.now_ms + (collect_ms < FIRST_MS ? collect_ms : FIRST_MS);
+    if (collector->round == NULL && (collector->callers_n > 0 || bucket->time.now_ms >= collector->due_ms))
+        rv = begin_round(bucket, volume);
+    else if (collector->round == NULL)
+        gossip_update_wake(bucket->update, collector->due_ms);
+    if (rv == 0 && collector->round != NULL)
+        rv = bucket_round_continue(collector->round);
+    if (rv == 0 && collector->round != NULL && collector->round->stage == ROUND_DONE)
+        end_round(bucket, collector);
+    return rv;
+}
+
+int bucket_collect_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                          const struct bucket_caller *caller, const struct gossip_principal *from,
+                          struct replica_pack_reader *payload)
+{
+    struct bucket_collector *collector = open_collector(volume);
+    (void)from;
+    (void)payload;
+    if (collector == NULL)
+        return REPLICA_E_NOMEM;
+    if (collector->callers_n == CALLERS_MAX) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY,
+                           "too many callers wait for this volume's garbage collection");
+        return 0;
+    }
+    if (collector->callers_n == 0)
+        collector->asked_ms = bucket->time.now_ms;
+    collector->callers[collector->callers_n++] = *caller;
+    bucket->update->again = true;
+    return 0;
+}
+
+static void close_collector(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    if (volume->collector != NULL)
+        stop_collecting(bucket, volume->collector);
+    free(volume->collector);
+    volume->collector = NULL;
+}
+
+const struct bucket_part bucket_collect_part = {.tick = tick_collector, .close = close_collector};

@@ -1,0 +1,184 @@
+/* The order of a round's stages, and those that only commit to the catalog. */
+#include "bucket/gc/bucket_round.h"
+
+#include "bucket/bucket_job.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define EDITS_MAX 1000 /* ops of one commit, so that they travel in its record */
+
+void bucket_round_enter(struct bucket_round *round, enum round_stage stage)
+{
+    round->stage = stage;
+    round->next = 0;
+    round->is_scanned = false;
+    round->listed[0] = '\0';
+    replica_buffer_close(&round->position);
+    bucket_usage_close(&round->usage);
+    replica_op_list_close(&round->edits);
+    free(round->moving);
+    round->moving = NULL;
+    round->moving_n = round->moving_capacity = 0;
+    free(round->poll.objects);
+    round->poll.objects = NULL;
+}
+
+void bucket_round_close(struct bucket_round *round)
+{
+    bucket_call_forget(round->bucket, round);
+    bucket_call_forget(round->bucket, &round->poll);
+    bucket_job_cancel(round->bucket, round);
+    bucket_upload_cancel(round->bucket, round->volume, round);
+    bucket_round_enter(round, ROUND_DONE);
+    bucket_census_clear(&round->census);
+}
+
+bool bucket_round_hear(struct bucket_round *round, const struct bucket_answer *answer)
+{
+    assert(round->is_waiting);
+    round->is_waiting = false;
+    round->bucket->update->again = true;
+    if (answer->code != 0 && round->code == 0) {
+        round->code = answer->code;
+        snprintf(round->reason, sizeof round->reason, "%s", answer->reason);
+    }
+    return answer->code == 0;
+}
+
+/* Commits */
+
+static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    (void)bucket;
+    if (!bucket_round_hear(context, answer))
+        bucket_round_enter(context, ROUND_DONE);
+    return 0;
+}
+
+/* Commits the edits if there are enough of them, or no more will come. The stage ends after the last commit. */
+static int flush_edits(struct bucket_round *round, bool is_complete)
+{
+    if (round->edits.op_count >= EDITS_MAX || (is_complete && round->edits.op_count > 0)) {
+        round->is_waiting = true;
+        return bucket_call_commit(round->bucket, &round->volume->id, &round->edits, on_committed, round);
+    }
+    if (is_complete)
+        bucket_round_enter(round, round->stage + 1);
+    return REPLICA_E_AGAIN;
+}
+
+static int edit_object(struct bucket_round *round, const struct bucket_tally *tally)
+{
+    if (round->stage == ROUND_RETIRING &&
+        (tally->fate == BUCKET_FATE_RETIRE || tally->fate == BUCKET_FATE_REPACK)) {
+        round->totals.retired_objects += tally->is_listed || tally->is_registered;
+        round->totals.waiting_bytes += tally->size;
+        return replica_catalog_edit_retire(&round->edits, &tally->id);
+    }
+    if (round->stage == ROUND_FORGETTING && tally->fate == BUCKET_FATE_DELETED && tally->is_registered)
+        return replica_catalog_edit_remove_object(&round->edits, &tally->id);
+    if (round->stage == ROUND_FORGETTING && tally->fate == BUCKET_FATE_FORGET)
+        return replica_catalog_edit_forget_retired(&round->edits, &tally->id);
+    if (round->stage == ROUND_FORGETTING &&
+        (tally->fate == BUCKET_FATE_WAITS || tally->fate == BUCKET_FATE_AUDIT))
+        round->totals.waiting_bytes += tally->size;
+    return 0;
+}
+
+static int edit_objects(struct bucket_round *round)
+{
+    int rv = 0;
+    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < EDITS_MAX;
+         round->next++)
+        rv = edit_object(round, &round->census.tallies[round->next]);
+    return rv != 0 ? rv : flush_edits(round, round->next == round->census.capacity);
+}
+
+static bool is_deleted(const struct bucket_tally *tally)
+{
+    return tally != NULL && tally->fate == BUCKET_FATE_DELETED;
+}
+
+static int unlocate_group(void *context, struct bucket_group *group)
+{
+    struct bucket_round *round = context;
+    const struct bucket_tally *content = bucket_census_find_content(&round->census, group);
+    for (size_t i = 0; i < group->n; i++) {
+        const struct replica_location *location = &group->locations[i];
+        const bool goes =
+            is_deleted(bucket_census_find(&round->census, &location->object)) ||
+            (is_deleted(content) && location->is_retired && location->stamp.hlc < content->retired_hlc);
+        const int rv = goes ? replica_catalog_edit_remove_location(&round->edits, location) : 0;
+        if (rv != 0)
+            return rv;
+    }
+    return round->edits.op_count >= EDITS_MAX;
+}
+
+static int remove_locations(struct bucket_round *round)
+{
+    int rv = 0;
+    if (!round->is_scanned && round->has_deleted)
+        rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, unlocate_group, round);
+    round->is_scanned = rv == 0;
+    return rv != 0 && rv != REPLICA_E_AGAIN ? rv : flush_edits(round, round->is_scanned);
+}
+
+/* Shards */
+
+static void start_shard(struct bucket_round *round, uint32_t digits, uint32_t shard)
+{
+    bucket_census_clear(&round->census);
+    round->census.digits = digits;
+    round->census.shard = shard;
+    bucket_round_enter(round, ROUND_OBJECTS);
+}
+
+/* Ids are random, so the shards that remain are too large as well. */
+static int split_shard(struct bucket_round *round)
+{
+    if (round->census.digits < BUCKET_CENSUS_DIGITS_MAX) {
+        start_shard(round, round->census.digits + 1, round->census.shard * 16);
+        return REPLICA_E_AGAIN;
+    }
+    round->is_waiting = true;
+    bucket_round_hear(round, &(struct bucket_answer){.code = REPLICA_E_TOOBIG,
+                                                     .reason = "the prefix has too many objects"});
+    bucket_round_enter(round, ROUND_DONE);
+    return 0;
+}
+
+static int continue_stage(struct bucket_round *round)
+{
+    int rv;
+    switch (round->stage) {
+    case ROUND_REPACKING:
+        return bucket_round_repack(round);
+    case ROUND_RETIRING:
+    case ROUND_FORGETTING:
+        return edit_objects(round);
+    case ROUND_DELETING:
+        return bucket_round_delete(round);
+    case ROUND_UNLOCATING:
+        return remove_locations(round);
+    case ROUND_DONE:
+        return 0;
+    default:
+        rv = bucket_round_count(round);
+        return rv == REPLICA_E_TOOBIG ? split_shard(round) : rv;
+    }
+}
+
+int bucket_round_continue(struct bucket_round *round)
+{
+    const enum round_stage before = round->stage;
+    const int rv = round->is_waiting ? 0 : continue_stage(round);
+    const uint32_t shards = (uint32_t)1 << 4 * round->census.digits;
+    if (before == ROUND_FORGETTING && round->stage == ROUND_DONE && round->census.shard + 1 < shards)
+        start_shard(round, round->census.digits, round->census.shard + 1);
+    if (rv == REPLICA_E_AGAIN)
+        gossip_update_wake(round->bucket->update, round->bucket->time.now_ms + 1);
+    return rv == REPLICA_E_AGAIN ? 0 : rv;
+}

@@ -1,0 +1,65 @@
+/* One round of garbage collection (bucket_collect.h), as its stages share it. */
+#ifndef GOSSIP_SRC_BUCKET_ROUND_H
+#define GOSSIP_SRC_BUCKET_ROUND_H
+
+#include "bucket/gc/bucket_audit.h"
+#include "bucket/gc/bucket_census.h"
+#include "bucket/write/bucket_upload.h"
+
+enum round_stage {
+    ROUND_OBJECTS,
+    ROUND_RETIREMENTS,
+    ROUND_LISTING,
+    ROUND_COUNTING,
+    ROUND_REPACKING,
+    ROUND_RETIRING,
+    ROUND_DELETING,
+    ROUND_UNLOCATING,
+    ROUND_FORGETTING,
+    ROUND_DONE
+};
+
+/* The caller sets the first three fields, and zeroes the rest. */
+struct bucket_round {
+    struct gossip_bucket *bucket;
+    struct bucket_volume *volume;
+    uint64_t young_ms; /* as in struct bucket_census_times */
+
+    enum round_stage stage;
+    bool is_waiting; /* for a call */
+    struct gossip_bucket_collected totals;
+    int code; /* of the first failure; a round goes on with what does not depend on it */
+    char reason[BUCKET_REASON_MAX];
+
+    struct bucket_census census;
+    size_t next; /* slot of the census */
+    struct replica_buffer position;
+    struct bucket_usage usage;
+    bool is_scanned, has_deleted;
+    char listed[GOSSIP_BUCKET_KEY_MAX + 1]; /* the last key */
+    struct replica_op_list edits;
+    struct replica_location *moving; /* REPACKING: the next upload */
+    size_t moving_n, moving_capacity;
+    struct bucket_poll poll; /* DELETING: the objects in hand, … */
+    size_t deleted_n;        /* … and how many of them are deleted */
+};
+
+/* bucket_round.c */
+
+/* Continues within the step's budget. */
+int bucket_round_continue(struct bucket_round *round);
+/* Cancels its calls, and frees what it holds. */
+void bucket_round_close(struct bucket_round *round);
+
+/* For the stages. */
+void bucket_round_enter(struct bucket_round *round, enum round_stage stage);
+/* A call has ended. Returns whether it has succeeded. */
+bool bucket_round_hear(struct bucket_round *round, const struct bucket_answer *answer);
+
+/* bucket_round_count.c: the four stages of the census. Errors: AGAIN (call again), TOOBIG (the shard is too large). */
+int bucket_round_count(struct bucket_round *round);
+/* bucket_round_repack.c, bucket_round_delete.c. Errors: AGAIN. */
+int bucket_round_repack(struct bucket_round *round);
+int bucket_round_delete(struct bucket_round *round);
+
+#endif

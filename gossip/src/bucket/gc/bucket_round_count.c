@@ -1,0 +1,168 @@
+/* A round's census: the catalog's objects and retirements, the bucket's listing, and the use of each object. */
+#include "bucket/gc/bucket_round.h"
+
+#include "replica/hlc.h"
+
+#include <stdio.h>
+
+#define SCAN_RECORDS_MAX 2000
+/* A retirement outlives its object until no registration of the object can be committed any more. Voters refuse an unstamped
+ * one that is an hour old, and the floor ends those with a stamp. */
+#define FINAL_MS (24ull * 3600 * 1000)
+
+static int add_object(void *context, const struct replica_object *object)
+{
+    struct bucket_tally *tally;
+    const int rv = bucket_census_add(context, &object->id, &tally);
+    if (rv == 0 && tally != NULL)
+        *tally = (struct bucket_tally){
+            .id = object->id, .size = object->size, .index_size = object->index_size, .is_registered = true};
+    return rv;
+}
+
+static int add_retirement(void *context, const struct replica_id *object, const struct replica_stamp *stamp)
+{
+    struct bucket_tally *tally;
+    const int rv = bucket_census_add(context, object, &tally);
+    if (rv == 0 && tally != NULL)
+        tally->retired_hlc = stamp->hlc;
+    return rv;
+}
+
+static int scan_catalog(struct bucket_round *round)
+{
+    const struct replica_volume *replica = bucket_replica(round->bucket, round->volume);
+    const struct replica_map *map = replica_volume_map(replica);
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    size_t *reads = &round->bucket->update->reads;
+    const int rv = round->stage == ROUND_OBJECTS
+                       ? replica_catalog_scan_objects(map, seq, &round->position, SCAN_RECORDS_MAX, reads,
+                                                      add_object, &round->census)
+                       : replica_catalog_scan_retired(map, seq, &round->position, SCAN_RECORDS_MAX, reads,
+                                                      add_retirement, &round->census);
+    if (rv == 0)
+        bucket_round_enter(round, round->stage + 1);
+    return rv == 0 ? REPLICA_E_AGAIN : rv;
+}
+
+/* Listing */
+
+/* An object with any other name is not Remora's, and is left alone. */
+static int add_listed(struct bucket_round *round, uint64_t size)
+{
+    char canonical[REPLICA_CATALOG_KEY_SIZE];
+    struct bucket_tally *tally;
+    struct replica_id id;
+    int rv;
+    if (strlen(round->listed) != sizeof canonical - 1 ||
+        replica_id_parse(round->listed + strlen(REPLICA_CATALOG_DATA), &id) != 0)
+        return 0;
+    replica_catalog_object_key(&id, canonical);
+    if (strcmp(canonical, round->listed) != 0)
+        return 0;
+    rv = bucket_census_add(&round->census, &id, &tally);
+    if (rv != 0 || tally == NULL)
+        return rv;
+    tally->is_listed = true;
+    if (!tally->is_registered)
+        tally->size = size;
+    return 0;
+}
+
+/* Further errors: MALFORMED, TOOBIG. */
+static int add_page(struct bucket_round *round, const struct bucket_answer *page)
+{
+    struct replica_pack_reader reader;
+    bool has_more = false;
+    size_t items, n = 0;
+    int rv = 0;
+    replica_pack_reader_init(&reader, page->data, page->size);
+    replica_pack_read_array(&reader, 2, &items);
+    replica_pack_read_bool(&reader, &has_more);
+    replica_pack_read_array(&reader, GOSSIP_BUCKET_BATCH_MAX, &n);
+    round->is_scanned = !has_more || n == 0;
+    for (; rv == 0 && n > 0; n--) {
+        const char *key;
+        size_t key_n;
+        uint64_t size;
+        replica_pack_read_array(&reader, 3, &items);
+        replica_pack_read_str(&reader, GOSSIP_BUCKET_KEY_MAX, &key, &key_n);
+        replica_pack_read_uint(&reader, UINT64_MAX >> 8, &size);
+        replica_pack_skip(&reader);
+        if (reader.failed || replica_bytes_compare(key, key_n, round->listed, strlen(round->listed)) <= 0)
+            return REPLICA_E_MALFORMED;
+        snprintf(round->listed, sizeof round->listed, "%.*s", (int)key_n, key);
+        rv = add_listed(round, size);
+    }
+    return reader.failed ? REPLICA_E_MALFORMED : rv;
+}
+
+static int on_page(struct gossip_bucket *bucket, void *context, const struct bucket_answer *page)
+{
+    const struct bucket_answer malformed = {.code = REPLICA_E_IO,
+                                            .reason = "the bucket's listing is malformed or unsorted"};
+    struct bucket_round *round = context;
+    const int rv = page->code == 0 ? add_page(round, page) : 0;
+    (void)bucket;
+    if (!bucket_round_hear(round, rv == REPLICA_E_MALFORMED ? &malformed : page))
+        bucket_round_enter(round, ROUND_DONE);
+    return rv == REPLICA_E_NOMEM ? rv : 0; /* The next step notices a full census. */
+}
+
+static int list_objects(struct bucket_round *round)
+{
+    char prefix[sizeof REPLICA_CATALOG_DATA + 2 * sizeof round->census.shard];
+    struct gossip_bucket_order *order;
+    if (round->census.n == BUCKET_CENSUS_MAX)
+        return REPLICA_E_TOOBIG;
+    if (round->is_scanned) {
+        bucket_round_enter(round, ROUND_COUNTING);
+        return REPLICA_E_AGAIN;
+    }
+    snprintf(prefix, sizeof prefix, REPLICA_CATALOG_DATA "%.*x", (int)round->census.digits,
+             round->census.shard);
+    order = bucket_call_new_order(GOSSIP_BUCKET_LIST, bucket_entry(round->bucket, round->volume), prefix);
+    if (order != NULL)
+        memcpy(order->other_key, round->listed, sizeof order->other_key);
+    round->is_waiting = true;
+    return bucket_call_shell(round->bucket, order, on_page, round);
+}
+
+/* Counting */
+
+static int count_group(void *context, struct bucket_group *group)
+{
+    struct bucket_round *round = context;
+    bool is_referenced;
+    const int rv = bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced);
+    return rv != 0 ? rv : bucket_census_count(&round->census, group, is_referenced, round->young_ms);
+}
+
+static uint64_t before(uint64_t time, uint64_t period)
+{
+    return time > period ? time - period : 0;
+}
+
+static int count_use(struct bucket_round *round)
+{
+    const struct gossip_bucket *bucket = round->bucket;
+    const uint64_t floor = replica_volume_state(bucket_replica(bucket, round->volume))->floor;
+    const int rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, count_group, round);
+    if (rv != 0)
+        return rv;
+    bucket_census_decide(
+        &round->census, bucket->options.object_bytes,
+        (struct bucket_census_times){
+            .young_ms = round->young_ms,
+            .grace_hlc = replica_hlc_from_ms(before(bucket->time.wall_ms, bucket->options.grace_ms)),
+            .final_hlc = before(floor, replica_hlc_from_ms(FINAL_MS))});
+    bucket_round_enter(round, ROUND_REPACKING);
+    return REPLICA_E_AGAIN;
+}
+
+int bucket_round_count(struct bucket_round *round)
+{
+    if (round->stage == ROUND_LISTING)
+        return list_objects(round);
+    return round->stage == ROUND_COUNTING ? count_use(round) : scan_catalog(round);
+}

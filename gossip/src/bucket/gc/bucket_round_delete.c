@@ -1,0 +1,118 @@
+/* Deleting the retired objects whose grace period has passed, a batch at a time:
+ *
+ *   audit ─▶ recovery point ─▶ announcement ─▶ DELETE
+ *                                   ▲────────────┘ for each 1,000
+ *
+ * The point comes after the audit, so it includes whatever has made the objects unnecessary. */
+#include "bucket/gc/bucket_round.h"
+
+#include "bucket/owner/bucket_owner.h"
+#include "bucket/point/bucket_point.h"
+#include "replica/mutant.h"
+
+#include <stdlib.h>
+
+/* Returns true if the chain of calls goes on. After a failure, the round records what it has deleted so far. */
+static bool goes_on(struct bucket_round *round, const struct bucket_answer *answer)
+{
+    if (!bucket_round_hear(round, answer))
+        bucket_round_enter(round, ROUND_UNLOCATING);
+    else
+        round->is_waiting = round->deleted_n < round->poll.n;
+    return round->is_waiting;
+}
+
+static size_t count_next(const struct bucket_round *round)
+{
+    const size_t left = round->poll.n - round->deleted_n;
+    return left < GOSSIP_BUCKET_BATCH_MAX ? left : GOSSIP_BUCKET_BATCH_MAX;
+}
+
+static void pack_next_keys(const struct bucket_round *round, struct replica_buffer *out)
+{
+    replica_pack_array(out, count_next(round));
+    for (size_t i = 0; i < count_next(round); i++) {
+        char key[REPLICA_CATALOG_KEY_SIZE];
+        replica_catalog_object_key(&round->poll.objects[round->deleted_n + i], key);
+        replica_pack_cstr(out, key);
+    }
+}
+
+static bucket_done_fn announce_next;
+
+static int on_deleted(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_round *round = context;
+    for (size_t n = answer->code == 0 ? count_next(round) : 0; n > 0; n--) {
+        struct bucket_tally *tally =
+            bucket_census_find(&round->census, &round->poll.objects[round->deleted_n++]);
+        tally->fate = BUCKET_FATE_DELETED;
+        round->has_deleted = true;
+        round->totals.deleted_objects += tally->is_listed;
+        round->totals.deleted_bytes += tally->is_listed ? tally->size : 0;
+    }
+    return announce_next(bucket, round, answer);
+}
+
+static int on_announced(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_round *round = context;
+    struct gossip_bucket_order *order;
+    if (!goes_on(round, answer))
+        return 0;
+    order = bucket_call_new_order(GOSSIP_BUCKET_DELETE, bucket_entry(bucket, round->volume), NULL);
+    if (order != NULL)
+        pack_next_keys(round, &order->bytes);
+    return bucket_call_shell(bucket, order, on_deleted, round);
+}
+
+static int announce_next(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_round *round = context;
+    struct replica_buffer keys;
+    int rv;
+    if (!goes_on(round, answer))
+        return 0;
+    replica_buffer_init(&keys);
+    pack_next_keys(round, &keys);
+    rv = keys.failed ? REPLICA_E_NOMEM
+                     : bucket_owner_announce(bucket, round->volume, &keys, on_announced, round);
+    replica_buffer_close(&keys);
+    return rv;
+}
+
+static int on_audited(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_round *round = context;
+    if (REPLICA_MUTANT(BUCKET_DELETE_BEFORE_POINT))
+        return announce_next(bucket, round, answer);
+    return goes_on(round, answer) ? bucket_point_make(bucket, round->volume, announce_next, round) : 0;
+}
+
+static int compare_due(const void *a, const void *b)
+{
+    return replica_id_compare(a, b);
+}
+
+int bucket_round_delete(struct bucket_round *round)
+{
+    struct bucket_poll *poll = &round->poll;
+    size_t capacity = 0;
+    free(poll->objects);
+    *poll = (struct bucket_poll){.done = on_audited, .context = round};
+    round->deleted_n = 0;
+    for (; round->next < round->census.capacity && poll->n < BUCKET_AUDIT_OBJECTS_MAX; round->next++) {
+        if (round->census.tallies[round->next].fate != BUCKET_FATE_AUDIT)
+            continue;
+        if (replica_grow(&poll->objects, poll->n, &capacity, sizeof *poll->objects) != 0)
+            return REPLICA_E_NOMEM;
+        poll->objects[poll->n++] = round->census.tallies[round->next].id;
+    }
+    if (poll->n == 0) {
+        bucket_round_enter(round, ROUND_UNLOCATING);
+        return REPLICA_E_AGAIN;
+    }
+    qsort(poll->objects, poll->n, sizeof *poll->objects, compare_due);
+    round->is_waiting = true;
+    return bucket_audit_poll(round->bucket, round->volume, poll);
+}

@@ -1,0 +1,171 @@
+/* Claims an epoch, or confirms an earlier claim.
+ *
+ *   LIST ──▶ PUT claim ──▶ LIST ──▶ PUT owner ──▶ won ──▶ sign of life ──▶ announcements (bucket_owner_claim only)
+ *     └──────────────────────────────────────────▲
+ *
+ * After each LIST: a claim of a later epoch loses; otherwise this volume's `owner` object wins; otherwise a rival's claim
+ * loses. Of two rivals at least one sees the other, so an epoch has at most one `owner` object. That object keeps the
+ * winner from yielding to a loser's claim later. */
+#include "bucket/format/bucket_record.h"
+#include "bucket/owner/bucket_owner.h"
+#include "replica/mutant.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* An hour's announcements of 1000 objects each. A recovery needs none of them to be safe, since its point has every
+ * retirement that was announced. */
+#define ANNOUNCEMENTS_MAX 4096
+
+struct claim {
+    struct bucket_job job;
+    bucket_done_fn *on_won;
+    bool has_claimed, has_won;
+    struct bucket_key rival; /* of the highest epoch; epoch 0: none */
+    struct bucket_key *announcements;
+    size_t announcements_n, announcements_capacity;
+    struct replica_buffer announced; /* ids */
+};
+
+static void close_claim(struct gossip_bucket *bucket, void *job)
+{
+    struct claim *claim = job;
+    (void)bucket;
+    free(claim->announcements);
+    replica_buffer_close(&claim->announced);
+}
+
+static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct claim *claim = job;
+    const struct gossip_volume *entry = &claim->job.entry;
+    (void)bucket;
+    if (listed->key.epoch == entry->bucket.epoch && replica_id_equal(&listed->key.id, &entry->id))
+        claim->has_won |= listed->key.kind == BUCKET_KEY_OWNER;
+    else if (listed->key.epoch >= entry->bucket.epoch && listed->key.epoch > claim->rival.epoch)
+        claim->rival = listed->key;
+}
+
+/* Only the key matters. The body, which is for people, is the same on every voter. */
+static int put_claim(struct gossip_bucket *bucket, struct claim *claim, enum bucket_key_kind kind,
+                     bucket_done_fn *step)
+{
+    static const char TEXT[] = "A Remora volume has claimed this prefix. Do not delete this object.\n";
+    const struct gossip_volume *entry = &claim->job.entry;
+    struct replica_buffer body;
+    replica_buffer_init(&body);
+    replica_buffer_append(&body, TEXT, sizeof TEXT - 1);
+    return bucket_job_put(bucket, &claim->job,
+                          &(struct bucket_key){.kind = kind, .epoch = entry->bucket.epoch, .id = entry->id},
+                          &body, step);
+}
+
+static int yield(struct gossip_bucket *bucket, struct claim *claim)
+{
+    const struct gossip_volume_bucket *own = &claim->job.entry.bucket;
+    char rival[2 * REPLICA_ID_SIZE + 1];
+    replica_id_format(&claim->rival.id, rival);
+    if (claim->rival.epoch > own->epoch)
+        return bucket_job_fail(bucket, claim, REPLICA_E_EXISTS,
+                               "%s was taken over by a recovery (volume %s, epoch %" PRIu64 ")", own->address,
+                               rival, claim->rival.epoch);
+    return bucket_job_fail(bucket, claim, REPLICA_E_EXISTS,
+                           "%s is in use: another volume (%s) has claimed it too", own->address, rival);
+}
+
+static bucket_done_fn list_claims;
+
+static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct claim *claim = job;
+    if (claim->rival.epoch > claim->job.entry.bucket.epoch || (claim->rival.epoch != 0 && !claim->has_won))
+        return yield(bucket, claim);
+    if (claim->has_won)
+        return claim->on_won(bucket, claim, answer);
+    if (claim->has_claimed)
+        return put_claim(bucket, claim, BUCKET_KEY_OWNER, claim->on_won);
+    claim->has_claimed = true;
+    return put_claim(bucket, claim, BUCKET_KEY_CLAIM,
+                     REPLICA_MUTANT(CLAIM_WITHOUT_LIST) ? judge_claims : list_claims);
+}
+
+static int list_claims(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    (void)answer;
+    return bucket_job_list(bucket, job, BUCKET_KEY_CLAIM, NULL, visit_claim, judge_claims);
+}
+
+static int start_claim(struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                       bucket_done_fn *on_won, bucket_done_fn *done, void *context)
+{
+    struct claim *claim = bucket_job_new(bucket, sizeof *claim, entry, done, context);
+    if (claim == NULL)
+        return REPLICA_E_NOMEM;
+    claim->job.close = close_claim;
+    claim->on_won = on_won;
+    return list_claims(bucket, claim, NULL);
+}
+
+int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                            bucket_done_fn *done, void *context)
+{
+    return start_claim(bucket, entry, bucket_job_succeed, done, context);
+}
+
+/* Announcements */
+
+static void visit_announcement(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct claim *claim = job;
+    if (claim->announcements_n == ANNOUNCEMENTS_MAX)
+        return;
+    if (replica_grow(&claim->announcements, claim->announcements_n, &claim->announcements_capacity,
+                     sizeof *claim->announcements) != 0)
+        bucket->update->failed = true;
+    else
+        claim->announcements[claim->announcements_n++] = listed->key;
+}
+
+static bucket_done_fn on_announcement;
+
+static int get_announcement(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct claim *claim = job;
+    (void)answer;
+    if (claim->announcements_n > 0)
+        return bucket_job_get(bucket, job, &claim->announcements[--claim->announcements_n], on_announcement);
+    return bucket_job_finish(
+        bucket, job,
+        &(struct bucket_answer){.reason = "", .data = claim->announced.data, .size = claim->announced.size});
+}
+
+/* An announcement that is gone or damaged does not stop a recovery. */
+static int on_announcement(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct claim *claim = job;
+    if (answer->code != 0 && answer->code != REPLICA_E_NOTFOUND)
+        return bucket_job_finish(bucket, job, answer);
+    if (answer->code == 0 &&
+        bucket_record_read_announcement(answer->data, answer->size, &claim->announced) == REPLICA_E_NOMEM)
+        return REPLICA_E_NOMEM;
+    return get_announcement(bucket, job, answer);
+}
+
+static int list_announcements(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    (void)answer;
+    return bucket_job_list(bucket, job, BUCKET_KEY_DELETION, NULL, visit_announcement, get_announcement);
+}
+
+static int write_first_sign(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct claim *claim = job;
+    (void)answer;
+    return bucket_owner_sign(bucket, &claim->job.entry, true, bucket_job_then(job, list_announcements), job);
+}
+
+int bucket_owner_claim(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
+                       void *context)
+{
+    return start_claim(bucket, entry, write_first_sign, done, context);
+}

@@ -1,0 +1,59 @@
+/* Reads from the bucket who owns a prefix, and whether that owner is alive. */
+#include "bucket/owner/bucket_owner.h"
+
+struct reading {
+    struct bucket_job job;
+    struct bucket_ownership ownership;
+    uint64_t owned_epoch;
+};
+
+static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct reading *reading = job;
+    (void)bucket;
+    if (listed->key.epoch > reading->ownership.epoch)
+        reading->ownership.epoch = listed->key.epoch;
+    if (listed->key.kind == BUCKET_KEY_OWNER && listed->key.epoch > reading->owned_epoch) {
+        reading->owned_epoch = listed->key.epoch;
+        reading->ownership.owner = listed->key.id;
+    }
+}
+
+/* The last sign decides. Its age is measured from the later of the owner's and the server's time, so that one slow clock
+ * does not make the owner look dead. */
+static void visit_sign(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct reading *reading = job;
+    const uint64_t written_ms =
+        listed->modified_ms > listed->key.time ? listed->modified_ms : listed->key.time;
+    const uint64_t age_ms = bucket->time.wall_ms > written_ms ? bucket->time.wall_ms - written_ms : 0;
+    if (listed->key.epoch != reading->owned_epoch)
+        return;
+    reading->ownership.is_alive = age_ms < listed->key.value;
+    reading->ownership.sign_ms = listed->modified_ms;
+}
+
+static int answer_ownership(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    const struct reading *reading = job;
+    (void)answer;
+    return bucket_job_finish(
+        bucket, job, &(struct bucket_answer){.reason = "", .data = (const uint8_t *)&reading->ownership});
+}
+
+static int list_signs(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct reading *reading = job;
+    if (reading->owned_epoch == 0)
+        return answer_ownership(bucket, job, answer);
+    return bucket_job_list(bucket, &reading->job, BUCKET_KEY_SIGN, NULL, visit_sign, answer_ownership);
+}
+
+int bucket_owner_read(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
+                      void *context)
+{
+    struct reading *reading = bucket_job_new(bucket, sizeof *reading, entry, done, context);
+    if (reading == NULL)
+        return REPLICA_E_NOMEM;
+    return bucket_job_list(bucket, &reading->job, BUCKET_KEY_CLAIM, NULL, visit_claim, list_signs);
+}

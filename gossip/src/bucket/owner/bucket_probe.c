@@ -1,0 +1,353 @@
+#include "bucket/owner/bucket_probe.h"
+
+#include "gossip/bucket_address.h"
+#include "peer/peer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PROBES_MAX  1024  /* at once on a node, as asker and as voter; further ones are BUSY */
+#define REASON_MAX  1024  /* The API passes on no longer reason. */
+#define TIMEOUT_MS  30000 /* of a request that has none */
+#define TARGETS_MAX 32    /* nodes that one request asks; a larger cluster is only sampled */
+/* Objects of other probes do not make a prefix used. `remora bucket check` names its objects alike. */
+#define KEY_PREFIX ".remora-check-"
+#define BODY       "Remora wrote this object to test its permissions. It can be deleted.\n"
+
+enum step { STEP_LIST, STEP_PUT, STEP_GET, STEP_DELETE };
+
+/* Either a local request, which has a token, or the work of this voter for a caller. */
+struct bucket_probe {
+    struct bucket_probe *next;
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
+    int code; /* the first failure */
+    char reason[REASON_MAX];
+
+    uint64_t token;
+    uint64_t began_ms, deadline_ms;
+    struct replica_id waiting[TARGETS_MAX];
+    size_t waiting_n, passed_n;
+
+    struct bucket_caller caller;
+    enum step step;
+    char key[GOSSIP_BUCKET_KEY_MAX + 1]; /* while listing, the last key that was seen */
+};
+
+/* Errors: BUSY, NOMEM. */
+static int add_probe(struct gossip_bucket *bucket, const char *address, size_t n,
+                     struct bucket_probe **ret_probe)
+{
+    struct bucket_probe *probe;
+    size_t probes_n = 0;
+    for (probe = bucket->probes; probe != NULL; probe = probe->next)
+        probes_n++;
+    if (probes_n == PROBES_MAX)
+        return REPLICA_E_BUSY;
+    probe = calloc(1, sizeof *probe);
+    if (probe == NULL)
+        return REPLICA_E_NOMEM;
+    memcpy(probe->address, address, n);
+    probe->next = bucket->probes;
+    *ret_probe = bucket->probes = probe;
+    return 0;
+}
+
+static void remove_probe(struct gossip_bucket *bucket, struct bucket_probe *probe)
+{
+    struct bucket_probe **at = &bucket->probes;
+    while (*at != probe)
+        at = &(*at)->next;
+    *at = probe->next;
+    bucket_call_forget(bucket, probe);
+    free(probe);
+}
+
+static void close_node(struct gossip_bucket *bucket)
+{
+    while (bucket->probes != NULL)
+        remove_probe(bucket, bucket->probes);
+}
+
+/* The voter */
+
+static bucket_done_fn on_result;
+
+static int run_step(struct gossip_bucket *bucket, struct bucket_probe *probe, enum step step)
+{
+    static const enum gossip_bucket_operation OPERATIONS[] = {[STEP_LIST] = GOSSIP_BUCKET_LIST,
+                                                              [STEP_PUT] = GOSSIP_BUCKET_PUT,
+                                                              [STEP_GET] = GOSSIP_BUCKET_GET,
+                                                              [STEP_DELETE] = GOSSIP_BUCKET_DELETE};
+    struct gossip_bucket_order *order = calloc(1, sizeof *order);
+    if (order == NULL)
+        return REPLICA_E_NOMEM;
+    probe->step = step;
+    order->operation = OPERATIONS[step];
+    memcpy(order->bucket, probe->address, sizeof order->bucket);
+    if (step == STEP_DELETE) {
+        replica_pack_array(&order->bytes, 1);
+        replica_pack_cstr(&order->bytes, probe->key);
+    } else {
+        memcpy(step == STEP_LIST ? order->other_key : order->key, probe->key, sizeof probe->key);
+    }
+    if (step == STEP_PUT)
+        replica_buffer_append(&order->bytes, BODY, strlen(BODY));
+    return bucket_call_shell(bucket, order, on_result, probe);
+}
+
+static void note_failure(struct bucket_probe *probe, int code, const char *reason)
+{
+    if (probe->code != 0)
+        return;
+    probe->code = code;
+    snprintf(probe->reason, sizeof probe->reason, "%s", reason);
+}
+
+static int send_verdict(struct gossip_bucket *bucket, struct bucket_probe *probe)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 2);
+    replica_pack_int(&payload, probe->code);
+    replica_pack_cstr(&payload, probe->reason);
+    bucket_remote_answer(bucket, &probe->caller, &payload);
+    replica_buffer_close(&payload);
+    remove_probe(bucket, probe);
+    return 0;
+}
+
+/* Whether a page has only objects of probes, and the empty key that web consoles create for a folder. */
+static bool is_page_unused(struct bucket_probe *probe, const struct bucket_answer *answer, bool *ret_has_more)
+{
+    struct replica_pack_reader reader;
+    size_t items, entries_n, n;
+    const char *key;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, 2, &items);
+    replica_pack_read_bool(&reader, ret_has_more);
+    replica_pack_read_array(&reader, GOSSIP_BUCKET_BATCH_MAX, &entries_n);
+    for (size_t i = 0; i < entries_n; i++) {
+        struct replica_pack_reader entry = reader;
+        replica_pack_skip(&reader);
+        replica_pack_read_array(&entry, SIZE_MAX, &items);
+        if (replica_pack_read_str(&entry, GOSSIP_BUCKET_KEY_MAX, &key, &n) != 0 ||
+            (n > 0 && (n < strlen(KEY_PREFIX) || memcmp(key, KEY_PREFIX, strlen(KEY_PREFIX)) != 0)))
+            return false;
+        snprintf(probe->key, sizeof probe->key, "%.*s", (int)n, key);
+    }
+    return !reader.failed;
+}
+
+static int continue_listing(struct gossip_bucket *bucket, struct bucket_probe *probe,
+                            const struct bucket_answer *answer)
+{
+    char previous[sizeof probe->key], digits[2 * REPLICA_ID_SIZE + 1];
+    struct replica_id id;
+    bool has_more = false;
+    memcpy(previous, probe->key, sizeof previous);
+    if (!is_page_unused(probe, answer, &has_more) || (has_more && strcmp(probe->key, previous) <= 0)) {
+        note_failure(probe, REPLICA_E_EXISTS, "");
+        return send_verdict(bucket, probe);
+    }
+    if (has_more)
+        return run_step(bucket, probe, STEP_LIST);
+    gossip_random_id(&bucket->random, &id);
+    replica_id_format(&id, digits);
+    snprintf(probe->key, sizeof probe->key, KEY_PREFIX "%s", digits);
+    return run_step(bucket, probe, STEP_PUT);
+}
+
+static int on_result(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_probe *probe = context;
+    if (answer->code != 0)
+        note_failure(probe, answer->code, answer->reason);
+    switch (probe->step) {
+    case STEP_LIST:
+        return answer->code != 0 ? send_verdict(bucket, probe) : continue_listing(bucket, probe, answer);
+    case STEP_PUT: /* A PUT that failed may have taken effect. */
+        return run_step(bucket, probe, answer->code != 0 ? STEP_DELETE : STEP_GET);
+    case STEP_GET:
+        if (answer->code == 0 &&
+            (answer->size != strlen(BODY) || memcmp(answer->data, BODY, answer->size) != 0))
+            note_failure(probe, REPLICA_E_MISMATCH, "the server returned other bytes than were written");
+        return run_step(bucket, probe, STEP_DELETE);
+    case STEP_DELETE:
+        break;
+    }
+    return send_verdict(bucket, probe);
+}
+
+int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct bucket_caller *caller, const struct gossip_principal *from,
+                       struct replica_pack_reader *payload)
+{
+    struct bucket_probe *probe;
+    const char *address;
+    size_t n;
+    int rv;
+    (void)volume;
+    (void)from;
+    if (replica_pack_read_str(payload, GOSSIP_BUCKET_ADDRESS_MAX, &address, &n) != 0 ||
+        !gossip_bucket_address_is_valid(address, n))
+        return REPLICA_E_MALFORMED;
+    rv = add_probe(bucket, address, n, &probe);
+    if (rv != 0) {
+        bucket_remote_fail(bucket, caller, rv, "too many buckets are being checked at once; try again");
+        return 0;
+    }
+    probe->caller = *caller;
+    return run_step(bucket, probe, STEP_LIST);
+}
+
+/* The asker */
+
+static void answer_request(struct gossip_bucket *bucket, struct bucket_probe *probe)
+{
+    if (probe->code == 0 && probe->passed_n == 0)
+        note_failure(
+            probe, REPLICA_E_UNAVAILABLE,
+            "the bucket could not be checked, because no storage node that supports buckets answered; "
+            "start or upgrade the storage nodes");
+    if (probe->code == 0)
+        gossip_update_answer(bucket->update, probe->token, 0, NULL, false);
+    else
+        quorum_answer_code(bucket->update, probe->token, probe->code, probe->reason, false);
+    remove_probe(bucket, probe);
+}
+
+static void explain(const struct gossip_bucket *bucket, struct bucket_probe *probe,
+                    const struct replica_id *voter, int code, const char *reason, size_t n)
+{
+    char name[GOSSIP_NAME_MAX + 1];
+    gossip_member_name(bucket->peer->member, voter, name);
+    probe->code = code == REPLICA_E_EXISTS     ? REPLICA_E_REFUSED
+                  : code == REPLICA_E_NOTFOUND ? REPLICA_E_IO
+                                               : code;
+    if (code == REPLICA_E_EXISTS)
+        snprintf(
+            probe->reason, sizeof probe->reason,
+            "the prefix is in use: %s is not empty; choose an empty prefix, or bring back the volume that is "
+            "stored there with `remora volume recover NAME --from URL`",
+            probe->address);
+    else
+        snprintf(probe->reason, sizeof probe->reason, "storage node %s cannot use the bucket: %.*s", name,
+                 (int)n, reason);
+}
+
+/* A voter that does not answer is offline, and is left out like one that is known to be. */
+static int on_verdict(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_probe *probe = context;
+    struct replica_pack_reader reader;
+    const char *reason = "";
+    int64_t code = 0;
+    size_t n = 0, at = 0;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &n);
+    replica_pack_read_int(&reader, &code);
+    replica_pack_read_str(&reader, BUCKET_REASON_MAX, &reason, &n);
+    if (answer->code != 0 && answer->code != REPLICA_E_UNAVAILABLE)
+        explain(bucket, probe, &answer->from, answer->code, answer->reason, strlen(answer->reason));
+    else if (!reader.failed && code < 0 && code >= INT32_MIN)
+        explain(bucket, probe, &answer->from, (int)code, reason, n);
+    else if (!reader.failed && code == 0)
+        probe->passed_n++;
+    while (!replica_id_equal(&probe->waiting[at], &answer->from))
+        at++;
+    probe->waiting[at] = probe->waiting[--probe->waiting_n];
+    if (probe->waiting_n == 0 || probe->code != 0)
+        answer_request(bucket, probe);
+    return 0;
+}
+
+/* The upgrade rule deals with older nodes. */
+static bool is_target(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                      const struct gossip_member_record *record)
+{
+    if ((record->features & GOSSIP_FEATURE_BUCKETS) == 0 ||
+        !gossip_member_is_alive(bucket->peer->member, &record->store))
+        return false;
+    return replica_id_is_zero(volume)
+               ? (record->roles & GOSSIP_MEMBER_VOTE) != 0
+               : gossip_control_has_seat(bucket->peer->control, volume, &record->store);
+}
+
+static int ask_targets(struct gossip_bucket *bucket, struct bucket_probe *probe,
+                       const struct replica_id *volume)
+{
+    struct replica_buffer payload;
+    struct bucket_question question = {.method = BUCKET_METHOD_PROBE, .payload = &payload};
+    struct gossip_member_record record;
+    size_t cursor = 0;
+    int rv = 0;
+    replica_buffer_init(&payload);
+    replica_pack_cstr(&payload, probe->address);
+    while (rv == 0 && probe->waiting_n < TARGETS_MAX &&
+           gossip_member_next(bucket->peer->member, &cursor, &record)) {
+        if (!is_target(bucket, volume, &record))
+            continue;
+        question.to = record.store;
+        probe->waiting[probe->waiting_n++] = record.store;
+        rv = bucket_remote_ask(bucket, &question, on_verdict, probe);
+    }
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
+{
+    const char *address = request->bucket->address;
+    const struct gossip_volume *owner = gossip_bucket_address_owner(bucket->peer->control, address);
+    struct bucket_probe *probe;
+    int rv = gossip_bucket_address_is_valid(address, strlen(address))
+                 ? add_probe(bucket, address, strlen(address), &probe)
+                 : REPLICA_E_INVALID;
+    if (rv != 0) {
+        gossip_update_answer(bucket->update, request->token, rv, NULL, false);
+        return 0;
+    }
+    probe->token = request->token;
+    probe->began_ms = bucket->time.now_ms;
+    /* The caller should learn the cause before its own timeout ends. */
+    probe->deadline_ms =
+        probe->began_ms + (uint64_t)(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS) * 3 / 4;
+    gossip_update_wake(bucket->update, probe->deadline_ms);
+    if (!gossip_bucket_address_may_choose(&bucket->peer->principal)) {
+        note_failure(probe, REPLICA_E_DENIED, GOSSIP_BUCKET_ADDRESS_DENIED);
+    } else if (owner != NULL) {
+        probe->code = REPLICA_E_REFUSED;
+        gossip_bucket_address_explain_owner(owner, probe->reason, sizeof probe->reason);
+    } else {
+        rv = ask_targets(bucket, probe, &request->volume);
+    }
+    if (probe->waiting_n == 0)
+        answer_request(bucket, probe);
+    return rv;
+}
+
+/* A firewall that drops packets makes a voter wait for minutes before its request fails. */
+static int expire_probes(struct gossip_bucket *bucket)
+{
+    for (struct bucket_probe *probe = bucket->probes, *next; probe != NULL; probe = next) {
+        char reason[REASON_MAX / 4];
+        next = probe->next;
+        if (probe->waiting_n == 0)
+            continue;
+        if (bucket->time.now_ms < probe->deadline_ms) {
+            gossip_update_wake(bucket->update, probe->deadline_ms);
+            continue;
+        }
+        snprintf(reason, sizeof reason,
+                 "its check has not ended after %llu ms; make sure that the node is online and can reach the "
+                 "bucket's "
+                 "endpoint, or raise --timeout",
+                 (unsigned long long)(bucket->time.now_ms - probe->began_ms));
+        explain(bucket, probe, &probe->waiting[0], REPLICA_E_UNAVAILABLE, reason, strlen(reason));
+        answer_request(bucket, probe);
+    }
+    return 0;
+}
+
+const struct bucket_part bucket_probe_part = {.tick_node = expire_probes, .close_node = close_node};

@@ -1,0 +1,255 @@
+/* When recovery points are written. A voter runs one round at a time: as the archiver every archive_ms while the volume has
+ * something that the last point lacks, and on any voter at once when somebody waits. A waiter gets the result of the first
+ * round that begins after its call. */
+#include "bucket/point/bucket_point_state.h"
+
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct point_waiter {
+    struct bucket_job job;
+    struct bucket_points *points;
+    struct point_waiter *next;
+    uint64_t round;
+};
+
+struct bucket_points *bucket_point_open(struct bucket_volume *volume)
+{
+    if (volume->points == NULL && (volume->points = calloc(1, sizeof *volume->points)) != NULL)
+        volume->points->volume = volume;
+    return volume->points;
+}
+
+bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket_points *points)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, points->volume);
+    const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, points->volume));
+    const struct bucket_point *last = &points->last;
+    return points->needs_base || last->epoch != entry->bucket.epoch ||
+           !replica_vector_covers(&last->vector, &state->applied) ||
+           !replica_vector_covers(&state->applied, &last->vector) || strcmp(last->name, entry->name) != 0 ||
+           last->history_ms != entry->history_ms || last->frees_history != entry->frees_history ||
+           last->features != entry->features || last->voters_wanted != entry->voters_wanted;
+}
+
+int bucket_point_read_commit(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                             const struct replica_dot *dot, struct bucket_commit *ret_commit)
+{
+    struct replica_buffer record = {.size = 0};
+    struct replica_delta delta;
+    int rv = replica_volume_read(replica, &bucket->update->log, dot, &record);
+    bucket->update->reads += 2;
+    if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0)
+        rv = REPLICA_E_CORRUPT;
+    if (rv == 0)
+        *ret_commit =
+            (struct bucket_commit){replica_delta_stamp(&delta), delta.tag.action == REPLICA_TAG_CATALOG};
+    replica_buffer_close(&record);
+    return rv;
+}
+
+void bucket_point_set_last(struct gossip_bucket *bucket, struct bucket_points *points,
+                           struct bucket_point *point)
+{
+    const bool is_of_volume = replica_id_equal(&point->archive.volume, &points->volume->id);
+    const bool is_own = is_of_volume && replica_id_equal(&point->archive.store, &bucket->peer->self);
+    bucket_record_close_point(&points->last);
+    points->last = *point;
+    if (!is_of_volume) /* The dots of a former volume mean nothing here. */
+        replica_vector_clear(&points->last.vector);
+    points->lag = (struct bucket_lag){.walked_seq = is_own ? point->archive.prefix_seq : 0};
+    *point = (struct bucket_point){.epoch = 0};
+}
+
+/* Waiters */
+
+static void close_waiter(struct gossip_bucket *bucket, void *job)
+{
+    const struct point_waiter *waiter = job;
+    struct point_waiter **link = &waiter->points->waiters;
+    (void)bucket;
+    while (*link != waiter)
+        link = &(*link)->next;
+    *link = waiter->next;
+}
+
+int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
+                      void *context)
+{
+    struct bucket_points *points = bucket_point_open(volume);
+    struct point_waiter *waiter =
+        points == NULL ? NULL
+                       : bucket_job_new(bucket, sizeof *waiter, bucket_entry(bucket, volume), done, context);
+    if (waiter == NULL)
+        return REPLICA_E_NOMEM;
+    waiter->job.close = close_waiter;
+    waiter->points = points;
+    waiter->round = points->rounds + 1;
+    waiter->next = points->waiters;
+    points->waiters = waiter;
+    bucket->update->again = true;
+    return 0;
+}
+
+/* A callback may add and cancel waiters, so the search begins again after each. */
+static int tell_waiters(struct gossip_bucket *bucket, struct bucket_points *points,
+                        const struct bucket_answer *answer)
+{
+    const struct bucket_answer result = {.code = answer->code, .reason = answer->reason};
+    int rv = 0;
+    for (struct point_waiter *waiter = points->waiters; rv == 0 && waiter != NULL;) {
+        if (waiter->round > points->rounds) {
+            waiter = waiter->next;
+            continue;
+        }
+        rv = bucket_job_finish(bucket, waiter, &result);
+        waiter = points->waiters;
+    }
+    return rv;
+}
+
+/* FLUSH */
+
+struct flush {
+    struct bucket_job job;
+    struct bucket_caller caller;
+    bool is_answered;
+};
+
+static void close_flush(struct gossip_bucket *bucket, void *job)
+{
+    const struct flush *flush = job;
+    if (!flush->is_answered)
+        bucket_remote_fail(bucket, &flush->caller, REPLICA_E_DELETED, "the volume has left this voter");
+}
+
+static int on_flushed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct flush *flush = job;
+    flush->is_answered = true;
+    if (answer->code == 0)
+        bucket_remote_answer(bucket, &flush->caller, NULL);
+    else
+        bucket_remote_fail(bucket, &flush->caller, answer->code, answer->reason);
+    return bucket_job_succeed(bucket, job, answer);
+}
+
+int bucket_point_flush(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct bucket_caller *caller, const struct gossip_principal *from,
+                       struct replica_pack_reader *payload)
+{
+    struct bucket_points *points = bucket_point_open(volume);
+    struct flush *flush =
+        points == NULL ? NULL
+                       : bucket_job_new(bucket, sizeof *flush, bucket_entry(bucket, volume), NULL, points);
+    (void)from;
+    (void)payload;
+    if (flush == NULL)
+        return REPLICA_E_NOMEM;
+    flush->job.close = close_flush;
+    flush->caller = *caller;
+    return bucket_point_make(bucket, volume, on_flushed, flush);
+}
+
+/* The schedule */
+
+static int on_round(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_points *points = context;
+    points->round = NULL;
+    snprintf(points->error, sizeof points->error, "%s", answer->code == 0 ? "" : answer->reason);
+    if (answer->code != 0)
+        points->round_at_ms = bucket->time.now_ms + bucket->options.archive_ms;
+    bucket->update->again = true;
+    return tell_waiters(bucket, points, answer);
+}
+
+static int on_cleaned(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_points *points = context;
+    const uint32_t half_ms = bucket->options.grace_ms / 2, least_ms = bucket->options.archive_ms;
+    points->is_cleaning = false;
+    points->clean_at_ms = bucket->time.now_ms + (half_ms > least_ms ? half_ms : least_ms);
+    snprintf(points->clean_error, sizeof points->clean_error, "%s", answer->code == 0 ? "" : answer->reason);
+    bucket->update->again = true;
+    return 0;
+}
+
+static bool has_come(struct gossip_bucket *bucket, uint64_t at_ms)
+{
+    if (bucket->time.now_ms < at_ms)
+        gossip_update_wake(bucket->update, at_ms);
+    return bucket->time.now_ms >= at_ms;
+}
+
+/* After a failure, a round also runs for an idle volume, so that the error is cleared once the bucket works. */
+static bool wants_round(const struct gossip_bucket *bucket, const struct bucket_points *points)
+{
+    return !points->is_loaded || points->error[0] != '\0' || bucket_point_is_due(bucket, points);
+}
+
+static int start_round(struct gossip_bucket *bucket, struct bucket_points *points)
+{
+    assert(points->round == NULL);
+    points->rounds++;
+    points->round_at_ms = bucket->time.now_ms + bucket->options.archive_ms;
+    return bucket_point_round_start(bucket, points, points->waiters != NULL, on_round);
+}
+
+static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    const bool is_archiver = bucket_is_archiver(bucket, volume) && !bucket_owner_is_fenced(bucket, volume);
+    struct bucket_points *points = is_archiver ? bucket_point_open(volume) : volume->points;
+    int rv = 0;
+    if (points == NULL)
+        return is_archiver ? REPLICA_E_NOMEM : 0;
+    if (points->round != NULL)
+        rv = bucket_point_round_tick(bucket, points->round);
+    else if (points->waiters != NULL ||
+             (is_archiver && wants_round(bucket, points) && has_come(bucket, points->round_at_ms)))
+        rv = start_round(bucket, points);
+    else if (!is_archiver)
+        points->is_loaded = false;
+    if (rv == 0 && is_archiver && points->is_loaded && !points->is_cleaning && !bucket->is_stopping &&
+        has_come(bucket, points->clean_at_ms)) {
+        points->is_cleaning = true;
+        rv = bucket_point_clean_start(bucket, points, on_cleaned);
+    }
+    if (rv == 0 && points->stop != NULL)
+        rv = bucket_point_stop_tick(bucket, points->stop);
+    return rv != 0 ? rv : bucket_point_status_tick(bucket, points);
+}
+
+static int note_points(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct gossip_note *note)
+{
+    const struct bucket_points *points = volume->points;
+    if (note->kind == GOSSIP_NOTE_VOLUME || note->kind == GOSSIP_NOTE_MEMBER_DEAD)
+        bucket->update->again = true;
+    else if (note->kind == GOSSIP_NOTE_APPLIED && points != NULL && points->is_loaded &&
+             points->round == NULL)
+        gossip_update_wake(bucket->update, points->round_at_ms > bucket->time.now_ms ? points->round_at_ms
+                                                                                     : bucket->time.now_ms);
+    return 0;
+}
+
+static void close_points(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_points *points = volume->points;
+    if (points == NULL)
+        return;
+    bucket_job_cancel(bucket, points);
+    while (points->waiters != NULL)
+        bucket_job_cancel(bucket, points->waiters->job.context);
+    bucket_point_status_close(bucket, points);
+    bucket_record_close_point(&points->last);
+    free(points);
+    volume->points = NULL;
+}
+
+const struct bucket_part bucket_points_part = {
+    .tick = tick_points, .note = note_points, .close = close_points};

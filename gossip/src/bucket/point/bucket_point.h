@@ -1,0 +1,41 @@
+/* Recovery points. docs/protocol-buckets.md, "Recovery points", is the specification.
+ *
+ * The functions that take a context end with one invocation of `done`, in a later step, unless bucket_job_cancel is called
+ * with that context first. Their own error is NOMEM. */
+#ifndef GOSSIP_SRC_BUCKET_POINT_H
+#define GOSSIP_SRC_BUCKET_POINT_H
+
+#include "bucket/bucket_job.h"
+#include "bucket/format/bucket_record.h"
+
+/* bucket_point_find.c */
+
+/* Finds the newest point below the entry's prefix, of any epoch. entry (copied) need not be in the registry. answer->data
+ * points to a struct bucket_point, which is borrowed; answer->size is 0. Use bucket_record_copy_point to keep it. The answer's code
+ * is NOTFOUND if there is no point, MISMATCH, MALFORMED or VERSION if it cannot be decoded, or that of a request. */
+int bucket_point_find(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
+                      void *context);
+
+/* bucket_point.c */
+
+/* Writes a point whose cut is made after this call, and then checks that the volume still owns its prefix. After a success,
+ * every recovery gets all commits that had returned before the call, retirements and new locations included: it uses only
+ * the newest point. Any voter may call it. The answer's code is READONLY if the volume is fenced, or that of the step
+ * that failed. */
+int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
+                      void *context);
+
+extern const struct bucket_part bucket_points_part;
+bucket_method_fn bucket_point_flush;
+
+/* bucket_point_status.c */
+
+bucket_method_fn bucket_point_status;
+
+/* bucket_point_stop.c */
+
+/* Carries out GOSSIP_BUCKET_STOP. */
+int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
+bucket_method_fn bucket_point_stop_state;
+
+#endif

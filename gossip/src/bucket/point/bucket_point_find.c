@@ -1,0 +1,73 @@
+/* Finds and decodes the newest recovery point of a prefix. */
+#include "bucket/point/bucket_point.h"
+
+#define ATTEMPTS_MAX 3 /* A point may be superseded and deleted between the LIST and the GET. */
+
+struct search {
+    struct bucket_job job;
+    struct bucket_key newest; /* epoch 0: none */
+    unsigned attempts;
+};
+
+static void visit_point(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct search *search = job;
+    (void)bucket;
+    if (bucket_key_is_newer_point(&listed->key, &search->newest))
+        search->newest = listed->key;
+}
+
+static int decode_point(struct gossip_bucket *bucket, struct search *search,
+                        const struct bucket_answer *answer)
+{
+    const struct bucket_key_text key = bucket_key_format(&search->newest);
+    struct bucket_point point = {.epoch = 0};
+    int rv = bucket_record_read_point(answer->data, answer->size, &point);
+    const struct bucket_key own_key = bucket_record_point_key(&point);
+    if (rv == 0 && strcmp(bucket_key_format(&own_key).text, key.text) != 0)
+        rv = REPLICA_E_MISMATCH;
+    if (rv == 0)
+        rv = bucket_job_finish(bucket, search,
+                               &(struct bucket_answer){.reason = "", .data = (const uint8_t *)&point});
+    else if (rv != REPLICA_E_NOMEM)
+        rv = bucket_job_fail(
+            bucket, search, rv, "the recovery point %s/%s %s", search->job.entry.bucket.address, key.text,
+            rv == REPLICA_E_VERSION ? "was written by a newer version of Remora; upgrade this node"
+                                    : "is damaged; restore it, or delete it to use the point before it");
+    bucket_record_close_point(&point);
+    return rv;
+}
+
+static int list_points(struct gossip_bucket *bucket, struct search *search);
+
+static int on_point(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct search *search = job;
+    if (answer->code == REPLICA_E_NOTFOUND && ++search->attempts < ATTEMPTS_MAX)
+        return list_points(bucket, search);
+    return answer->code != 0 ? bucket_job_finish(bucket, job, answer) : decode_point(bucket, search, answer);
+}
+
+static int get_point(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct search *search = job;
+    (void)answer;
+    if (search->newest.epoch == 0)
+        return bucket_job_fail(bucket, job, REPLICA_E_NOTFOUND,
+                               "%s has no recovery point; check the bucket's name and the prefix",
+                               search->job.entry.bucket.address);
+    return bucket_job_get(bucket, job, &search->newest, on_point);
+}
+
+static int list_points(struct gossip_bucket *bucket, struct search *search)
+{
+    search->newest = (struct bucket_key){.epoch = 0};
+    return bucket_job_list(bucket, &search->job, BUCKET_KEY_POINT, NULL, visit_point, get_point);
+}
+
+int bucket_point_find(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
+                      void *context)
+{
+    struct search *search = bucket_job_new(bucket, sizeof *search, entry, done, context);
+    return search == NULL ? REPLICA_E_NOMEM : list_points(bucket, search);
+}

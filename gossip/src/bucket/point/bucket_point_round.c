@@ -1,0 +1,414 @@
+/* One round of the archiver.
+ *
+ *   own ──▶ load ──▶ drain ──▶ mark ──▶ reload ──▶ drain ──▶ list ──▶ export ──▶ PUT point ──▶ check
+ *
+ *   own, load   Once: the prefix is this volume's, and the newest point in it is known.
+ *   drain       The backlog goes to the bucket. The first drain does most of that, so that the cut is recent.
+ *   mark        An empty commit gets a stamp, which is the cut. A commit that begins later is stamped above it.
+ *   reload      Every commit that had returned by then is applied here, and with it whatever precedes a commit in the cut.
+ *   list        An increment extends the last point only if nobody has written a later base. Since this is listed after
+ *               the mark, bucket_point_clean.c can tell when no newest point will ever use an earlier base again.
+ *   export      A commit within the cut may have been applied only after the drain began; the round then drains again.
+ *               The parts are uploaded as they are produced, PUTS_MAX at a time.
+ *   check       The point counts only if no later epoch is listed after it was written.
+ *
+ * Two voters may run rounds at once. Each point is complete by itself, and the one with the higher stamp has all commits
+ * that had returned before the other's mark began. */
+#include "bucket/point/bucket_point_state.h"
+
+#include "bucket/backlog/bucket_backlog.h"
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+#include "replica/mutant.h"
+
+#include <stdlib.h>
+
+#define PUTS_MAX 8 /* bounds the memory of an export to 24 MiB */
+/* Parts after a base. Each is a request of a recovery, and 50 bytes of every later point. */
+#define INCREMENT_PARTS_MAX 1024
+#define PLACES_MAX          100 /* examined in one step */
+#define BUSY_RETRY_MS       100
+
+struct point_round {
+    struct bucket_job job;
+    struct bucket_points *points;
+    bool is_forced, is_base;
+    struct replica_id mark;
+    struct replica_stamp cut;
+    struct replica_vector before_mark, at_export; /* what was applied then */
+    struct replica_archive_export *export;        /* NULL before and after the export */
+    struct bucket_point point;
+    size_t parts_n, parts_capacity;
+    size_t puts_n;
+    bool has_begun_export;
+    uint64_t drained_seq; /* The data of the cut's commits up to this place is in the bucket. */
+};
+
+static struct replica_volume *replica_of(const struct gossip_bucket *bucket, const struct point_round *round)
+{
+    return bucket_replica(bucket, round->points->volume);
+}
+
+/* History that expired now could include versions that the cut has. */
+static void hold_history(struct gossip_bucket *bucket, const struct point_round *round, bool holds)
+{
+    struct attached_volume *attached =
+        bucket->update == NULL ? NULL : attached_volume_find(&bucket->peer->table, &round->job.entry.id);
+    if (attached != NULL)
+        attached->trim.is_archiving = holds;
+}
+
+static void close_round(struct gossip_bucket *bucket, void *job)
+{
+    struct point_round *round = job;
+    bucket_backlog_cancel(round->points->volume, round);
+    hold_history(bucket, round, false);
+    replica_archive_export_destroy(&round->export);
+    bucket_record_close_point(&round->point);
+}
+
+static int drain_then(struct gossip_bucket *bucket, struct point_round *round, bucket_done_fn *step)
+{
+    round->drained_seq = replica_volume_state(replica_of(bucket, round))->applied_seq;
+    if (REPLICA_MUTANT(POINT_BEFORE_DATA))
+        return step(bucket, round, NULL);
+    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, step), round);
+}
+
+static bucket_done_fn choose_export;
+
+/* The point */
+
+static int check_owner(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    (void)answer;
+    if (round->is_base)
+        round->points->needs_base = false;
+    bucket_point_set_last(bucket, round->points, &round->point);
+    if (REPLICA_MUTANT(POINT_WITHOUT_CHECK))
+        return bucket_job_succeed(bucket, job, answer);
+    return bucket_owner_check(bucket, round->points->volume, bucket_job_then(job, bucket_job_succeed), job);
+}
+
+static int put_point(struct gossip_bucket *bucket, struct point_round *round)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, round->points->volume);
+    struct bucket_point *point = &round->point;
+    const struct bucket_key key = bucket_record_point_key(point);
+    struct replica_buffer record;
+    memcpy(point->name, entry->name, sizeof point->name);
+    point->version = entry->version;
+    point->voters_wanted = entry->voters_wanted;
+    point->features = entry->features;
+    point->created_ms = entry->created_ms;
+    point->history_ms = entry->history_ms;
+    point->frees_history = entry->frees_history;
+    replica_buffer_init(&record);
+    bucket_record_pack_point(&record, point);
+    return bucket_job_put(bucket, &round->job, &key, &record, check_owner);
+}
+
+/* The export */
+
+static int begin_export(struct gossip_bucket *bucket, struct point_round *round, bool is_base)
+{
+    const struct bucket_point *last = &round->points->last;
+    round->is_base = is_base;
+    round->has_begun_export = false;
+    replica_archive_export_destroy(&round->export);
+    bucket_record_close_point(&round->point);
+    if (is_base)
+        round->point =
+            (struct bucket_point){.epoch = round->job.entry.bucket.epoch, .base_hlc = round->cut.hlc};
+    else if (bucket_record_copy_point(last, &round->point) != 0)
+        return REPLICA_E_NOMEM;
+    round->parts_n = round->parts_capacity = (size_t)round->point.archive.parts_n;
+    bucket->update->again = true;
+    return replica_archive_export_new(&round->cut, is_base ? NULL : &last->archive, &round->export);
+}
+
+static void end_export(struct gossip_bucket *bucket, struct point_round *round)
+{
+    struct bucket_point *point = &round->point;
+    point->archive = replica_archive_export_result(round->export);
+    point->vector =
+        point->archive.prefix_seq == point->archive.end_seq ? round->at_export : round->before_mark;
+    if (round->is_base)
+        point->base_parts_n = round->parts_n;
+    replica_archive_export_destroy(&round->export);
+    hold_history(bucket, round, false);
+}
+
+static int on_part(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    (void)answer;
+    round->puts_n--;
+    bucket->update->again = true;
+    return round->export == NULL && round->puts_n == 0 ? put_point(bucket, round) : 0;
+}
+
+/* Takes the bytes. */
+static int put_part(struct gossip_bucket *bucket, struct point_round *round, struct replica_buffer *bytes)
+{
+    struct bucket_point *point = &round->point;
+    struct bucket_point_part part = {.size = bytes->size};
+    struct bucket_key key = {.kind = BUCKET_KEY_PART, .epoch = point->epoch, .time = point->base_hlc};
+    if (replica_grow(&point->parts, round->parts_n, &round->parts_capacity, sizeof part) != 0)
+        return REPLICA_E_NOMEM;
+    gossip_random_id(&bucket->random, &key.id);
+    part.id = key.id;
+    replica_merkle_hash_bytes(bytes->data, bytes->size, &part.hash);
+    point->parts[round->parts_n++] = part;
+    round->puts_n++;
+    return bucket_job_put(bucket, &round->job, &key, bytes, on_part);
+}
+
+/* Advances drained_seq over commits that are beyond the cut, or have no file data. Errors: AGAIN; STALE: the next commit
+ * needs a drain; CORRUPT, IO, NOMEM. */
+static int find_late_commit(struct gossip_bucket *bucket, struct point_round *round)
+{
+    const struct replica_volume *replica = replica_of(bucket, round);
+    for (size_t n = 0; round->drained_seq < replica_volume_state(replica)->applied_seq;
+         n++, round->drained_seq++) {
+        struct bucket_commit commit;
+        struct replica_dot dot;
+        int rv = n == PLACES_MAX ? REPLICA_E_AGAIN : replica_volume_at(replica, round->drained_seq + 1, &dot);
+        if (rv == 0)
+            rv = bucket_point_read_commit(bucket, replica, &dot, &commit);
+        if (rv != 0)
+            return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+        if (!commit.is_catalog && replica_stamp_compare(&commit.stamp, &round->cut) <= 0 &&
+            !REPLICA_MUTANT(POINT_WITH_LATE_COMMIT))
+            return REPLICA_E_STALE;
+    }
+    return 0;
+}
+
+static int export_some(struct gossip_bucket *bucket, struct point_round *round)
+{
+    const struct replica_volume *replica = replica_of(bucket, round);
+    struct replica_buffer part = {.size = 0};
+    int rv = round->has_begun_export ? 0 : find_late_commit(bucket, round), put_rv;
+    if (rv != 0)
+        return rv;
+    if (!round->has_begun_export)
+        round->at_export = replica_volume_state(replica)->applied;
+    rv = replica_archive_export_step(round->export, replica, NULL, NULL, &bucket->update->reads, &part);
+    round->has_begun_export |= rv != REPLICA_E_BUSY;
+    put_rv = part.size > 0 ? put_part(bucket, round, &part) : 0;
+    replica_buffer_close(&part);
+    return put_rv != 0 ? put_rv : rv;
+}
+
+int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *round)
+{
+    const struct bucket_volume *volume = round->points->volume;
+    int rv;
+    if (bucket_owner_is_fenced(bucket, volume))
+        return bucket_job_fail(bucket, round, REPLICA_E_READONLY, "%s", bucket_owner_error(bucket, volume));
+    /* An export that starts over may drain first, and a job has one kind of call in flight at a time. */
+    if (round->export == NULL || round->puts_n == PUTS_MAX || (!round->has_begun_export && round->puts_n > 0))
+        return 0;
+    if (round->parts_n == BUCKET_POINT_PARTS_MAX)
+        return bucket_job_fail(bucket, round, REPLICA_E_TOOBIG,
+                               "the volume has too much metadata for a recovery point; shorten its history");
+    rv = bucket->update->reads > GOSSIP_STEP_READS_MAX / 2 ? REPLICA_E_AGAIN : export_some(bucket, round);
+    switch (rv) {
+    case 0:
+        end_export(bucket, round);
+        return round->puts_n == 0 ? put_point(bucket, round) : 0;
+    case REPLICA_E_AGAIN:
+        bucket->update->again = true;
+        return 0;
+    case REPLICA_E_BUSY:
+        gossip_update_wake(bucket->update, bucket->time.now_ms + BUSY_RETRY_MS);
+        return 0;
+    case REPLICA_E_STALE:
+        replica_archive_export_destroy(&round->export);
+        return drain_then(bucket, round, choose_export);
+    case REPLICA_E_EXPIRED:
+        return !round->is_base ? begin_export(bucket, round, true)
+                               : bucket_job_fail(bucket, round, REPLICA_E_UNAVAILABLE,
+                                                 "the volume's log was truncated while a recovery point was "
+                                                 "being written; the next attempt follows by itself");
+    default:
+        return rv;
+    }
+}
+
+/* Base or increment */
+
+static bool may_extend(const struct gossip_bucket *bucket, const struct point_round *round)
+{
+    const struct bucket_point *last = &round->points->last;
+    uint64_t base_bytes = 0, increment_bytes = 0;
+    for (size_t i = 0; i < last->archive.parts_n; i++)
+        *(i < last->base_parts_n ? &base_bytes : &increment_bytes) += last->parts[i].size;
+    return !round->points->needs_base && last->epoch == round->job.entry.bucket.epoch &&
+           increment_bytes <= base_bytes &&
+           last->archive.parts_n - last->base_parts_n < INCREMENT_PARTS_MAX &&
+           replica_vector_covers(&replica_volume_state(replica_of(bucket, round))->applied, &last->vector);
+}
+
+static void visit_later_point(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct point_round *round = job;
+    const struct bucket_key own = bucket_record_point_key(&round->points->last);
+    (void)bucket;
+    round->is_base |= bucket_key_has_newer_base(&listed->key, &own) && !REPLICA_MUTANT(POINT_ON_STALE_BASE);
+}
+
+static int export_as_listed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    (void)answer;
+    return begin_export(bucket, round, round->is_base);
+}
+
+static int choose_export(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    const struct bucket_key own = bucket_record_point_key(&round->points->last);
+    (void)answer;
+    if (replica_volume_horizon_own(replica_of(bucket, round)).freed_hlc > round->cut.hlc)
+        return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
+                               "history was freed while a recovery point was being written; the next attempt "
+                               "follows by itself");
+    if (!may_extend(bucket, round))
+        return begin_export(bucket, round, true);
+    return bucket_job_list(bucket, job, BUCKET_KEY_POINT, &own, visit_later_point, export_as_listed);
+}
+
+/* The cut */
+
+/* Whether the volume has the commits of the last point. After a reload it does, unless its voters were restored from a
+ * snapshot, or a takeover has discarded them. Restored voters reuse dots, so the point's mark is looked up by its id. */
+static int has_last_point(const struct gossip_bucket *bucket, const struct point_round *round, bool *ret_has)
+{
+    const struct gossip_configuration *configuration =
+        &bucket_entry(bucket, round->points->volume)->configuration;
+    const struct replica_volume *replica = replica_of(bucket, round);
+    const struct bucket_point *last = &round->points->last;
+    uint64_t hlc;
+    int rv;
+    *ret_has = true;
+    if (!replica_id_equal(&last->archive.volume, &round->job.entry.id) ||
+        REPLICA_MUTANT(POINT_OVER_NEWER_ONE))
+        return 0;
+    for (size_t i = 0; i < last->vector.n; i++) {
+        const struct replica_dot dot = {last->vector.entries[i].actor, last->vector.entries[i].seq};
+        if (dot.actor.epoch >= configuration->cut.since && !gossip_configuration_admits(configuration, &dot))
+            *ret_has = false;
+    }
+    rv = replica_volume_find_hlc(replica, &bucket->update->log, &last->archive.stamp.commit, &hlc);
+    if (rv == REPLICA_E_NOTFOUND && last->archive.stamp.hlc > replica_volume_state(replica)->swept_floor)
+        *ret_has = false;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    bool has_last = true;
+    int rv = replica_volume_find_hlc(replica_of(bucket, round), &bucket->update->log, &round->mark,
+                                     &round->cut.hlc);
+    (void)answer;
+    if (rv == REPLICA_E_NOTFOUND)
+        return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
+                               "this voter lacks the commit that marks the recovery point; try again");
+    round->cut.commit = round->mark;
+    if (rv == 0)
+        rv = has_last_point(bucket, round, &has_last);
+    if (rv == 0 && !has_last) {
+        bucket_owner_yield_to_point(bucket, round->points->volume);
+        return bucket_point_round_tick(bucket, round);
+    }
+    return rv != 0 ? rv : drain_then(bucket, round, choose_export);
+}
+
+static int reload_volume(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
+                                                .volume = round->job.entry.id,
+                                                .mode = GOSSIP_RELOAD_QUORUM,
+                                                .stays = true};
+    struct replica_pack_reader reader;
+    size_t items;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    replica_pack_skip(&reader); /* the token */
+    replica_pack_read_id(&reader, &round->mark);
+    if (REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
+        return drain_cut(bucket, job, answer);
+    return bucket_call_peer(bucket, &request, bucket_job_then(job, drain_cut), job);
+}
+
+static int commit_mark(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    struct replica_op_list list = {.op_count = 0};
+    int rv;
+    (void)answer;
+    hold_history(bucket, round, true);
+    round->before_mark = replica_volume_state(replica_of(bucket, round))->applied;
+    rv = replica_catalog_edit_mark(&list);
+    if (rv == 0)
+        rv =
+            bucket_call_commit(bucket, &round->job.entry.id, &list, bucket_job_then(job, reload_volume), job);
+    replica_op_list_close(&list);
+    return rv;
+}
+
+/* The beginning */
+
+static int drain_backlog(struct gossip_bucket *bucket, struct point_round *round)
+{
+    if (!round->is_forced && !bucket_point_is_due(bucket, round->points))
+        return bucket_job_succeed(bucket, round, NULL);
+    return drain_then(bucket, round, commit_mark);
+}
+
+/* A point that is missing or cannot be decoded is superseded by a new base. */
+static int on_loaded(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    struct bucket_point found = {.epoch = 0};
+    if (answer->code != 0 && answer->code != REPLICA_E_NOTFOUND && answer->code != REPLICA_E_MISMATCH &&
+        answer->code != REPLICA_E_MALFORMED && answer->code != REPLICA_E_VERSION)
+        return bucket_job_finish(bucket, job, answer);
+    if (answer->code == 0 && bucket_record_copy_point((const void *)answer->data, &found) != 0)
+        return REPLICA_E_NOMEM;
+    bucket_point_set_last(bucket, round->points, &found);
+    round->points->is_loaded = true;
+    return drain_backlog(bucket, round);
+}
+
+static int load_last(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_round *round = job;
+    (void)answer;
+    return round->points->is_loaded ? drain_backlog(bucket, round)
+                                    : bucket_point_find(bucket, &round->job.entry, on_loaded, job);
+}
+
+int bucket_point_round_start(struct gossip_bucket *bucket, struct bucket_points *points, bool is_forced,
+                             bucket_done_fn *done)
+{
+    struct point_round *round =
+        bucket_job_new(bucket, sizeof *round, bucket_entry(bucket, points->volume), done, points);
+    if (round == NULL)
+        return REPLICA_E_NOMEM;
+    round->job.close = close_round;
+    round->points = points;
+    round->is_forced = is_forced;
+    points->round = round;
+    if (bucket_owner_is_fenced(bucket, points->volume))
+        return bucket_point_round_tick(bucket, round);
+    /* After a failure, the check also finds out whether the bucket works, so that an outage causes no marks. */
+    if (bucket_owner_is_confirmed(points->volume) && points->error[0] == '\0')
+        return load_last(bucket, round, NULL);
+    return bucket_owner_check(bucket, points->volume, bucket_job_then(&round->job, load_last), round);
+}

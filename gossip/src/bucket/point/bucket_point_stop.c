@@ -1,0 +1,242 @@
+/* A voter's graceful stop.
+ *
+ *   find ──▶ flush, unless the newest point has this voter's commits ──▶ poll ──▶ withdraw the sign of life
+ *     ▲──────────────────────────────────────────────────────────────────┘
+ *
+ * The first step needs no majority, so the last of several voters that stop one after the other is not held up.
+ *
+ * The poll asks the other voters for their state. This voter stays while any of them is FLUSHING, since a point needs a
+ * majority. If one is RUNNING, the volume lives on, and the stop is complete. Otherwise this voter is among the last: it
+ * makes sure that the point has everything, and withdraws the sign. */
+#include "bucket/point/bucket_point_state.h"
+
+#include "bucket/owner/bucket_owner.h"
+#include "gossip/bucket_status.h"
+#include "peer/peer.h"
+
+#define FLUSHES_MAX     4 /* A failure may be due to an archiver that has just left. */
+#define FLUSH_SILENT_MS 3000
+#define POLL_SILENT_MS  1000
+#define SILENCES_MAX    5 /* of a voter that seems alive, before it counts as gone */
+#define POLL_MS         50
+#define UNCOVERED_MAX   200 /* commits that are examined; with more, the point is not recent enough */
+
+/* The numbers are part of the protocol. */
+enum stop_state { STOP_RUNNING, STOP_FLUSHING, STOP_FLUSHED };
+
+struct point_stop {
+    struct bucket_job job;
+    struct bucket_points *points;
+    uint64_t token;
+    bool is_covered, has_running_voter;
+    unsigned flushes, silences;
+    size_t polled_n;     /* voters that need not be asked again */
+    uint64_t poll_at_ms; /* 0: no poll is waiting */
+};
+
+void gossip_peer_bucket_begin_stop(struct gossip_peer *peer)
+{
+    peer->bucket->is_stopping = true;
+}
+
+int bucket_point_stop_state(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                            const struct bucket_caller *caller, const struct gossip_principal *from,
+                            struct replica_pack_reader *payload)
+{
+    const bool is_flushed = volume->points != NULL && volume->points->is_flushed;
+    struct replica_buffer state = {.size = 0};
+    (void)from;
+    (void)payload;
+    replica_pack_uint(&state, !bucket->is_stopping ? STOP_RUNNING
+                              : is_flushed         ? STOP_FLUSHED
+                                                   : STOP_FLUSHING);
+    bucket_remote_answer(bucket, caller, &state);
+    replica_buffer_close(&state);
+    return 0;
+}
+
+static void close_stop(struct gossip_bucket *bucket, void *job)
+{
+    const struct point_stop *stop = job;
+    stop->points->stop = NULL;
+    stop->points->is_flushed = true;
+    if (stop->token != 0 && bucket->update != NULL)
+        gossip_update_answer(bucket->update, stop->token, 0, NULL, false);
+}
+
+static int answer_stop(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = ((struct bucket_points *)context)->stop;
+    if (answer->code != 0) {
+        quorum_answer_code(bucket->update, stop->token, answer->code, answer->reason, false);
+        stop->token = 0;
+    }
+    return 0;
+}
+
+static int find_point(struct gossip_bucket *bucket, struct point_stop *stop);
+
+/* The poll */
+
+static int withdraw_sign(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = job;
+    (void)answer;
+    return bucket_owner_sign(bucket, &stop->job.entry, false, bucket_job_finish, job);
+}
+
+static int end_poll(struct gossip_bucket *bucket, struct point_stop *stop)
+{
+    if (stop->has_running_voter)
+        return bucket_job_succeed(bucket, stop, NULL);
+    if (!stop->is_covered)
+        return find_point(bucket, stop);
+    return bucket_owner_check(bucket, stop->points->volume, bucket_job_then(&stop->job, withdraw_sign), stop);
+}
+
+static bucket_done_fn on_state;
+
+static int poll_voters(struct gossip_bucket *bucket, struct point_stop *stop)
+{
+    const struct gossip_configuration *configuration = &stop->job.entry.configuration;
+    stop->points->is_flushed = true;
+    stop->poll_at_ms = 0;
+    for (; stop->polled_n < configuration->voters_n; stop->polled_n++) {
+        const struct bucket_question question = {.volume = stop->job.entry.id,
+                                                 .to = configuration->voters[stop->polled_n],
+                                                 .method = BUCKET_METHOD_STOP_STATE,
+                                                 .silence_ms = POLL_SILENT_MS};
+        if (!replica_id_equal(&question.to, &bucket->peer->self) &&
+            gossip_member_is_alive(bucket->peer->member, &question.to))
+            return bucket_remote_ask(bucket, &question, on_state, stop);
+    }
+    return end_poll(bucket, stop);
+}
+
+static int on_state(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = job;
+    struct replica_pack_reader reader;
+    uint64_t state = STOP_FLUSHED;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    if (answer->code == 0)
+        replica_pack_read_uint(&reader, UINT64_MAX, &state);
+    if (state == STOP_FLUSHING || (answer->code != 0 && ++stop->silences < SILENCES_MAX)) {
+        stop->poll_at_ms = bucket->time.now_ms + POLL_MS;
+        gossip_update_wake(bucket->update, stop->poll_at_ms);
+        return 0;
+    }
+    stop->has_running_voter |= state == STOP_RUNNING;
+    stop->silences = 0;
+    stop->polled_n++;
+    return poll_voters(bucket, stop);
+}
+
+int bucket_point_stop_tick(struct gossip_bucket *bucket, struct point_stop *stop)
+{
+    if (stop->poll_at_ms != 0 && bucket->time.now_ms >= stop->poll_at_ms)
+        return poll_voters(bucket, stop);
+    if (stop->poll_at_ms != 0)
+        gossip_update_wake(bucket->update, stop->poll_at_ms);
+    return 0;
+}
+
+/* The flush */
+
+static int on_stop_flushed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = job;
+    if (answer->code == 0)
+        return poll_voters(bucket, stop);
+    return stop->flushes < FLUSHES_MAX ? find_point(bucket, stop) : bucket_job_finish(bucket, job, answer);
+}
+
+static bool has_live_majority(const struct gossip_bucket *bucket,
+                              const struct gossip_configuration *configuration)
+{
+    size_t alive_n = 0;
+    for (size_t i = 0; i < configuration->voters_n; i++)
+        alive_n += gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]);
+    return alive_n > configuration->voters_n / 2;
+}
+
+static int flush_volume(struct gossip_bucket *bucket, struct point_stop *stop)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, stop->points->volume);
+    const struct bucket_question question = {.volume = entry->id,
+                                             .to_archiver = true,
+                                             .method = BUCKET_METHOD_FLUSH,
+                                             .silence_ms = FLUSH_SILENT_MS};
+    if (!has_live_majority(bucket, &entry->configuration))
+        return bucket_job_fail(bucket, stop, REPLICA_E_UNAVAILABLE,
+                               "a majority of the volume's voters is offline");
+    if (stop->flushes++ == FLUSHES_MAX)
+        return bucket_job_fail(bucket, stop, REPLICA_E_BUSY, "other nodes keep committing to the volume");
+    stop->points->is_flushed = false;
+    stop->polled_n = 0;
+    return bucket_remote_ask(bucket, &question, on_stop_flushed, stop);
+}
+
+/* The newest point */
+
+/* Whether the point has every user's commit that this voter has stored. */
+static bool covers_voter(struct gossip_bucket *bucket, const struct point_stop *stop,
+                         const struct bucket_point *point)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, stop->points->volume);
+    struct replica_vector stored;
+    struct bucket_commit commit;
+    size_t examined_n = 0;
+    replica_volume_stored(replica, &stored);
+    if (!replica_id_equal(&point->archive.volume, &stop->job.entry.id) || stored.since > point->vector.since)
+        return false;
+    for (size_t i = 0; i < stored.n; i++) {
+        struct replica_dot dot = {.actor = stored.entries[i].actor, .seq = stored.entries[i].seq};
+        for (; dot.seq > replica_vector_get(&point->vector, &dot.actor); dot.seq--)
+            if (++examined_n > UNCOVERED_MAX ||
+                bucket_point_read_commit(bucket, replica, &dot, &commit) != 0 || !commit.is_catalog)
+                return false;
+    }
+    return true;
+}
+
+static int on_found(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = job;
+    stop->is_covered = answer->code == 0 && covers_voter(bucket, stop, (const void *)answer->data);
+    return stop->is_covered ? poll_voters(bucket, stop) : flush_volume(bucket, stop);
+}
+
+static int find_point(struct gossip_bucket *bucket, struct point_stop *stop)
+{
+    return bucket_point_find(bucket, &stop->job.entry, on_found, stop);
+}
+
+int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
+{
+    struct bucket_volume *volume = bucket_find(bucket, &request->volume);
+    struct bucket_points *points;
+    bucket->is_stopping = true;
+    if (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self) ||
+        bucket_owner_is_silent(bucket, volume)) {
+        gossip_update_answer(bucket->update, request->token, 0, NULL, false);
+        return 0;
+    }
+    points = bucket_point_open(volume);
+    if (points == NULL)
+        return REPLICA_E_NOMEM;
+    if (points->stop != NULL) {
+        quorum_answer_code(bucket->update, request->token, REPLICA_E_BUSY, "the voter is stopping already",
+                           false);
+        return 0;
+    }
+    points->stop =
+        bucket_job_new(bucket, sizeof *points->stop, bucket_entry(bucket, volume), answer_stop, points);
+    if (points->stop == NULL)
+        return REPLICA_E_NOMEM;
+    points->stop->job.close = close_stop;
+    points->stop->points = points;
+    points->stop->token = request->token;
+    points->stop->is_covered = points->stop->job.entry.deleted; /* A deleted volume gets no more points. */
+    return points->stop->is_covered ? end_poll(bucket, points->stop) : find_point(bucket, points->stop);
+}

@@ -1,0 +1,273 @@
+#include "bucket/read/bucket_lease.h"
+
+#include "bucket/read/bucket_read.h"
+#include "peer/peer.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* A tracker remembers 65,536 leases of a volume in 2.5 MB. A new lease replaces the oldest one of its set. */
+#define SETS 8192
+#define WAYS 8
+/* A block is granted once so many of its files were wanted within that time. */
+#define INTEREST_FILES 3
+#define INTEREST_MS    10000
+
+#define REQUEST_ITEMS 7
+
+struct bucket_lease {
+    uint64_t key;             /* 0: the entry is free */
+    struct replica_id lessee; /* zero: the unit has not been granted yet */
+    uint64_t since_ms, interest;
+};
+
+static uint64_t hash_id(const struct replica_id *id)
+{
+    return gossip_mix(replica_u64_decode(id->bytes) ^ gossip_mix(replica_u64_decode(id->bytes + 8)));
+}
+
+static uint64_t hash_subject(const struct bucket_lease_request *request)
+{
+    return replica_id_is_zero(&request->object) ? replica_u64_decode(request->content.root)
+                                                : hash_id(&request->object);
+}
+
+/* Asking */
+
+static struct replica_id choose_tracker(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                                        uint64_t subject, const struct replica_id *skipped)
+{
+    const struct gossip_configuration *configuration = &entry->configuration;
+    size_t best = 0;
+    uint64_t best_rank = 0;
+    for (size_t i = 0; i < configuration->voters_n; i++) {
+        const struct replica_id *voter = &configuration->voters[i];
+        const uint64_t rank = (uint64_t)gossip_member_is_alive(bucket->peer->member, voter) << 63 |
+                              (uint64_t)!replica_id_equal(voter, skipped) << 62 |
+                              gossip_mix(subject ^ hash_id(voter)) >> 2;
+        if (rank >= best_rank) {
+            best = i;
+            best_rank = rank;
+        }
+    }
+    return configuration->voters[best];
+}
+
+static void pack_request(struct replica_buffer *out, const struct bucket_lease_request *request)
+{
+    replica_pack_array(out, REQUEST_ITEMS);
+    replica_pack_content_id(out, &request->content);
+    replica_pack_id(out, &request->object);
+    replica_pack_array(out, request->units_n);
+    for (size_t i = 0; i < request->units_n; i++)
+        replica_pack_uint(out, request->units[i]);
+    replica_pack_uint(out, request->most);
+    replica_pack_uint(out, request->interest);
+    replica_pack_array(out, request->known_n);
+    for (size_t i = 0; i < request->known_n; i++) {
+        replica_pack_array(out, 2);
+        replica_pack_id(out, &request->known[i].store);
+        replica_pack_uint(out, request->known[i].age_ms);
+    }
+    replica_pack_uint(out, request->age_ms);
+}
+
+int bucket_lease_ask(struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                     const struct bucket_lease_request *request, const struct replica_id *skipped,
+                     uint32_t silence_ms, bucket_done_fn *done, void *context)
+{
+    struct replica_buffer payload = {.size = 0};
+    const struct bucket_question question = {
+        .volume = entry->id,
+        .to = choose_tracker(bucket, entry, hash_subject(request), skipped),
+        .method = BUCKET_METHOD_LEASE,
+        .payload = &payload,
+        .silence_ms = silence_ms};
+    int rv;
+    assert(request->units_n > 0);
+    assert(request->most > 0);
+    pack_request(&payload, request);
+    rv = bucket_remote_ask(bucket, &question, done, context);
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+void bucket_lease_read_answer(const struct bucket_answer *answer, size_t n, uint32_t most,
+                              struct bucket_lease_answer *ret_answer)
+{
+    struct replica_pack_reader reader;
+    const uint8_t *verdicts = NULL;
+    size_t items;
+    *ret_answer = (struct bucket_lease_answer){.n = 0};
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    replica_pack_read_bin(&reader, n, &verdicts, &ret_answer->n);
+    replica_pack_read_array(&reader, BUCKET_LEASE_STORES_MAX, &ret_answer->stores_n);
+    for (size_t i = 0; !reader.failed && i < ret_answer->stores_n; i++)
+        replica_pack_read_id(&reader, &ret_answer->stores[i]);
+    for (size_t i = 0; !reader.failed && i < ret_answer->n; i++) {
+        ret_answer->verdicts[i] = verdicts[i];
+        reader.failed = verdicts[i] >= BUCKET_LEASE_REFERRED + ret_answer->stores_n;
+    }
+    if (answer->code != 0 || reader.failed || ret_answer->n == 0)
+        *ret_answer = (struct bucket_lease_answer){.n = n < most ? n : most};
+}
+
+/* Tracking */
+
+static uint32_t read_u32(struct replica_pack_reader *reader)
+{
+    uint64_t value = 0;
+    replica_pack_read_uint(reader, UINT32_MAX, &value);
+    return (uint32_t)value;
+}
+
+static int read_request(struct replica_pack_reader *reader, struct bucket_lease_request *request)
+{
+    size_t items = 0, pair = 0;
+    replica_pack_read_array(reader, SIZE_MAX, &items);
+    replica_pack_read_content_id(reader, &request->content);
+    replica_pack_read_id(reader, &request->object);
+    replica_pack_read_array(reader, BUCKET_LEASE_UNITS_MAX, &request->units_n);
+    for (size_t i = 0; i < request->units_n; i++)
+        request->units[i] = read_u32(reader);
+    request->most = read_u32(reader);
+    replica_pack_read_uint(reader, UINT64_MAX, &request->interest);
+    replica_pack_read_array(reader, BUCKET_LEASE_STORES_MAX, &request->known_n);
+    for (size_t i = 0; i < request->known_n; i++) {
+        replica_pack_read_array(reader, 2, &pair);
+        replica_pack_read_id(reader, &request->known[i].store);
+        request->known[i].age_ms = read_u32(reader);
+        reader->failed = reader->failed || pair != 2;
+    }
+    request->age_ms = read_u32(reader);
+    return reader->failed || items < REQUEST_ITEMS || request->units_n == 0 || request->most == 0
+               ? REPLICA_E_MALFORMED
+               : 0;
+}
+
+static uint64_t hash_zone(const struct gossip_bucket *bucket, const struct replica_id *store)
+{
+    struct gossip_member_record record;
+    uint64_t hash = 0;
+    if (!gossip_member_find(bucket->peer->member, store, &record))
+        return 0;
+    for (const char *at = record.zone; *at != '\0'; at++)
+        hash = gossip_mix(hash ^ (uint8_t)*at);
+    return hash;
+}
+
+static struct bucket_lease *take_lease(struct bucket_lease *leases, uint64_t hash, uint64_t now_ms)
+{
+    const uint64_t key = hash | (uint64_t)1 << 63;
+    struct bucket_lease *set = &leases[hash % SETS * WAYS], *oldest = set;
+    for (struct bucket_lease *lease = set; lease < set + WAYS; lease++) {
+        if (lease->key == key)
+            return lease;
+        if (oldest->key != 0 && (lease->key == 0 || lease->since_ms < oldest->since_ms))
+            oldest = lease;
+    }
+    *oldest = (struct bucket_lease){.key = key, .since_ms = now_ms};
+    return oldest;
+}
+
+/* Whether the asker is referred to the lessee. */
+static bool stands(const struct gossip_bucket *bucket, const struct bucket_lease *lease,
+                   const struct bucket_lease_request *request, const struct replica_id *asker)
+{
+    uint32_t age_ms = request->age_ms;
+    if (replica_id_is_zero(&lease->lessee) || replica_id_equal(&lease->lessee, asker) ||
+        !gossip_member_is_alive(bucket->peer->member, &lease->lessee))
+        return false;
+    for (size_t i = 0; i < request->known_n; i++)
+        if (replica_id_equal(&request->known[i].store, &lease->lessee))
+            age_ms = request->known[i].age_ms;
+    return age_ms == BUCKET_LEASE_NEVER || bucket->time.now_ms - lease->since_ms < age_ms;
+}
+
+/* A lease that has ended leaves no interest behind, so that one file does not download its block again. */
+static bool add_interest(struct bucket_lease *lease, uint64_t interest, uint64_t now_ms)
+{
+    if (!replica_id_is_zero(&lease->lessee) || now_ms >= lease->since_ms + INTEREST_MS)
+        *lease = (struct bucket_lease){.key = lease->key, .since_ms = now_ms};
+    lease->interest |= interest;
+    return __builtin_popcountll(lease->interest) >= INTEREST_FILES;
+}
+
+/* False: the answer has no place for another store. */
+static bool refer(struct bucket_lease_answer *answer, const struct replica_id *store)
+{
+    size_t at = 0;
+    while (at < answer->stores_n && !replica_id_equal(&answer->stores[at], store))
+        at++;
+    if (at == BUCKET_LEASE_STORES_MAX)
+        return false;
+    answer->stores[at] = *store;
+    answer->stores_n += at == answer->stores_n;
+    answer->verdicts[answer->n++] = (uint8_t)(BUCKET_LEASE_REFERRED + at);
+    return true;
+}
+
+static void decide(struct gossip_bucket *bucket, struct bucket_lease *leases,
+                   const struct bucket_lease_request *request, const struct replica_id *asker,
+                   struct bucket_lease_answer *answer)
+{
+    const uint64_t base = gossip_mix(hash_subject(request) ^ hash_zone(bucket, asker)),
+                   now_ms = bucket->time.now_ms;
+    for (uint32_t granted = 0; answer->n < request->units_n && granted < request->most;) {
+        struct bucket_lease *lease = take_lease(leases, gossip_mix(base + request->units[answer->n]), now_ms);
+        if (stands(bucket, lease, request, asker)) {
+            if (!refer(answer, &lease->lessee))
+                return;
+        } else if (add_interest(lease, request->interest, now_ms)) {
+            *lease = (struct bucket_lease){.key = lease->key, .lessee = *asker, .since_ms = now_ms};
+            answer->verdicts[answer->n++] = BUCKET_LEASE_GRANTED;
+            granted++;
+        } else {
+            answer->verdicts[answer->n++] = BUCKET_LEASE_COLD;
+        }
+    }
+}
+
+/* The reader of a small file does not ask the voters for it, and they often have it. */
+static bool serves_itself(const struct gossip_bucket *bucket, const struct bucket_caller *caller,
+                          const struct bucket_lease_request *request)
+{
+    struct gossip_peer *peer = bucket->peer;
+    bool refers = false;
+    bucket->update->reads += 2;
+    return request->content.length <= REPLICA_CHUNK_SIZE && request->age_ms == BUCKET_LEASE_NEVER &&
+           hash_zone(bucket, &caller->store) == hash_zone(bucket, &peer->self) &&
+           replica_contents_state(peer->contents, &request->content) >= REPLICA_CONTENTS_FILLED &&
+           replica_map_refers(peer->map, &caller->volume, &request->content, &refers) == 0 && refers;
+}
+
+int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct bucket_caller *caller, const struct gossip_principal *from,
+                       struct replica_pack_reader *payload)
+{
+    struct bucket_reads *reads = bucket_read_urls_state(volume);
+    struct bucket_lease_request request = {.units_n = 0};
+    struct bucket_lease_answer answer = {.n = 0};
+    struct replica_buffer out = {.size = 0};
+    (void)from;
+    if (read_request(payload, &request) != 0)
+        return REPLICA_E_MALFORMED;
+    if (reads != NULL && reads->leases == NULL)
+        reads->leases = calloc((size_t)SETS * WAYS, sizeof *reads->leases);
+    if (reads == NULL || reads->leases == NULL)
+        return REPLICA_E_NOMEM;
+    if (serves_itself(bucket, caller, &request))
+        (void)refer(&answer, &bucket->peer->self);
+    else
+        decide(bucket, reads->leases, &request, &caller->store, &answer);
+    replica_pack_array(&out, 2);
+    replica_pack_bin(&out, answer.verdicts, answer.n);
+    replica_pack_array(&out, answer.stores_n);
+    for (size_t i = 0; i < answer.stores_n; i++)
+        replica_pack_id(&out, &answer.stores[i]);
+    bucket_remote_answer(bucket, caller, &out);
+    replica_buffer_close(&out);
+    return 0;
+}

@@ -1,0 +1,307 @@
+/* Downloads from a bucket. A voter uses its own credentials. Any other node asks a voter for a presigned URL of the object,
+ * and keeps it until shortly before it expires.
+ *
+ *   waiting for a URL ──▸ ordered ──▸ done
+ *          ▴                 │
+ *          └──a cached URL is denied */
+#include "bucket/read/bucket_read.h"
+
+#include "peer/peer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define URLS_MAX 256 /* cached; at most 5 MB, and usually 150 KB */
+/* A URL is used for this part of its lifetime. The rest is left for the shell's retries. */
+#define URL_USED_PERCENT 75
+
+struct url {
+    struct replica_id volume, object;
+    struct replica_buffer text;
+    uint64_t until_ms;
+};
+
+/* A READ_URLS call. */
+struct batch {
+    struct swarm_link link;
+    struct bucket_reader *reader;
+    struct replica_id volume, objects[BUCKET_READ_URLS_MAX];
+    size_t n;
+    uint64_t asked_ms; /* The lifetime of the URLs counts from here. */
+    bool is_sent;
+};
+
+struct bucket_reader {
+    struct gossip_bucket *bucket;
+    struct url urls[URLS_MAX];
+    size_t next_url; /* the oldest */
+    struct swarm_link batches, waiting;
+};
+
+int bucket_read_new(struct gossip_bucket *bucket, struct bucket_reader **ret_reader)
+{
+    struct bucket_reader *reader = calloc(1, sizeof *reader);
+    if (reader == NULL)
+        return REPLICA_E_NOMEM;
+    reader->bucket = bucket;
+    swarm_link_init(&reader->batches);
+    swarm_link_init(&reader->waiting);
+    *ret_reader = reader;
+    return 0;
+}
+
+void bucket_read_destroy(struct bucket_reader **reader)
+{
+    struct bucket_reader *gone = *reader;
+    if (gone == NULL)
+        return;
+    for (struct swarm_link *link = gone->batches.next, *next; link != &gone->batches; link = next) {
+        next = link->next;
+        free(SWARM_ITEM(link, struct batch, link));
+    }
+    for (size_t i = 0; i < URLS_MAX; i++)
+        replica_buffer_close(&gone->urls[i].text);
+    free(gone);
+    *reader = NULL;
+}
+
+static struct url *find_url(struct bucket_reader *reader, const struct bucket_download *download)
+{
+    for (size_t i = 0; i < URLS_MAX; i++) {
+        struct url *url = &reader->urls[i];
+        if (reader->bucket->time.now_ms < url->until_ms &&
+            replica_id_equal(&url->object, &download->object) &&
+            replica_id_equal(&url->volume, &download->volume))
+            return url;
+    }
+    return NULL;
+}
+
+/* Orders */
+
+static int fail(struct bucket_download *download, int code, const char *cause)
+{
+    struct gossip_bucket *bucket = download->reader->bucket;
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &download->volume);
+    char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
+    replica_catalog_object_key(&download->object, key);
+    if (entry == NULL || (strstr(cause, key) != NULL && strstr(cause, entry->bucket.address) != NULL))
+        snprintf(reason, sizeof reason, "%s", cause);
+    else
+        snprintf(reason, sizeof reason, "cannot read %s/%s: %s", entry->bucket.address, key, cause);
+    return download->done(bucket, download->context, &(struct bucket_answer){.code = code, .reason = reason});
+}
+
+static int wait_for_url(struct bucket_download *download);
+
+static int on_result(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_download *download = context;
+    struct url *url = answer->code == REPLICA_E_DENIED ? find_url(download->reader, download) : NULL;
+    if (url != NULL)
+        url->until_ms = 0;
+    if (answer->code == REPLICA_E_DENIED && download->may_renew) {
+        const int rv = wait_for_url(download);
+        return rv != 0 ? rv : bucket_read_flush(download->reader);
+    }
+    return answer->code == 0 ? download->done(bucket, download->context, answer)
+                             : fail(download, answer->code, answer->reason);
+}
+
+/* url is NULL for this node's own credentials. */
+static int send_order(struct bucket_download *download, const struct gossip_volume *entry,
+                      const struct url *url)
+{
+    const size_t size = download->extents_n * sizeof *download->extents;
+    char key[REPLICA_CATALOG_KEY_SIZE];
+    struct gossip_bucket_order *order;
+    replica_catalog_object_key(&download->object, key);
+    order = bucket_call_new_order(size > 0 ? GOSSIP_BUCKET_FETCH : GOSSIP_BUCKET_GET, entry, key);
+    if (order == NULL || (size > 0 && (order->extents = malloc(size)) == NULL)) {
+        gossip_bucket_order_destroy(&order);
+        return REPLICA_E_NOMEM;
+    }
+    if (size > 0)
+        memcpy(order->extents, download->extents, size);
+    else
+        order->size = download->size;
+    order->extents_n = download->extents_n;
+    if (url != NULL)
+        (void)replica_buffer_append(&order->url, url->text.data, url->text.size);
+    return bucket_call_shell(download->reader->bucket, order, on_result, download);
+}
+
+int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download)
+{
+    const struct gossip_peer *peer = reader->bucket->peer;
+    const struct gossip_volume *entry = gossip_control_volume(peer->control, &download->volume);
+    const struct url *url;
+    download->reader = reader;
+    download->may_renew = false;
+    if (entry == NULL)
+        return REPLICA_E_NOTFOUND;
+    if (gossip_control_has_seat(peer->control, &download->volume, &peer->self))
+        return send_order(download, entry, NULL);
+    url = find_url(reader, download);
+    download->may_renew = url != NULL;
+    return url != NULL ? send_order(download, entry, url) : wait_for_url(download);
+}
+
+/* URLs */
+
+static bool has_object(const struct batch *batch, const struct replica_id *object)
+{
+    for (size_t i = 0; i < batch->n; i++)
+        if (replica_id_equal(&batch->objects[i], object))
+            return true;
+    return false;
+}
+
+static int wait_for_url(struct bucket_download *download)
+{
+    struct bucket_reader *reader = download->reader;
+    struct batch *chosen = NULL;
+    download->may_renew = false;
+    for (struct swarm_link *link = reader->batches.next; link != &reader->batches; link = link->next) {
+        struct batch *batch = SWARM_ITEM(link, struct batch, link);
+        if (!replica_id_equal(&batch->volume, &download->volume))
+            continue;
+        if (has_object(batch, &download->object)) {
+            swarm_link_append(&reader->waiting, &download->waiting);
+            return 0;
+        }
+        if (!batch->is_sent && batch->n < BUCKET_READ_URLS_MAX)
+            chosen = batch;
+    }
+    if (chosen == NULL) {
+        chosen = malloc(sizeof *chosen);
+        if (chosen == NULL)
+            return REPLICA_E_NOMEM;
+        *chosen = (struct batch){.reader = reader, .volume = download->volume};
+        swarm_link_append(&reader->batches, &chosen->link);
+    }
+    chosen->objects[chosen->n++] = download->object;
+    swarm_link_append(&reader->waiting, &download->waiting);
+    return 0;
+}
+
+/* One item of an answer. The text is borrowed. */
+struct signature {
+    int code;
+    const uint8_t *text;
+    size_t size;
+    uint64_t valid_ms;
+};
+
+static struct signature read_signature(struct replica_pack_reader *reader)
+{
+    static const char MALFORMED[] = "the voter's answer to a request for a URL is malformed";
+    struct signature signature = {.code = 0};
+    int64_t code = 0;
+    size_t items = 0;
+    replica_pack_read_array(reader, 3, &items);
+    replica_pack_read_int(reader, &code);
+    replica_pack_read_bin(reader, GOSSIP_BUCKET_URL_MAX, &signature.text, &signature.size);
+    replica_pack_read_uint(reader, UINT32_MAX, &signature.valid_ms);
+    if (reader->failed || items != 3 || code > 0 || code < INT32_MIN || signature.size == 0)
+        return (struct signature){REPLICA_E_MALFORMED, (const uint8_t *)MALFORMED, sizeof MALFORMED - 1, 0};
+    signature.code = (int)code;
+    return signature;
+}
+
+static const struct url *add_url(const struct batch *batch, const struct replica_id *object,
+                                 const struct signature *signature)
+{
+    struct url *url = &batch->reader->urls[batch->reader->next_url];
+    batch->reader->next_url = (batch->reader->next_url + 1) % URLS_MAX;
+    url->until_ms = 0;
+    replica_buffer_clear(&url->text);
+    if (replica_buffer_append(&url->text, signature->text, signature->size) != 0)
+        return NULL;
+    url->volume = batch->volume;
+    url->object = *object;
+    url->until_ms = batch->asked_ms + signature->valid_ms * URL_USED_PERCENT / 100;
+    return url;
+}
+
+/* Starts or fails the downloads that wait for the URL of one object. Their callbacks may start further ones. */
+static int resume_waiting(const struct batch *batch, const struct replica_id *object,
+                          const struct signature *signature)
+{
+    struct bucket_reader *reader = batch->reader;
+    const struct gossip_volume *entry = gossip_control_volume(reader->bucket->peer->control, &batch->volume);
+    const struct url *url = signature->code == 0 ? add_url(batch, object, signature) : NULL;
+    char cause[BUCKET_REASON_MAX / 2] = "the volume no longer exists";
+    struct swarm_link resumed;
+    int rv = signature->code == 0 && url == NULL ? REPLICA_E_NOMEM : 0;
+    if (signature->code != 0)
+        snprintf(cause, sizeof cause, "%.*s", (int)signature->size, (const char *)signature->text);
+    swarm_link_init(&resumed);
+    for (struct swarm_link *link = reader->waiting.next, *next; link != &reader->waiting; link = next) {
+        const struct bucket_download *download = SWARM_ITEM(link, struct bucket_download, waiting);
+        next = link->next;
+        if (replica_id_equal(&download->object, object) &&
+            replica_id_equal(&download->volume, &batch->volume)) {
+            swarm_link_remove(link);
+            swarm_link_append(&resumed, link);
+        }
+    }
+    while (rv == 0 && !swarm_link_alone(&resumed)) {
+        struct bucket_download *download = SWARM_ITEM(resumed.next, struct bucket_download, waiting);
+        swarm_link_remove(&download->waiting);
+        rv = url != NULL && entry != NULL
+                 ? send_order(download, entry, url)
+                 : fail(download, signature->code != 0 ? signature->code : REPLICA_E_NOTFOUND, cause);
+    }
+    return rv;
+}
+
+static int on_urls(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct batch *batch = context;
+    struct replica_pack_reader reader;
+    size_t n;
+    int rv = 0;
+    (void)bucket;
+    swarm_link_remove(&batch->link);
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, batch->n, &n);
+    for (size_t i = 0; rv == 0 && i < batch->n; i++) {
+        const struct signature signature =
+            answer->code == 0 ? read_signature(&reader)
+                              : (struct signature){answer->code, (const uint8_t *)answer->reason,
+                                                   strlen(answer->reason), 0};
+        rv = resume_waiting(batch, &batch->objects[i], &signature);
+    }
+    free(batch);
+    return rv;
+}
+
+static int send_batch(struct batch *batch)
+{
+    struct gossip_bucket *bucket = batch->reader->bucket;
+    struct replica_buffer payload = {.size = 0};
+    int rv;
+    replica_pack_array(&payload, batch->n);
+    for (size_t i = 0; i < batch->n; i++)
+        replica_pack_id(&payload, &batch->objects[i]);
+    batch->is_sent = true;
+    batch->asked_ms = bucket->time.now_ms;
+    rv = bucket_remote_ask(bucket,
+                           &(struct bucket_question){.volume = batch->volume,
+                                                     .method = BUCKET_METHOD_READ_URLS,
+                                                     .payload = &payload},
+                           on_urls, batch);
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+int bucket_read_flush(struct bucket_reader *reader)
+{
+    int rv = 0;
+    for (struct swarm_link *link = reader->batches.next; rv == 0 && link != &reader->batches;
+         link = link->next)
+        if (!SWARM_ITEM(link, struct batch, link)->is_sent)
+            rv = send_batch(SWARM_ITEM(link, struct batch, link));
+    return rv;
+}

@@ -1,0 +1,155 @@
+/* A voter presigns GET requests for nodes that may read the volume. It signs only for objects in the volume's catalog, so
+ * that a reader gets neither an unregistered upload nor anything else that the voter's credentials can reach. */
+#include "bucket/read/bucket_read.h"
+
+#include <stdlib.h>
+
+_Static_assert(BUCKET_READ_URLS_MAX *(GOSSIP_BUCKET_URL_MAX + 32) < BUCKET_PAYLOAD_MAX, "an answer fits");
+
+struct signing;
+
+struct item {
+    struct signing *signing;
+    struct replica_buffer packed; /* its part of the answer */
+};
+
+/* A request whose URLs the shell is signing. */
+struct signing {
+    struct swarm_link link;
+    struct bucket_caller caller;
+    struct item items[BUCKET_READ_URLS_MAX];
+    size_t n, pending;
+};
+
+struct bucket_reads *bucket_read_urls_state(struct bucket_volume *volume)
+{
+    if (volume->reads == NULL && (volume->reads = calloc(1, sizeof *volume->reads)) != NULL)
+        swarm_link_init(&volume->reads->signings);
+    return volume->reads;
+}
+
+static void free_signing(struct signing *signing)
+{
+    swarm_link_remove(&signing->link);
+    for (size_t i = 0; i < signing->n; i++)
+        replica_buffer_close(&signing->items[i].packed);
+    free(signing);
+}
+
+static void answer_if_done(struct gossip_bucket *bucket, struct signing *signing)
+{
+    struct replica_buffer payload = {.size = 0};
+    if (signing->pending > 0)
+        return;
+    replica_pack_array(&payload, signing->n);
+    for (size_t i = 0; i < signing->n; i++) {
+        const struct replica_buffer *packed = &signing->items[i].packed;
+        payload.failed = payload.failed || packed->failed;
+        (void)replica_buffer_append(&payload, packed->data, packed->size);
+    }
+    bucket_remote_answer(bucket, &signing->caller, &payload);
+    replica_buffer_close(&payload);
+    free_signing(signing);
+}
+
+static void pack_item(struct item *item, int code, const void *text, size_t size, uint64_t valid_ms)
+{
+    replica_pack_array(&item->packed, 3);
+    replica_pack_int(&item->packed, code);
+    replica_pack_bin(&item->packed, text, size);
+    replica_pack_uint(&item->packed, valid_ms);
+}
+
+static int on_signed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct item *item = context;
+    struct replica_pack_reader reader;
+    const char *url = "";
+    size_t n, size = 0;
+    uint64_t valid_ms = 0;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &n);
+    replica_pack_read_str(&reader, GOSSIP_BUCKET_URL_MAX, &url, &size);
+    replica_pack_read_uint(&reader, UINT32_MAX, &valid_ms);
+    if (answer->code != 0)
+        pack_item(item, answer->code, answer->reason, strlen(answer->reason), 0);
+    else
+        pack_item(item, 0, reader.failed ? "" : url, reader.failed ? 0 : size, valid_ms);
+    item->signing->pending--;
+    answer_if_done(bucket, item->signing);
+    return 0;
+}
+
+static int sign(struct gossip_bucket *bucket, const struct bucket_volume *volume, const struct replica_id *id,
+                struct item *item)
+{
+    static const char UNKNOWN[] = "the object is not in the volume's catalog";
+    const struct replica_volume *replica = bucket_replica(bucket, volume);
+    char key[REPLICA_CATALOG_KEY_SIZE];
+    struct gossip_bucket_order *order;
+    struct replica_object object;
+    const int rv = replica_catalog_object(replica_volume_map(replica),
+                                          replica_volume_state(replica)->applied_seq, id, &object);
+    bucket->update->reads++;
+    if (rv == REPLICA_E_NOTFOUND) {
+        pack_item(item, rv, UNKNOWN, sizeof UNKNOWN - 1, 0);
+        return 0;
+    }
+    if (rv != 0)
+        return rv;
+    replica_catalog_object_key(id, key);
+    order = bucket_call_new_order(GOSSIP_BUCKET_PRESIGN_GET, bucket_entry(bucket, volume), key);
+    if (order != NULL)
+        order->valid_ms = bucket->options.url_ms;
+    item->signing->pending++;
+    return bucket_call_shell(bucket, order, on_signed, item);
+}
+
+int bucket_read_urls_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                           const struct bucket_caller *caller, const struct gossip_principal *from,
+                           struct replica_pack_reader *payload)
+{
+    struct replica_id objects[BUCKET_READ_URLS_MAX];
+    struct bucket_reads *reads = bucket_read_urls_state(volume);
+    struct signing *signing;
+    size_t n = 0;
+    int rv = 0;
+    (void)from;
+    replica_pack_read_array(payload, BUCKET_READ_URLS_MAX, &n);
+    for (size_t i = 0; i < n; i++)
+        replica_pack_read_id(payload, &objects[i]);
+    if (payload->failed)
+        return REPLICA_E_MALFORMED;
+    if (reads == NULL || (signing = calloc(1, sizeof *signing)) == NULL)
+        return REPLICA_E_NOMEM;
+    signing->caller = *caller;
+    signing->n = n;
+    swarm_link_append(&reads->signings, &signing->link);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        signing->items[i].signing = signing;
+        rv = sign(bucket, volume, &objects[i], &signing->items[i]);
+    }
+    if (rv == 0)
+        answer_if_done(bucket, signing);
+    return rv;
+}
+
+static void close_reads(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_reads *reads = volume->reads;
+    if (reads == NULL)
+        return;
+    for (struct swarm_link *link = reads->signings.next, *next; link != &reads->signings; link = next) {
+        struct signing *signing = SWARM_ITEM(link, struct signing, link);
+        next = link->next;
+        for (size_t i = 0; i < signing->n; i++)
+            bucket_call_forget(bucket, &signing->items[i]);
+        bucket_remote_fail(bucket, &signing->caller, REPLICA_E_UNAVAILABLE,
+                           "the voter has dropped the volume");
+        free_signing(signing);
+    }
+    free(reads->leases);
+    free(reads);
+}
+
+const struct bucket_part bucket_read_urls_part = {.close = close_reads};

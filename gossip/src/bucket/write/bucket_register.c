@@ -1,0 +1,361 @@
+/* The methods with which a node adds objects and locations to a volume's bucket.
+ *
+ * Voters keep no record of the ids that they issue. An id is a hash of the writer, the object's sizes, the time and a
+ * nonce, so only that writer can register it, and only with one value. */
+#include "bucket/write/bucket_register.h"
+
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+#include "replica/merkle.h"
+#include "replica/mutant.h"
+
+#include <stdlib.h>
+
+#define OBJECT_SIZE_MAX (REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX)
+
+static struct replica_id derive_id(const struct replica_id *nonce, const struct replica_id *writer,
+                                   uint64_t size, uint64_t index_size, uint64_t wall_ms)
+{
+    struct {
+        struct replica_id nonce, writer;
+        uint8_t size[8], index_size[8], wall_ms[8];
+    } input = {.nonce = *nonce, .writer = *writer};
+    struct replica_hash hash;
+    struct replica_id random;
+    _Static_assert(sizeof input == 2 * REPLICA_ID_SIZE + 24, "the input has no padding");
+    replica_u64_encode(size, input.size);
+    replica_u64_encode(index_size, input.index_size);
+    replica_u64_encode(wall_ms, input.wall_ms);
+    replica_merkle_hash_bytes(&input, sizeof input, &hash);
+    memcpy(random.bytes, hash.bytes, sizeof random.bytes);
+    return replica_catalog_object_id(&random, wall_ms);
+}
+
+struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const struct replica_id *writer,
+                                           uint64_t size, uint64_t index_size)
+{
+    struct bucket_ticket ticket;
+    gossip_random_id(&bucket->random, &ticket.nonce);
+    uint64_t wall_ms = bucket->time.wall_ms;
+    if (REPLICA_MUTANT(BUCKET_REUSE_NAMES)) { /* Equal sizes get the same name for four seconds. */
+        ticket.nonce = *writer;
+        wall_ms -= wall_ms % 4000;
+    }
+    ticket.object = derive_id(&ticket.nonce, writer, size, index_size, wall_ms);
+    return ticket;
+}
+
+int bucket_register_refusal(const struct gossip_volume *entry, const char **ret_reason)
+{
+    *ret_reason = entry->deleted
+                      ? "the volume was deleted"
+                      : "the volume is read-only, because it was recovered elsewhere and that copy now "
+                        "owns its bucket; write to the recovered volume";
+    return entry->deleted ? REPLICA_E_DELETED : entry->bucket.is_fenced ? REPLICA_E_READONLY : 0;
+}
+
+/* True if the caller has been answered. */
+static bool refuses(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                    const struct bucket_caller *caller)
+{
+    const char *reason;
+    const int code = bucket_register_refusal(bucket_entry(bucket, volume), &reason);
+    if (code != 0)
+        bucket_remote_fail(bucket, caller, code, reason);
+    return code != 0;
+}
+
+static struct gossip_bucket_order *new_order(const struct gossip_bucket *bucket,
+                                             const struct registration *registration,
+                                             enum gossip_bucket_operation operation)
+{
+    char key[REPLICA_CATALOG_KEY_SIZE];
+    replica_catalog_object_key(&registration->object.id, key);
+    return bucket_call_new_order(operation, bucket_entry(bucket, registration->volume), key);
+}
+
+static void read_sizes(struct replica_pack_reader *payload, struct replica_object *object)
+{
+    replica_pack_read_uint(payload, OBJECT_SIZE_MAX, &object->size);
+    replica_pack_read_uint(payload,
+                           object->size < REPLICA_OBJECT_INDEX_MAX ? object->size : REPLICA_OBJECT_INDEX_MAX,
+                           &object->index_size);
+}
+
+/* Goes on with `next` once the volume is known to own its prefix. If two clusters have claimed it at once, the winner's
+ * collector deletes the loser's objects. */
+static int check_owner(struct gossip_bucket *bucket, struct registration *registration, bucket_done_fn *next)
+{
+    if (bucket_owner_is_confirmed(registration->volume))
+        return next(bucket, registration, &(struct bucket_answer){.reason = ""});
+    return bucket_owner_check(bucket, registration->volume, next, registration);
+}
+
+/* True if the call has failed, and so has the registration. */
+static bool has_failed(struct gossip_bucket *bucket, struct registration *registration,
+                       const struct bucket_answer *answer)
+{
+    if (answer->code != 0)
+        bucket_register_batch_fail(bucket, registration, answer->code, answer->reason);
+    return answer->code != 0;
+}
+
+static void issue(struct gossip_bucket *bucket, struct registration *registration)
+{
+    struct replica_object *object = &registration->object;
+    registration->ticket =
+        bucket_register_issue(bucket, &registration->caller.store, object->size, object->index_size);
+    object->id = registration->ticket.object;
+}
+
+/* WRITE_URL */
+
+static int on_presigned(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    struct replica_buffer payload;
+    if (has_failed(bucket, registration, answer))
+        return 0;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 3);
+    replica_pack_id(&payload, &registration->ticket.object);
+    replica_pack_id(&payload, &registration->ticket.nonce);
+    replica_buffer_append(&payload, answer->data, answer->size);
+    bucket_remote_answer(bucket, &registration->caller, &payload);
+    replica_buffer_close(&payload);
+    bucket_register_batch_remove(registration);
+    return 0;
+}
+
+static int presign(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    struct gossip_bucket_order *order;
+    if (has_failed(bucket, registration, answer))
+        return 0;
+    issue(bucket, registration);
+    order = new_order(bucket, registration, GOSSIP_BUCKET_PRESIGN_PUT);
+    if (order != NULL) {
+        order->size = registration->object.size;
+        order->has_digest = true;
+        memcpy(order->digest, registration->digest, sizeof order->digest);
+        order->valid_ms = bucket->options.url_ms;
+    }
+    return bucket_call_shell(bucket, order, on_presigned, registration);
+}
+
+int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                              const struct bucket_caller *caller, const struct gossip_principal *from,
+                              struct replica_pack_reader *payload)
+{
+    struct replica_object object = {.size = 0};
+    struct registration *registration;
+    const uint8_t *digest;
+    size_t items, n;
+    (void)from;
+    replica_pack_read_array(payload, SIZE_MAX, &items);
+    read_sizes(payload, &object);
+    replica_pack_read_bin(payload, GOSSIP_BUCKET_DIGEST_SIZE, &digest, &n);
+    if (payload->failed || n != GOSSIP_BUCKET_DIGEST_SIZE || object.index_size == 0)
+        return REPLICA_E_MALFORMED;
+    registration =
+        refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, 0);
+    if (registration == NULL)
+        return 0;
+    registration->object = object;
+    memcpy(registration->digest, digest, n);
+    return check_owner(bucket, registration, presign);
+}
+
+/* REGISTER */
+
+static int on_head(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    struct replica_pack_reader reader;
+    uint64_t size = 0;
+    if (has_failed(bucket, registration, answer))
+        return 0;
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_uint(&reader, UINT64_MAX, &size);
+    if (size != registration->object.size && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_SIZE)) {
+        bucket_register_batch_fail(bucket, registration, REPLICA_E_MISMATCH,
+                                   "an uploaded object has the wrong size in the bucket");
+        return 0;
+    }
+    registration->stage = REGISTRATION_READY;
+    bucket->update->again = true;
+    return 0;
+}
+
+static int check_size(struct gossip_bucket *bucket, struct registration *registration)
+{
+    return bucket_call_shell(bucket, new_order(bucket, registration, GOSSIP_BUCKET_HEAD), on_head,
+                             registration);
+}
+
+static bool is_from_seat(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                         const struct gossip_principal *from)
+{
+    return gossip_control_from_seat(bucket->peer->control, &volume->id, from) ||
+           REPLICA_MUTANT(BUCKET_VERIFY_ANY_WRITER);
+}
+
+/* The index is that of the object, so it yields the sizes and the offsets. */
+static int read_new(struct replica_pack_reader *payload, const struct replica_id *writer,
+                    struct replica_object *ret_object, struct replica_extent **ret_extents, size_t *ret_n)
+{
+    struct replica_id nonce, expected;
+    const uint8_t *index;
+    size_t index_size;
+    int rv;
+    replica_pack_read_id(payload, &ret_object->id);
+    replica_pack_read_id(payload, &nonce);
+    if (replica_pack_read_bin(payload, REPLICA_OBJECT_INDEX_MAX, &index, &index_size) != 0)
+        return REPLICA_E_MALFORMED;
+    rv = replica_extent_index_read(index, index_size, ret_extents, ret_n);
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_MALFORMED;
+    ret_object->size = ret_object->index_size = index_size;
+    for (size_t i = 0; i < *ret_n; i++)
+        ret_object->size += replica_extent_size(&(*ret_extents)[i]);
+    expected =
+        derive_id(&nonce, writer, ret_object->size, index_size, replica_catalog_object_ms(&ret_object->id));
+    if (*ret_n > BUCKET_REGISTER_LOCATIONS_MAX)
+        return REPLICA_E_MALFORMED;
+    return replica_id_equal(&expected, &ret_object->id) || REPLICA_MUTANT(BUCKET_REGISTER_ANY_ID)
+               ? 0
+               : REPLICA_E_MALFORMED;
+}
+
+static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct bucket_caller *caller, const struct gossip_principal *from,
+                       struct replica_pack_reader *payload)
+{
+    const struct replica_id claimant =
+        is_from_seat(bucket, volume, from) ? (struct replica_id){{0}} : from->store;
+    struct registration *registration = NULL;
+    struct replica_extent *extents = NULL;
+    struct replica_object object;
+    size_t n;
+    int rv = read_new(payload, &from->store, &object, &extents, &n);
+    if (rv == 0)
+        registration = bucket_register_batch_add(bucket, volume, caller, n);
+    if (registration != NULL) {
+        registration->object = object;
+        for (size_t i = 0; i < n; i++)
+            registration->locations[i] =
+                (struct replica_location){.extent = extents[i], .object = object.id, .claimant = claimant};
+        rv = check_size(bucket, registration);
+    }
+    free(extents);
+    return rv;
+}
+
+/* A seat passes on the claimants of the locations that it inherits from. Any other node makes its own claims. */
+static int read_locations(const struct gossip_bucket *bucket, struct registration *registration,
+                          const struct gossip_principal *from, struct replica_pack_reader *payload)
+{
+    const bool is_trusted = is_from_seat(bucket, registration->volume, from);
+    for (size_t i = 0; i < registration->locations_n; i++) {
+        if (replica_catalog_read_location(payload, &registration->locations[i]) != 0) {
+            bucket_register_batch_remove(registration);
+            return REPLICA_E_MALFORMED;
+        }
+        if (!is_trusted)
+            registration->locations[i].claimant = from->store;
+    }
+    return 0;
+}
+
+static int receive_inherited(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                             const struct bucket_caller *caller, const struct gossip_principal *from,
+                             struct replica_pack_reader *payload)
+{
+    struct registration *registration;
+    size_t n;
+    if (replica_pack_read_array(payload, BUCKET_REGISTER_INHERITED_MAX, &n) != 0)
+        return REPLICA_E_MALFORMED;
+    registration = bucket_register_batch_add(bucket, volume, caller, n);
+    if (registration == NULL)
+        return 0;
+    registration->stage = REGISTRATION_READY;
+    bucket->update->again = true;
+    return read_locations(bucket, registration, from, payload);
+}
+
+int bucket_register_receive(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                            const struct bucket_caller *caller, const struct gossip_principal *from,
+                            struct replica_pack_reader *payload)
+{
+    uint64_t kind;
+    size_t items;
+    replica_pack_read_array(payload, SIZE_MAX, &items);
+    if (replica_pack_read_uint(payload, BUCKET_REGISTER_INHERITED, &kind) != 0)
+        return REPLICA_E_MALFORMED;
+    if (refuses(bucket, volume, caller))
+        return 0;
+    return kind == BUCKET_REGISTER_NEW ? receive_new(bucket, volume, caller, from, payload)
+                                       : receive_inherited(bucket, volume, caller, from, payload);
+}
+
+/* COPY */
+
+static int on_copied(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    return has_failed(bucket, context, answer) ? 0 : check_size(bucket, context);
+}
+
+static int order_copy(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    const struct gossip_volume *origin = gossip_control_volume(bucket->peer->control, &registration->origin);
+    const struct bucket_answer gone = {.code = REPLICA_E_DELETED, .reason = "the source volume was deleted"};
+    struct gossip_bucket_order *order;
+    if (has_failed(bucket, registration, origin == NULL ? &gone : answer) || origin == NULL)
+        return 0;
+    issue(bucket, registration);
+    for (size_t i = 0; i < registration->locations_n; i++)
+        registration->locations[i].object = registration->object.id;
+    order = new_order(bucket, registration, GOSSIP_BUCKET_COPY);
+    if (order != NULL) {
+        memcpy(order->other_bucket, origin->bucket.address, sizeof order->other_bucket);
+        replica_catalog_object_key(&registration->origin_object, order->other_key);
+    }
+    return bucket_call_shell(bucket, order, on_copied, registration);
+}
+
+int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                         const struct bucket_caller *caller, const struct gossip_principal *from,
+                         struct replica_pack_reader *payload)
+{
+    struct replica_object source = {.size = 0};
+    const struct gossip_volume *origin;
+    struct registration *registration;
+    struct replica_id origin_id;
+    size_t items, n;
+    replica_pack_read_array(payload, SIZE_MAX, &items);
+    replica_pack_read_id(payload, &origin_id);
+    replica_pack_read_id(payload, &source.id);
+    read_sizes(payload, &source);
+    if (replica_pack_read_array(payload, BUCKET_REGISTER_LOCATIONS_MAX, &n) != 0)
+        return REPLICA_E_MALFORMED;
+    origin = gossip_control_volume(bucket->peer->control, &origin_id);
+    if (origin == NULL || origin->bucket.address[0] == '\0' ||
+        !gossip_principal_may(from, origin->name, false) ||
+        !gossip_principal_may(&bucket->peer->principal, origin->name, false)) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
+                           "the source volume has no bucket, or this node or the voter may not read it");
+        return 0;
+    }
+    registration =
+        refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, n);
+    if (registration == NULL)
+        return 0;
+    if (read_locations(bucket, registration, from, payload) != 0)
+        return REPLICA_E_MALFORMED;
+    registration->origin = origin_id;
+    registration->origin_object = source.id;
+    registration->object = source;
+    return check_owner(bucket, registration, order_copy);
+}

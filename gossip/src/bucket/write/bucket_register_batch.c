@@ -1,0 +1,400 @@
+/* The registrations that a voter works on, and the catalog commits that it makes of them.
+ *
+ * A commit takes all registrations that have become ready since the last one. Another one begins when it has ended, or
+ * earlier if enough new objects wait to fill it. Registrations are compared with the catalog in the step that begins their
+ * commit, so that an entry which exists is not written again. */
+#include "bucket/write/bucket_register.h"
+
+#include "bucket/bucket_job.h"
+#include "peer/peer.h"
+#include "replica/mutant.h"
+
+#include <stdlib.h>
+
+#define QUEUED_MAX    (1 << 18) /* locations of all registrations of a volume: about 32 MB */
+#define BATCH_OPS_MAX (BUCKET_REGISTER_LOCATIONS_MAX + 1)
+/* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
+#define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
+
+#define COMMITS_IN_FLIGHT_MAX 8
+#define CROWD_WRITERS         100 /* that wait for one voter at once */
+#define CROWD_MS              1000 /* for which that counts, so that the last ones of a crowd hear of it, too */
+#define CROWD_BITS            1024
+
+struct bucket_registrar {
+    struct registration *first, **end; /* in the order of their arrival */
+    size_t queued;                     /* their locations */
+    size_t commits;                    /* in flight */
+    uint64_t batch;                    /* the number of the next one */
+    uint64_t crowded_until_ms;
+};
+
+/* What one commit adds. */
+struct batch {
+    struct replica_op_list list;
+    struct replica_location *locations;
+    size_t n, capacity;
+};
+
+/* The queue */
+
+struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                               const struct bucket_caller *caller, size_t n)
+{
+    struct registration *registration = NULL;
+    if (volume->registrar == NULL && (volume->registrar = calloc(1, sizeof *volume->registrar)) != NULL)
+        volume->registrar->end = &volume->registrar->first;
+    if (volume->registrar != NULL && volume->registrar->queued + n <= QUEUED_MAX)
+        registration = calloc(1, sizeof *registration + n * sizeof *registration->locations);
+    if (registration == NULL) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "the voter has too many uploads to register");
+        return NULL;
+    }
+    registration->volume = volume;
+    registration->caller = *caller;
+    registration->locations_n = n;
+    *volume->registrar->end = registration;
+    volume->registrar->end = &registration->next;
+    volume->registrar->queued += n;
+    return registration;
+}
+
+void bucket_register_batch_remove(struct registration *registration)
+{
+    struct bucket_registrar *registrar = registration->volume->registrar;
+    struct registration **at = &registrar->first;
+    while (*at != registration)
+        at = &(*at)->next;
+    *at = registration->next;
+    if (*at == NULL)
+        registrar->end = at;
+    registrar->queued -= registration->locations_n;
+    free(registration);
+}
+
+void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registration *registration, int code,
+                                const char *reason)
+{
+    bucket_remote_fail(bucket, &registration->caller, code, reason);
+    bucket_register_batch_remove(registration);
+}
+
+/* Writers with the same hash count once. */
+static bool is_crowded(const struct bucket_registrar *registrar)
+{
+    bool is_seen[CROWD_BITS] = {false};
+    size_t writers = 0;
+    for (const struct registration *at = registrar->first; at != NULL && writers < CROWD_WRITERS;
+         at = at->next) {
+        const size_t bit = gossip_mix(replica_u64_decode(at->caller.store.bytes)) % CROWD_BITS;
+        writers += !is_seen[bit];
+        is_seen[bit] = true;
+    }
+    return writers == CROWD_WRITERS;
+}
+
+/* Answers all registrations of a commit that has ended. dot: NULL if there was nothing to commit. */
+static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t batch, int code,
+                      const char *reason, const struct replica_dot *dot)
+{
+    struct replica_vector vector = replica_volume_state(bucket_replica(bucket, volume))->applied;
+    struct replica_buffer payload;
+    if (dot != NULL && replica_vector_raise(&vector, &dot->actor, dot->seq) != 0) {
+        code = REPLICA_E_BUSY;
+        reason = "the volume's voters are changing";
+    }
+    if (is_crowded(volume->registrar))
+        volume->registrar->crowded_until_ms = bucket->time.now_ms + CROWD_MS;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 2);
+    replica_vector_pack(&payload, &vector);
+    replica_pack_bool(&payload, bucket->time.now_ms < volume->registrar->crowded_until_ms);
+    for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
+        next = at->next;
+        if (at->stage != REGISTRATION_COMMITTING || at->batch != batch)
+            continue;
+        if (code == 0)
+            bucket_remote_answer(bucket, &at->caller, &payload);
+        else
+            bucket_remote_fail(bucket, &at->caller, code, reason);
+        bucket_register_batch_remove(at);
+    }
+    replica_buffer_close(&payload);
+}
+
+static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    const struct registration *first = context;
+    char text[GOSSIP_TOKEN_TEXT_MAX] = "";
+    struct replica_pack_reader reader;
+    struct gossip_token token;
+    const char *packed;
+    size_t n;
+    first->volume->registrar->commits--;
+    if (answer->code != 0) {
+        end_batch(bucket, first->volume, first->batch, answer->code, answer->reason, NULL);
+        return 0;
+    }
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &n);
+    if (replica_pack_read_str(&reader, sizeof text - 1, &packed, &n) == 0)
+        memcpy(text, packed, n);
+    if (gossip_token_parse(text, &token) != 0)
+        return REPLICA_E_CORRUPT;
+    end_batch(bucket, first->volume, first->batch, 0, "", &token.dot);
+    return 0;
+}
+
+/* Checks. Each returns STALE or INVALID for a registration that has to be refused. */
+
+/* The collector retires an unregistered object once it is older than grace_ms. */
+static bool is_young(const struct gossip_bucket *bucket, const struct replica_id *object)
+{
+    const uint64_t issued_ms = replica_catalog_object_ms(object), now_ms = bucket->time.wall_ms;
+    return issued_ms <= now_ms + AGE_MARGIN_MS &&
+           now_ms < issued_ms + bucket->options.url_ms + AGE_MARGIN_MS &&
+           now_ms < issued_ms + bucket->options.grace_ms;
+}
+
+/* Further error: NOTFOUND. */
+static int find_object(struct gossip_bucket *bucket, struct replica_volume *replica,
+                       const struct replica_id *id, struct replica_object *ret_object)
+{
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    struct replica_stamp retirement;
+    const int rv = replica_catalog_retirement(replica_volume_map(replica), seq, id, &retirement);
+    bucket->update->reads += 2;
+    if (rv != 0)
+        return rv;
+    if (!replica_stamp_is_zero(&retirement))
+        return REPLICA_E_STALE;
+    return replica_catalog_object(replica_volume_map(replica), seq, id, ret_object);
+}
+
+static int has_location(struct gossip_bucket *bucket, struct replica_volume *replica,
+                        const struct replica_location *location, bool *ret_has)
+{
+    bucket->update->reads++;
+    return replica_catalog_has_location(replica_volume_map(replica),
+                                        replica_volume_state(replica)->applied_seq, location, ret_has);
+}
+
+static bool lies_in(const struct replica_extent *extent, const struct replica_object *object)
+{
+    return extent->is_hole || (extent->offset >= object->index_size &&
+                               extent->offset + replica_extent_size(extent) <= object->size);
+}
+
+static int add_location(struct batch *batch, const struct replica_location *location)
+{
+    if (replica_grow(&batch->locations, batch->n, &batch->capacity, sizeof *location) != 0)
+        return REPLICA_E_NOMEM;
+    batch->locations[batch->n++] = *location;
+    return 0;
+}
+
+/* An object and its locations are committed together, so a repeated request has nothing left to add. */
+static int take_new(struct gossip_bucket *bucket, const struct registration *registration,
+                    struct batch *batch)
+{
+    const struct replica_object *object = &registration->object;
+    struct replica_object known;
+    int rv = find_object(bucket, bucket_replica(bucket, registration->volume), &object->id, &known);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    if (!is_young(bucket, &object->id) && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_AGE))
+        return REPLICA_E_STALE;
+    rv = 0;
+    for (size_t i = 0; i < registration->locations_n && rv == 0; i++)
+        rv = lies_in(&registration->locations[i].extent, object)
+                 ? add_location(batch, &registration->locations[i])
+                 : REPLICA_E_INVALID;
+    return rv != 0 ? rv : replica_catalog_edit_add_object(&batch->list, object);
+}
+
+/* The collector may be about to remove a location of that name, so it must not be written again. */
+static int check_content(struct gossip_bucket *bucket, struct replica_volume *replica,
+                         const struct replica_content_id *content)
+{
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct replica_object none;
+    const int rv = find_object(bucket, replica, &id, &none);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int take_inherited(struct gossip_bucket *bucket, const struct registration *registration,
+                          struct batch *batch)
+{
+    struct replica_volume *replica = bucket_replica(bucket, registration->volume);
+    int rv = 0;
+    for (size_t i = 0; i < registration->locations_n && rv == 0; i++) {
+        const struct replica_location *location = &registration->locations[i];
+        struct replica_object object;
+        bool exists = false;
+        if (i == 0 || !replica_content_id_equal(&location->extent.content, &location[-1].extent.content))
+            rv = check_content(bucket, replica, &location->extent.content);
+        if (rv == 0)
+            rv = find_object(bucket, replica, &location->object, &object);
+        if (rv == 0)
+            rv = lies_in(&location->extent, &object) ? has_location(bucket, replica, location, &exists)
+                                                     : REPLICA_E_INVALID;
+        if (rv == 0 && !exists)
+            rv = add_location(batch, location);
+    }
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+}
+
+/* The copy of a location that is verified in the origin is verified, too. AGAIN until 0. */
+static int confirm_copies(struct gossip_bucket *bucket, struct registration *registration)
+{
+    struct replica_volume *origin = gossip_peer_volume(bucket->peer, &registration->origin);
+    for (; origin != NULL && registration->confirmed < registration->locations_n; registration->confirmed++) {
+        struct replica_location *copy = &registration->locations[registration->confirmed];
+        const struct replica_location source = {.extent = copy->extent,
+                                                .object = registration->origin_object};
+        bool is_verified = false;
+        const int rv = bucket->update->reads >= GOSSIP_STEP_READS_MAX
+                           ? REPLICA_E_AGAIN
+                           : has_location(bucket, origin, &source, &is_verified);
+        if (rv != 0)
+            return rv;
+        if (is_verified)
+            copy->claimant = source.claimant;
+    }
+    return 0;
+}
+
+static int take(struct gossip_bucket *bucket, struct registration *registration, struct batch *batch)
+{
+    const size_t n_before = batch->n;
+    int rv = confirm_copies(bucket, registration);
+    if (rv == 0)
+        rv = replica_id_is_zero(&registration->object.id) ? take_inherited(bucket, registration, batch)
+                                                          : take_new(bucket, registration, batch);
+    if (rv == 0)
+        registration->stage = REGISTRATION_COMMITTING;
+    registration->batch = registration->volume->registrar->batch;
+    if (rv != REPLICA_E_STALE && rv != REPLICA_E_INVALID)
+        return rv;
+    batch->n = n_before;
+    bucket_register_batch_fail(
+        bucket, registration, rv,
+        rv == REPLICA_E_INVALID
+            ? "a location lies outside of its object"
+            : "an object was retired, or its upload took too long; check that the voters' "
+              "clocks agree");
+    return 0;
+}
+
+/* Commits */
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_locations(const void *left, const void *right)
+{
+    const struct replica_location *a = left, *b = right;
+    const int orders[] = {replica_content_id_compare(&a->extent.content, &b->extent.content),
+                          compare_numbers(a->extent.first, b->extent.first),
+                          compare_numbers(a->extent.count, b->extent.count),
+                          compare_numbers(a->extent.is_hole, b->extent.is_hole),
+                          compare_numbers(a->extent.offset, b->extent.offset),
+                          replica_id_compare(&a->object, &b->object),
+                          replica_id_compare(&a->claimant, &b->claimant)};
+    for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++)
+        if (orders[i] != 0)
+            return orders[i];
+    return 0;
+}
+
+/* A list must not have a target twice, and requests may repeat a location. */
+static int list_locations(struct batch *batch)
+{
+    int rv = 0;
+    if (batch->n > 1)
+        qsort(batch->locations, batch->n, sizeof *batch->locations, compare_locations);
+    for (size_t i = 0; i < batch->n && rv == 0; i++)
+        if (i == 0 || compare_locations(&batch->locations[i - 1], &batch->locations[i]) != 0)
+            rv = replica_catalog_edit_add_location(&batch->list, &batch->locations[i]);
+    return rv;
+}
+
+/* Whether another request is committing the same object. */
+static bool is_in_flight(const struct bucket_registrar *registrar, const struct registration *registration)
+{
+    const struct registration *other = replica_id_is_zero(&registration->object.id) ? NULL : registrar->first;
+    while (other != NULL && (other->stage != REGISTRATION_COMMITTING ||
+                             !replica_id_equal(&other->object.id, &registration->object.id)))
+        other = other->next;
+    return other != NULL;
+}
+
+/* Inherited locations wait for all commits in flight, because the map does not show these yet. */
+static bool is_commit_due(const struct bucket_registrar *registrar)
+{
+    size_t ops = 0;
+    if (registrar->commits == 0 || registrar->commits == COMMITS_IN_FLIGHT_MAX)
+        return registrar->commits == 0;
+    for (const struct registration *at = registrar->first; at != NULL; at = at->next) {
+        if (at->stage == REGISTRATION_READY && replica_id_is_zero(&at->object.id))
+            return false;
+        ops += at->stage == REGISTRATION_READY ? 1 + at->locations_n : 0;
+    }
+    return ops >= BATCH_OPS_MAX / 2;
+}
+
+static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
+{
+    int rv = 0;
+    for (struct registration *at = registrar->first, *next; at != NULL && rv == 0; at = next) {
+        next = at->next;
+        if (at->stage == REGISTRATION_READY && !is_in_flight(registrar, at))
+            rv = batch->list.op_count + batch->n + 1 + at->locations_n > BATCH_OPS_MAX ||
+                         bucket->update->reads >= GOSSIP_STEP_READS_MAX
+                     ? REPLICA_E_AGAIN
+                     : take(bucket, at, batch);
+    }
+    if (rv == REPLICA_E_AGAIN)
+        bucket->update->again = true;
+    return rv != 0 && rv != REPLICA_E_AGAIN ? rv : list_locations(batch);
+}
+
+static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_registrar *registrar = volume->registrar;
+    struct batch batch = {.n = 0};
+    struct registration *first;
+    int rv;
+    if (registrar == NULL || !is_commit_due(registrar))
+        return 0;
+    rv = fill_batch(bucket, registrar, &batch);
+    free(batch.locations);
+    first = registrar->first;
+    while (first != NULL && (first->stage != REGISTRATION_COMMITTING || first->batch != registrar->batch))
+        first = first->next;
+    registrar->batch++;
+    if (rv == 0 && batch.list.op_count > 0) {
+        registrar->commits++;
+        return bucket_call_commit(bucket, &volume->id, &batch.list, on_committed, first);
+    }
+    if (rv == 0 && first != NULL)
+        end_batch(bucket, volume, first->batch, 0, "", NULL);
+    replica_op_list_close(&batch.list);
+    return rv;
+}
+
+static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    while (volume->registrar != NULL && volume->registrar->first != NULL) {
+        bucket_call_forget(bucket, volume->registrar->first);
+        bucket_job_cancel(bucket, volume->registrar->first);
+        bucket_register_batch_fail(bucket, volume->registrar->first, REPLICA_E_DELETED,
+                                   "the volume was deleted");
+    }
+    free(volume->registrar);
+    volume->registrar = NULL;
+}
+
+const struct bucket_part bucket_register_part = {.tick = tick, .close = close_volume};

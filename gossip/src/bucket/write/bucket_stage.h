@@ -1,0 +1,85 @@
+/* Staging: the part of a commit that gets its new data into the bucket, before the voters are asked to prepare it.
+ *
+ * A *stage* is given the contents of a commit, or of offers. It uploads those that are new, unless they are so few that
+ * the voters take them faster. Whatever it does not upload goes to the voters, as in a volume without a bucket.
+ *
+ *   bucket_stage.c       which contents are uploaded, and what happens after a failure
+ *   bucket_stage_plan.c  which slots of a content are uploaded, and which are in the bucket already
+ *
+ * The module quorum polls its stages, which it identifies by the commit's id. */
+#ifndef GOSSIP_SRC_BUCKET_STAGE_H
+#define GOSSIP_SRC_BUCKET_STAGE_H
+
+#include "bucket/write/bucket_upload.h"
+
+/* Adds a content to a commit's stage, and creates the stage if necessary. previous: the content that it replaces, or
+ * NULL. Errors: NOMEM. */
+int bucket_stage_add(struct bucket_volume *volume, const struct replica_id *commit,
+                     const struct replica_content_id *content, const struct replica_content_id *previous);
+/* All contents, if any, have been added. origin: the volume that they are copied from, or zero. Errors: NOMEM. */
+int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct replica_id *commit, const struct replica_id *origin);
+
+struct bucket_stage_status {
+    bool is_done;
+    struct bucket_upload_progress progress;
+    /* When it is done: */
+    struct replica_vector deps; /* covers the locations on which the commit relies */
+    bool has_rest;              /* Some new data has to go to the voters. */
+    bool has_insisted;          /* A repetition would upload nothing more. */
+    int code;                   /* of the upload that failed */
+    const char *reason;         /* with a code; borrowed until the stage ends */
+    bool is_fatal; /* The voters would rely on another node's claim instead of fetching the data. */
+};
+/* False: the commit has no stage. */
+bool bucket_stage_status(const struct bucket_volume *volume, const struct replica_id *commit,
+                         struct bucket_stage_status *ret_status);
+/* Frees the commit's stage, if it has one, and cancels its upload. */
+void bucket_stage_end(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                      const struct replica_id *commit);
+
+/* The voters have no space. The stages that start in the next seconds first catch up with the catalog, and then upload all
+ * that it does not cover, however small it is, and even if the bucket has just failed. */
+void bucket_stage_insist(struct gossip_bucket *bucket, struct bucket_volume *volume);
+
+/* A program on this node has written the content, as opposed to renaming or copying it. Errors: NOMEM. */
+int bucket_stage_note_written(struct bucket_volume *volume, const struct replica_content_id *content);
+/* The same, and a commit will reference these contents soon, so that their upload may begin. previous: the content that they replace; length 0: none. Errors: NOMEM. */
+int bucket_stage_offer(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct replica_content_id *contents, size_t n,
+                       const struct replica_content_id *previous);
+
+extern const struct bucket_part bucket_stage_part;
+
+/* bucket_stage_plan.c */
+
+struct location_list {
+    struct replica_location *items;
+    size_t n, capacity;
+};
+
+/* The planning of one content, which may take several steps. Zero it at first. */
+struct stage_planner {
+    struct replica_content_id content;
+    struct replica_content_id source; /* whose locations may be reused; length 0: none */
+    bool is_copy;                     /* The source is the same content in another volume. */
+    struct location_list own, reusable;
+    uint32_t slot;        /* the next one to be planned */
+    bool lacks_unchanged; /* A chunk that the source shares has no location. */
+    struct replica_buffer ids, source_ids;
+};
+
+/* Whether this node may rely on the location instead of uploading its own copy. context: the id of this store. */
+replica_catalog_filter_fn bucket_stage_plan_is_trusted;
+/* origin: NULL, or the replica from which the content is copied. Errors: CORRUPT, IO, NOMEM. */
+int bucket_stage_plan_begin(struct gossip_bucket *bucket, struct stage_planner *planner,
+                            struct replica_volume *replica, struct replica_volume *origin,
+                            const struct replica_content_id *content,
+                            const struct replica_content_id *previous);
+/* Adds the content's slots to the plan. Errors: AGAIN, ABSENT (fetch chunk *ret_chunk of the source, or give the source up,
+ * and call again), NOMEM. */
+int bucket_stage_plan_continue(struct gossip_bucket *bucket, struct stage_planner *planner,
+                               struct bucket_plan *plan, uint32_t *ret_chunk);
+void bucket_stage_plan_close(struct stage_planner *planner);
+
+#endif

@@ -1,0 +1,485 @@
+/* The uploads of a volume. Each tick starts the transfers for which there is room, and ends the uploads that are over. */
+#include "bucket/write/bucket_upload_transfer.h"
+
+#include "bucket/owner/bucket_owner.h"
+#include "peer/peer.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Objects whose fetched pieces take space in the store: one arrives while one leaves. */
+#define FETCHING_MAX  2
+#define TRANSFERS_MAX 256   /* of one upload, including those that wait for their registration */
+#define QUIET_MS      2000  /* enough for the registrations, or the commits, of a crowd */
+#define APPLY_WAIT_MS 30000 /* without any commit being applied */
+
+struct bucket_uploads {
+    struct upload *first; /* the oldest */
+};
+
+/* What the transfers of a volume occupy. */
+struct load {
+    size_t sending, fetching;
+};
+
+/* Plans */
+
+static int append_span(struct bucket_plan *plan, struct bucket_span span)
+{
+    assert(span.first + span.count <= replica_extent_slots(span.content.length));
+    if (span.count == 0)
+        return 0;
+    if (replica_grow(&plan->spans, plan->spans_n, &plan->spans_capacity, sizeof span) != 0)
+        return REPLICA_E_NOMEM;
+    plan->spans[plan->spans_n++] = span;
+    return 0;
+}
+
+int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span)
+{
+    struct bucket_span *last = plan->spans_n == 0 ? NULL : &plan->spans[plan->spans_n - 1];
+    if (last == NULL || last->first + last->count != span.first ||
+        !replica_content_id_equal(&last->content, &span.content))
+        return append_span(plan, span);
+    last->count += span.count;
+    return 0;
+}
+
+static bool continues(const struct replica_location *last, const struct replica_location *next)
+{
+    const struct replica_extent *a = &last->extent, *b = &next->extent;
+    return replica_content_id_equal(&a->content, &b->content) && a->first + a->count == b->first &&
+           a->is_hole == b->is_hole && a->offset + replica_extent_size(a) == b->offset &&
+           replica_id_equal(&last->object, &next->object) &&
+           replica_id_equal(&last->claimant, &next->claimant);
+}
+
+int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location)
+{
+    if (plan->reused_n > 0 && continues(&plan->reused[plan->reused_n - 1], location)) {
+        plan->reused[plan->reused_n - 1].extent.count += location->extent.count;
+        return 0;
+    }
+    if (replica_grow(&plan->reused, plan->reused_n, &plan->reused_capacity, sizeof *location) != 0)
+        return REPLICA_E_NOMEM;
+    plan->reused[plan->reused_n++] = *location;
+    return 0;
+}
+
+void bucket_upload_close_plan(struct bucket_plan *plan)
+{
+    free(plan->spans);
+    free(plan->reused);
+    *plan = (struct bucket_plan){.spans = NULL};
+}
+
+/* Groups locations by object, and keeps the order within each object. */
+static int compare_sources(const void *left, const void *right)
+{
+    const struct replica_location *a = left, *b = right;
+    int order = replica_id_compare(&a->object, &b->object);
+    if (order == 0)
+        order = (a->extent.offset > b->extent.offset) - (a->extent.offset < b->extent.offset);
+    if (order == 0)
+        order = replica_content_id_compare(&a->extent.content, &b->extent.content);
+    return order != 0 ? order : (a->extent.first > b->extent.first) - (a->extent.first < b->extent.first);
+}
+
+/* Beginnings and ends */
+
+int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume, struct bucket_plan *plan,
+                      bucket_done_fn *done, void *context)
+{
+    struct upload *upload, **end;
+    if (volume->uploads == NULL)
+        volume->uploads = calloc(1, sizeof *volume->uploads);
+    upload = volume->uploads == NULL ? NULL : calloc(1, sizeof *upload);
+    if (upload == NULL) {
+        bucket_upload_close_plan(plan);
+        return REPLICA_E_NOMEM;
+    }
+    if (!replica_id_is_zero(&plan->origin) && plan->reused_n > 1)
+        qsort(plan->reused, plan->reused_n, sizeof *plan->reused, compare_sources);
+    upload->volume = volume;
+    upload->done = done;
+    upload->context = context;
+    upload->plan = *plan;
+    for (size_t i = 0; i < plan->spans_n; i++)
+        upload->packer.left_bytes += bucket_upload_pack_bytes(&plan->spans[i]);
+    upload->total_bytes = upload->packer.left_bytes;
+    for (size_t i = 0; i < plan->reused_n; i++)
+        upload->total_bytes += replica_extent_size(&plan->reused[i].extent);
+    *plan = (struct bucket_plan){.spans = NULL};
+    for (end = &volume->uploads->first; *end != NULL;)
+        end = &(*end)->next;
+    *end = upload;
+    bucket->update->again = true;
+    return upload->plan.catches_up ? bucket_upload_transfer_add_reused(bucket, upload, 0, NULL) : 0;
+}
+
+int bucket_upload_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                        const struct bucket_span *spans, size_t n, bucket_done_fn *done, void *context)
+{
+    struct bucket_plan plan = {.spans = NULL};
+    int rv = 0;
+    for (size_t i = 0; i < n && rv == 0; i++)
+        rv = bucket_upload_add_span(&plan, spans[i]);
+    if (rv == 0)
+        return bucket_upload_run(bucket, volume, &plan, done, context);
+    bucket_upload_close_plan(&plan);
+    return rv;
+}
+
+/* If each of 1,000 writers pulled the locations of all others at once, the voters' links would have no room for their
+ * commits. So a cache pulls nothing while its last objects are registered, and after that only if there is no crowd. */
+static bool may_be_quiet(const struct gossip_bucket *bucket, const struct upload *upload)
+{
+    return upload->plan.is_hasty &&
+           !gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
+}
+
+void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct upload *upload)
+{
+    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
+    if (may_be_quiet(bucket, upload) && upload->packer.span == upload->plan.spans_n)
+        attached->quiet_until_ms = bucket->time.now_ms + QUIET_MS;
+}
+
+/* Makes this node apply the upload's locations, so that another attempt finds them. */
+static void pull(struct gossip_bucket *bucket, const struct upload *upload)
+{
+    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
+    if (attached == NULL)
+        return;
+    attached->quiet_until_ms =
+        upload->is_crowded && may_be_quiet(bucket, upload)
+            ? bucket->time.now_ms + QUIET_MS + gossip_random_below(&bucket->random, QUIET_MS)
+            : 0;
+    if (upload->registered.n > 0 && replica_vector_join(&attached->target, &upload->registered) == 0)
+        gossip_update_note(bucket->update, GOSSIP_NOTE_PULL, &attached->id, &upload->registrar, NULL);
+}
+
+static void remove_upload(struct gossip_bucket *bucket, struct upload *upload)
+{
+    struct upload **at = &upload->volume->uploads->first;
+    while (*at != upload)
+        at = &(*at)->next;
+    *at = upload->next;
+    while (upload->transfers != NULL)
+        bucket_upload_transfer_remove(bucket, upload->transfers);
+    bucket_call_forget(bucket, upload);
+    bucket_job_cancel(bucket, upload);
+    bucket_upload_close_plan(&upload->plan);
+    replica_buffer_close(&upload->packer.ids);
+    free(upload->packer.extents);
+    free(upload);
+}
+
+static struct upload *find_upload(const struct bucket_volume *volume, const void *context)
+{
+    struct upload *upload = volume->uploads == NULL ? NULL : volume->uploads->first;
+    while (upload != NULL && upload->context != context)
+        upload = upload->next;
+    return upload;
+}
+
+void bucket_upload_cancel(struct gossip_bucket *bucket, struct bucket_volume *volume, const void *context)
+{
+    struct upload *upload = find_upload(volume, context);
+    if (upload != NULL && bucket->update != NULL)
+        pull(bucket, upload);
+    if (upload != NULL)
+        remove_upload(bucket, upload);
+}
+
+void bucket_upload_fail(struct gossip_bucket *bucket, struct upload *upload, int code, const char *reason)
+{
+    assert(code != 0);
+    if (upload->code == 0) {
+        upload->code = code;
+        snprintf(upload->reason, sizeof upload->reason, "%s", reason);
+    }
+    bucket->update->again = true;
+}
+
+static int end_upload(struct gossip_bucket *bucket, struct upload *upload)
+{
+    const struct upload ended = *upload;
+    const struct bucket_answer answer = {.code = ended.code,
+                                         .reason = ended.reason,
+                                         .data = (const uint8_t *)&ended.registered,
+                                         .size = sizeof ended.registered};
+    remove_upload(bucket, upload);
+    bucket->update->again =
+        true; /* The callback may change the list, so the other uploads get another tick. */
+    return ended.done == NULL ? 0 : ended.done(bucket, ended.context, &answer);
+}
+
+static bool is_over(struct gossip_bucket *bucket, struct upload *upload)
+{
+    const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, upload->volume));
+    if (upload->transfers != NULL || (upload->code == 0 && (upload->reused < upload->plan.reused_n ||
+                                                            upload->packer.span < upload->plan.spans_n)))
+        return false;
+    if (upload->apply_until_ms == 0)
+        pull(bucket, upload);
+    if (upload->code != 0 || upload->plan.is_hasty ||
+        replica_vector_covers(&state->applied, &upload->registered))
+        return true;
+    if (upload->apply_until_ms == 0 || upload->applied_seq != state->applied_seq)
+        upload->apply_until_ms = bucket->time.now_ms + APPLY_WAIT_MS;
+    upload->applied_seq = state->applied_seq;
+    gossip_update_wake(bucket->update, upload->apply_until_ms);
+    if (bucket->time.now_ms >= upload->apply_until_ms)
+        bucket_upload_fail(bucket, upload, REPLICA_E_UNAVAILABLE,
+                           "the locations of the uploaded data did not arrive from the voters");
+    return false;
+}
+
+/* For transfers */
+
+int bucket_upload_instead(struct upload *upload, size_t first, size_t n)
+{
+    int rv = 0;
+    for (size_t i = first; i < first + n && rv == 0; i++) {
+        const struct replica_extent *extent = &upload->plan.reused[i].extent;
+        const struct bucket_span span = {extent->content, extent->first, extent->count};
+        upload->packer.left_bytes += bucket_upload_pack_bytes(&span);
+        upload->total_bytes += extent->is_hole ? bucket_upload_pack_bytes(&span) : 0;
+        rv = append_span(&upload->plan, span);
+    }
+    return rv;
+}
+
+/* Ids cannot be requested on their own. They arrive with any chunk below them. */
+int bucket_upload_fetch(struct gossip_bucket *bucket, const struct upload *upload, struct bucket_span span,
+                        bucket_done_fn *done, void *context, uint32_t *ret_count)
+{
+    const struct replica_piece piece = replica_extent_piece(span.content.length, span.first);
+    const bool is_chunk = piece.kind == REPLICA_PIECE_CHUNK;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_FETCH,
+        .volume = replica_id_is_zero(&upload->plan.origin) ? upload->volume->id : upload->plan.origin,
+        .content = span.content,
+        .first = is_chunk ? piece.index : piece.index * REPLICA_PAGE_CHUNKS,
+        .count = is_chunk ? span.count : 1,
+        .is_exact = true};
+    *ret_count = request.count;
+    return bucket_call_peer(bucket, &request, done, context);
+}
+
+bool bucket_upload_is_busy(const struct gossip_bucket *bucket, int code, uint64_t *since_ms)
+{
+    if (code != REPLICA_E_BUSY || *since_ms == 0)
+        *since_ms = code == REPLICA_E_BUSY ? bucket->time.now_ms : 0;
+    return code == REPLICA_E_BUSY && bucket->time.now_ms < *since_ms + UPLOAD_BUSY_MS_MAX;
+}
+
+/* Starting transfers */
+
+static int on_ids_fetched(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct upload *upload = context;
+    upload->is_packer_waiting = false;
+    bucket->update->again = true;
+    if (bucket_upload_is_busy(bucket, answer->code, &upload->busy_since_ms))
+        upload->pack_at_ms = bucket->time.now_ms + UPLOAD_BUSY_PAUSE_MS;
+    else if (answer->code != 0)
+        bucket_upload_fail(bucket, upload, REPLICA_E_ABSENT, answer->reason);
+    else if (++upload->packer.fetches > UPLOAD_FAILURES_MAX + 1)
+        bucket_upload_fail(bucket, upload, REPLICA_E_ABSENT, "the chunk ids of a file could not be read");
+    return 0;
+}
+
+static int on_owner_checked(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct upload *upload = context;
+    upload->is_packer_waiting = false;
+    bucket->update->again = true;
+    if (answer->code != 0)
+        bucket_upload_fail(bucket, upload, answer->code, answer->reason);
+    return 0;
+}
+
+/* An upload begins with one digest and then doubles their number, so that its first PUT does not wait for the CPU time
+ * of all others. */
+static size_t count_undigested(const struct upload *upload)
+{
+    size_t n = 0;
+    for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
+        n += transfer->stage <= TRANSFER_DIGESTING;
+    return n;
+}
+
+/* AGAIN: no transfer can be added now. A voter issues its own ids, so it makes the check of bucket_register.c itself. */
+static int add_new(struct gossip_bucket *bucket, struct upload *upload)
+{
+    const bool is_seat =
+        gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
+    struct bucket_span missing;
+    uint32_t count;
+    int rv;
+    if (bucket->time.now_ms < upload->pack_at_ms)
+        gossip_update_wake(bucket->update, upload->pack_at_ms);
+    if (upload->packer.span == upload->plan.spans_n || upload->is_packer_waiting ||
+        bucket->time.now_ms < upload->pack_at_ms)
+        return REPLICA_E_AGAIN;
+    if (is_seat && !bucket_owner_is_confirmed(upload->volume)) {
+        upload->is_packer_waiting = true;
+        rv = bucket_owner_check(bucket, upload->volume, on_owner_checked, upload);
+        return rv != 0 ? rv : REPLICA_E_AGAIN;
+    }
+    if (!is_seat && count_undigested(upload) > upload->digested)
+        return REPLICA_E_AGAIN;
+    rv = bucket_upload_pack(bucket, upload, &missing);
+    if (rv == REPLICA_E_AGAIN)
+        bucket->update->again = true;
+    if (rv != REPLICA_E_ABSENT)
+        return rv != 0 ? rv : bucket_upload_transfer_add_new(bucket, upload);
+    upload->is_packer_waiting = true;
+    rv = bucket_upload_fetch(bucket, upload, missing, on_ids_fetched, upload, &count);
+    return rv != 0 ? rv : REPLICA_E_AGAIN;
+}
+
+/* The server copies only whole objects, so the data of an object that is mostly not needed is uploaded instead. */
+static int add_copy(struct gossip_bucket *bucket, struct upload *upload)
+{
+    const struct replica_location *first = &upload->plan.reused[upload->reused];
+    struct replica_volume *origin = gossip_peer_volume(bucket->peer, &upload->plan.origin);
+    struct replica_object source;
+    uint64_t needed = 0;
+    size_t n = 0;
+    int rv = origin == NULL
+                 ? REPLICA_E_NOTFOUND
+                 : replica_catalog_object(replica_volume_map(origin),
+                                          replica_volume_state(origin)->applied_seq, &first->object, &source);
+    while (upload->reused + n < upload->plan.reused_n && n < BUCKET_REGISTER_LOCATIONS_MAX &&
+           replica_id_equal(&first[n].object, &first->object))
+        needed += replica_extent_size(&first[n++].extent);
+    bucket->update->reads += 1 + n / 16;
+    if (rv == 0 && 2 * needed >= source.size - source.index_size)
+        rv = bucket_upload_transfer_add_reused(bucket, upload, n, &source);
+    else if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        rv = bucket_upload_instead(upload, upload->reused, n);
+    upload->reused += n;
+    return rv;
+}
+
+static int add_transfer(struct gossip_bucket *bucket, struct upload *upload)
+{
+    size_t n = upload->plan.reused_n - upload->reused;
+    int rv;
+    if (bucket->update->reads >= GOSSIP_STEP_READS_MAX) {
+        bucket->update->again = true;
+        return REPLICA_E_AGAIN;
+    }
+    if (n == 0)
+        return add_new(bucket, upload);
+    if (!replica_id_is_zero(&upload->plan.origin))
+        return add_copy(bucket, upload);
+    n = n < BUCKET_REGISTER_INHERITED_MAX ? n : BUCKET_REGISTER_INHERITED_MAX;
+    rv = bucket_upload_transfer_add_reused(bucket, upload, n, NULL);
+    upload->reused += n;
+    return rv;
+}
+
+/* Returns the number of all its transfers. */
+static size_t add_load(const struct upload *upload, struct load *load)
+{
+    size_t n = 0;
+    for (const struct transfer *transfer = upload->transfers; transfer != NULL;
+         transfer = transfer->next, n++) {
+        load->sending += transfer->stage != TRANSFER_REGISTERING;
+        load->fetching += transfer->stage != TRANSFER_REGISTERING && transfer->has_fetched;
+    }
+    return n;
+}
+
+/* Older uploads come first, but each may have one transfer, so that a small commit does not wait for a large one. */
+static int add_transfers(struct gossip_bucket *bucket, struct upload *upload, struct load *load)
+{
+    struct load own = {.sending = 0};
+    size_t n = add_load(upload, &own);
+    int rv = 0;
+    while (rv == 0 && n < TRANSFERS_MAX && (own.sending == 0 || load->sending < bucket->options.requests)) {
+        const size_t before = own.sending;
+        rv = add_transfer(bucket, upload);
+        own.sending = 0;
+        n = add_load(upload, &own);
+        load->sending += own.sending - before;
+    }
+    return rv == REPLICA_E_AGAIN ? 0 : rv;
+}
+
+static int run_transfers(struct gossip_bucket *bucket, struct upload *upload, struct load *load)
+{
+    int rv = 0;
+    for (struct transfer *transfer = upload->transfers, *next; transfer != NULL && rv == 0; transfer = next) {
+        const bool had_fetched = transfer->has_fetched;
+        next = transfer->next;
+        if (upload->code != 0 && (transfer->is_due || transfer->stage != TRANSFER_REGISTERING)) {
+            bucket_upload_transfer_remove(bucket, transfer);
+        } else if (transfer->is_due && bucket->time.now_ms < transfer->due_ms) {
+            gossip_update_wake(bucket->update, transfer->due_ms);
+        } else if (transfer->is_due) {
+            rv = bucket_upload_transfer_run(bucket, transfer, load->fetching < FETCHING_MAX);
+            load->fetching += transfer->has_fetched && !had_fetched;
+        }
+    }
+    return rv;
+}
+
+static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct load load = {.sending = 0};
+    const char *reason;
+    int refusal, rv = 0;
+    if (volume->uploads == NULL)
+        return 0;
+    refusal = bucket_register_refusal(bucket_entry(bucket, volume), &reason);
+    for (const struct upload *upload = volume->uploads->first; upload != NULL; upload = upload->next)
+        (void)add_load(upload, &load);
+    for (struct upload *upload = volume->uploads->first; upload != NULL && rv == 0; upload = upload->next) {
+        if (refusal != 0 && upload->code == 0)
+            bucket_upload_fail(bucket, upload, refusal, reason);
+        if (upload->code == 0)
+            rv = add_transfers(bucket, upload, &load);
+        if (rv == 0)
+            rv = run_transfers(bucket, upload, &load);
+        if (rv == 0 && is_over(bucket, upload))
+            return end_upload(bucket, upload);
+    }
+    return rv;
+}
+
+struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume *volume, const void *context)
+{
+    const struct upload *upload = find_upload(volume, context);
+    struct bucket_upload_progress progress = {.bytes = 0};
+    if (upload == NULL)
+        return progress;
+    progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes, upload->is_packer_waiting};
+    for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
+        if (transfer->stage != TRANSFER_ASKING && transfer->stage != TRANSFER_REGISTERING)
+            progress.is_moving = true;
+    return progress;
+}
+
+static int note(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct gossip_note *note)
+{
+    if (note->kind == GOSSIP_NOTE_APPLIED && volume->uploads != NULL && volume->uploads->first != NULL)
+        bucket->update->again = true;
+    return 0;
+}
+
+static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    while (volume->uploads != NULL && volume->uploads->first != NULL)
+        remove_upload(bucket, volume->uploads->first);
+    free(volume->uploads);
+    volume->uploads = NULL;
+}
+
+const struct bucket_part bucket_upload_part = {.tick = tick, .note = note, .close = close_volume};

@@ -1,0 +1,142 @@
+/* Packs the spans of an upload into objects, in their order. Chunks of zeros become holes. */
+#include "bucket/write/bucket_upload_transfer.h"
+
+#include "peer/peer.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+
+/* Objects shrink to this fraction of what is left, so that many connections are busy until the end … */
+#define TAIL_OBJECTS 16
+/* … but not below this size, at which a request's latency starts to matter. */
+#define OBJECT_BYTES_MIN ((uint64_t)8 << 20)
+/* The objects of a huge content grow, so that it has about this many locations at most. */
+#define CONTENT_OBJECTS_MAX 16384
+#define PAGE_READS          8 /* what reading and scanning a page of ids costs */
+
+static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
+{
+    return value > high ? high : value < low ? low : value;
+}
+
+/* replica_extent_size does not need the extent to fit into an object. */
+uint64_t bucket_upload_pack_bytes(const struct bucket_span *span)
+{
+    return replica_extent_size(
+        &(struct replica_extent){.content = span->content, .first = span->first, .count = span->count});
+}
+
+static uint64_t choose_size(const struct gossip_bucket *bucket, uint64_t left_bytes, uint64_t length)
+{
+    const uint64_t usual = bucket->options.object_bytes;
+    const uint64_t size = clamp(left_bytes / TAIL_OBJECTS, clamp(usual, 0, OBJECT_BYTES_MIN), usual);
+    return clamp(length / CONTENT_OBJECTS_MAX, clamp(size, 0, REPLICA_OBJECT_DATA_MAX),
+                 REPLICA_OBJECT_DATA_MAX);
+}
+
+/* A short last chunk is never a hole, because its id would have to be computed for every file. */
+static int is_hole(struct gossip_bucket *bucket, struct packer *packer,
+                   const struct replica_content_id *content, uint32_t chunk, bool *ret_is)
+{
+    const uint32_t page = chunk / REPLICA_PAGE_CHUNKS;
+    struct replica_hash zero;
+    *ret_is = false;
+    if (replica_merkle_chunk_size(content->length, chunk) < REPLICA_CHUNK_SIZE)
+        return 0;
+    if (packer->ids.size == 0 || packer->page != page) {
+        const int rv = replica_contents_read_ids(bucket->peer->contents, content, page, &packer->ids);
+        bucket->update->reads += PAGE_READS;
+        packer->page = page;
+        if (rv != 0) {
+            replica_buffer_clear(&packer->ids);
+            return rv;
+        }
+        packer->fetches = 0;
+    }
+    replica_merkle_zero_chunk(REPLICA_CHUNK_SIZE, &zero);
+    *ret_is = memcmp(packer->ids.data + (chunk % REPLICA_PAGE_CHUNKS) * sizeof zero, &zero, sizeof zero) == 0;
+    return 0;
+}
+
+/* The slots that go into one object together: all ids that are left of the span, or one chunk. */
+static struct replica_extent next_extent(const struct bucket_span *span, uint32_t taken)
+{
+    const uint32_t ids =
+        replica_extent_slot(span->content.length, (struct replica_piece){REPLICA_PIECE_CHUNK, 0});
+    struct replica_extent extent = {.content = span->content, .first = span->first + taken, .count = 1};
+    if (extent.first < ids)
+        extent.count = (uint32_t)clamp(ids - extent.first, 1, span->count - taken);
+    return extent;
+}
+
+/* The ids of a content share an object with its first chunk, so that one request can begin to read it. */
+static bool fits(const struct packer *packer, const struct replica_extent *extent, bool is_chunk,
+                 bool continues)
+{
+    const uint64_t size = replica_extent_size(extent);
+    if (packer->extents_n == 0)
+        return true;
+    if (packer->bytes + size > REPLICA_OBJECT_DATA_MAX ||
+        (!continues && packer->extents_n == BUCKET_REGISTER_LOCATIONS_MAX))
+        return false;
+    return extent->is_hole || packer->bytes < packer->target_bytes || (is_chunk && packer->ends_with_ids);
+}
+
+static int append(struct packer *packer, const struct replica_extent *extent, bool continues)
+{
+    if (continues) {
+        packer->extents[packer->extents_n - 1].count += extent->count;
+    } else {
+        if (replica_grow(&packer->extents, packer->extents_n, &packer->extents_capacity, sizeof *extent) != 0)
+            return REPLICA_E_NOMEM;
+        packer->extents[packer->extents_n++] = *extent;
+    }
+    packer->bytes += replica_extent_size(extent);
+    packer->taken += extent->count;
+    return 0;
+}
+
+/* Returns 1 if the object is full. */
+static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const struct bucket_span *span,
+                     struct bucket_span *ret_missing)
+{
+    struct packer *packer = &upload->packer;
+    struct replica_extent extent = next_extent(span, packer->taken);
+    const struct replica_piece piece = replica_extent_piece(span->content.length, extent.first);
+    const uint64_t size = replica_extent_size(&extent);
+    const bool is_chunk = piece.kind == REPLICA_PIECE_CHUNK;
+    const int rv = is_chunk ? is_hole(bucket, packer, &span->content, piece.index, &extent.is_hole) : 0;
+    const bool continues = packer->taken > 0 && packer->extents_n > 0 &&
+                           packer->extents[packer->extents_n - 1].is_hole == extent.is_hole;
+    if (rv != 0) {
+        *ret_missing = (struct bucket_span){span->content, extent.first, 1};
+        return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_ABSENT;
+    }
+    if (packer->extents_n == 0)
+        packer->target_bytes = choose_size(bucket, packer->left_bytes, span->content.length);
+    if (!fits(packer, &extent, is_chunk, continues))
+        return 1;
+    packer->ends_with_ids = !is_chunk;
+    packer->left_bytes -= size;
+    if (extent.is_hole)
+        upload->total_bytes -= size;
+    return append(packer, &extent, continues);
+}
+
+int bucket_upload_pack(struct gossip_bucket *bucket, struct upload *upload, struct bucket_span *ret_missing)
+{
+    struct packer *packer = &upload->packer;
+    int rv = 0;
+    assert(packer->span < upload->plan.spans_n);
+    while (rv == 0 && packer->span < upload->plan.spans_n) {
+        const struct bucket_span *span = &upload->plan.spans[packer->span];
+        rv = bucket->update->reads >= GOSSIP_STEP_READS_MAX ? REPLICA_E_AGAIN
+                                                            : pack_next(bucket, upload, span, ret_missing);
+        if (packer->taken == span->count) {
+            packer->span++;
+            packer->taken = 0;
+            replica_buffer_clear(&packer->ids);
+        }
+    }
+    return rv > 0 ? 0 : rv;
+}

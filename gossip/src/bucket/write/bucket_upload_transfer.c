@@ -1,0 +1,392 @@
+/* One transfer of an upload. A new object goes through these stages, and a voter skips the two in the middle:
+ *
+ *   FETCHING ─▶ DIGESTING ─▶ ASKING ─▶ PUTTING ─▶ REGISTERING
+ *
+ * A copied object has only COPYING, and inherited locations have only REGISTERING. After a failure, a new object starts
+ * again under a new id, so that a name never gets two bodies. */
+#include "bucket/write/bucket_upload_transfer.h"
+
+#include "peer/peer.h"
+
+#include <stdlib.h>
+
+#define FETCHES_MAX 256 /* of one transfer at a time */
+
+static void schedule(struct gossip_bucket *bucket, struct transfer *transfer, enum transfer_stage stage,
+                     uint32_t pause_ms)
+{
+    transfer->stage = stage;
+    transfer->is_due = true;
+    transfer->due_ms = bucket->time.now_ms + pause_ms;
+    bucket->update->again = true;
+}
+
+static struct transfer *add(struct gossip_bucket *bucket, struct upload *upload, enum transfer_stage stage)
+{
+    struct transfer *transfer = calloc(1, sizeof *transfer), **end = &upload->transfers;
+    if (transfer == NULL)
+        return NULL;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = transfer;
+    transfer->upload = upload;
+    schedule(bucket, transfer, stage, 0);
+    return transfer;
+}
+
+int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *upload)
+{
+    struct transfer *transfer = add(bucket, upload, TRANSFER_FETCHING);
+    struct packer *packer = &upload->packer;
+    if (transfer == NULL)
+        return REPLICA_E_NOMEM;
+    transfer->extents = packer->extents;
+    transfer->extents_n = packer->extents_n;
+    transfer->bytes = packer->bytes;
+    transfer->object.size =
+        replica_extent_index_pack(transfer->extents, transfer->extents_n, &transfer->index);
+    transfer->object.index_size = transfer->index.size;
+    packer->extents = NULL;
+    packer->extents_n = packer->extents_capacity = 0;
+    packer->bytes = 0;
+    return transfer->index.failed ? REPLICA_E_NOMEM : 0;
+}
+
+int bucket_upload_transfer_add_reused(struct gossip_bucket *bucket, struct upload *upload, size_t n,
+                                      const struct replica_object *source)
+{
+    struct transfer *transfer = add(bucket, upload, source != NULL ? TRANSFER_COPYING : TRANSFER_REGISTERING);
+    if (transfer == NULL)
+        return REPLICA_E_NOMEM;
+    transfer->reused = upload->reused;
+    transfer->reused_n = n;
+    for (size_t i = 0; i < n; i++)
+        transfer->bytes += replica_extent_size(&upload->plan.reused[upload->reused + i].extent);
+    if (source != NULL)
+        transfer->object = *source;
+    return 0;
+}
+
+void bucket_upload_transfer_remove(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    struct transfer **at = &transfer->upload->transfers;
+    while (*at != transfer)
+        at = &(*at)->next;
+    *at = transfer->next;
+    bucket_call_forget(bucket, transfer);
+    replica_buffer_close(&transfer->index);
+    free(transfer->extents);
+    free(transfer);
+    if (bucket->update != NULL)
+        bucket->update->again = true;
+}
+
+/* Failures */
+
+static void start_over(struct gossip_bucket *bucket, struct transfer *transfer, uint32_t pause_ms)
+{
+    bucket_call_forget(bucket, transfer);
+    transfer->checked = transfer->fetches = 0;
+    schedule(bucket, transfer, TRANSFER_FETCHING, pause_ms);
+}
+
+/* A piece was evicted meanwhile, the URL or the id has expired, or the object has not arrived intact. */
+static bool needs_new_object(const struct transfer *transfer, int code)
+{
+    if (transfer->stage == TRANSFER_REGISTERING)
+        return code == REPLICA_E_STALE || code == REPLICA_E_NOTFOUND || code == REPLICA_E_MISMATCH;
+    if (transfer->stage == TRANSFER_PUTTING && (code == REPLICA_E_DENIED || code == REPLICA_E_MISMATCH))
+        return true;
+    return code == REPLICA_E_ABSENT && transfer->stage != TRANSFER_FETCHING;
+}
+
+static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
+                   const struct bucket_answer *answer)
+{
+    struct upload *upload = transfer->upload;
+    const int code = answer->code;
+    const bool is_busy = bucket_upload_is_busy(bucket, code, &transfer->busy_since_ms);
+    const bool may_retry = upload->code == 0 && (is_busy || transfer->failures++ < UPLOAD_FAILURES_MAX);
+    int rv = 0;
+    if (may_retry && is_busy && transfer->stage == TRANSFER_FETCHING) {
+        start_over(bucket, transfer, UPLOAD_BUSY_PAUSE_MS);
+    } else if (may_retry && (is_busy || code == REPLICA_E_INDETERMINATE)) {
+        schedule(bucket, transfer, transfer->stage, UPLOAD_BUSY_PAUSE_MS);
+    } else if (may_retry && transfer->extents_n > 0 && needs_new_object(transfer, code)) {
+        transfer->lacks_derived = transfer->lacks_derived || code == REPLICA_E_ABSENT;
+        start_over(bucket, transfer, 0);
+    } else {
+        if (transfer->reused_n > 0 && code != REPLICA_E_UNAVAILABLE)
+            rv = bucket_upload_instead(upload, transfer->reused, transfer->reused_n);
+        else
+            bucket_upload_fail(bucket, upload, transfer->stage == TRANSFER_FETCHING ? REPLICA_E_ABSENT : code,
+                               answer->reason);
+        bucket_upload_transfer_remove(bucket, transfer);
+    }
+    return rv;
+}
+
+static int fail_malformed(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    return recover(bucket, transfer,
+                   &(struct bucket_answer){.code = REPLICA_E_MALFORMED,
+                                           .reason = "a voter's answer could not be decoded"});
+}
+
+/* Closes the payload. */
+static int ask(struct gossip_bucket *bucket, struct transfer *transfer, enum bucket_method method,
+               struct replica_buffer *payload, bucket_done_fn *done)
+{
+    const struct bucket_question question = {
+        .volume = transfer->upload->volume->id, .method = method, .payload = payload};
+    const int rv = bucket_remote_ask(bucket, &question, done, transfer);
+    replica_buffer_close(payload);
+    return rv;
+}
+
+/* COPYING and REGISTERING */
+
+static int on_registered(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct transfer *transfer = context;
+    struct replica_pack_reader reader;
+    struct replica_vector vector;
+    bool is_crowded = false;
+    size_t items;
+    if (answer->code != 0)
+        return recover(bucket, transfer, answer);
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    if (replica_vector_read(&reader, &vector) != 0 || replica_pack_read_bool(&reader, &is_crowded) != 0 ||
+        replica_vector_join(&transfer->upload->registered, &vector) != 0)
+        return fail_malformed(bucket, transfer);
+    transfer->upload->is_crowded = transfer->upload->is_crowded || is_crowded;
+    transfer->upload->registrar = answer->from;
+    transfer->upload->bytes += transfer->bytes;
+    bucket_upload_transfer_remove(bucket, transfer);
+    return 0;
+}
+
+static void pack_reused(struct replica_buffer *out, const struct transfer *transfer)
+{
+    replica_pack_array(out, transfer->reused_n);
+    for (size_t i = 0; i < transfer->reused_n; i++)
+        replica_catalog_edit_pack_location(out, &transfer->upload->plan.reused[transfer->reused + i]);
+}
+
+static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    if (transfer->extents_n == 0) {
+        replica_pack_array(&payload, 2);
+        replica_pack_uint(&payload, BUCKET_REGISTER_INHERITED);
+        pack_reused(&payload, transfer);
+    } else {
+        replica_pack_array(&payload, 4);
+        replica_pack_uint(&payload, BUCKET_REGISTER_NEW);
+        replica_pack_id(&payload, &transfer->object.id);
+        replica_pack_id(&payload, &transfer->nonce);
+        replica_pack_bin(&payload, transfer->index.data, transfer->index.size);
+    }
+    return ask(bucket, transfer, BUCKET_METHOD_REGISTER, &payload, on_registered);
+}
+
+static int ask_to_copy(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 5);
+    replica_pack_id(&payload, &transfer->upload->plan.origin);
+    replica_pack_id(&payload, &transfer->object.id);
+    replica_pack_uint(&payload, transfer->object.size);
+    replica_pack_uint(&payload, transfer->object.index_size);
+    pack_reused(&payload, transfer);
+    return ask(bucket, transfer, BUCKET_METHOD_COPY, &payload, on_registered);
+}
+
+/* PUTTING */
+
+static struct gossip_bucket_order *new_body_order(const struct gossip_bucket *bucket,
+                                                  const struct transfer *transfer,
+                                                  enum gossip_bucket_operation operation)
+{
+    char key[REPLICA_CATALOG_KEY_SIZE];
+    struct gossip_bucket_order *order;
+    replica_catalog_object_key(&transfer->object.id, key);
+    order = bucket_call_new_order(operation, bucket_entry(bucket, transfer->upload->volume),
+                                  operation == GOSSIP_BUCKET_PUT ? key : NULL);
+    if (order != NULL)
+        order->extents = malloc(transfer->extents_n * sizeof *order->extents);
+    if (order == NULL || order->extents == NULL) {
+        gossip_bucket_order_destroy(&order);
+        return NULL;
+    }
+    order->extents_n = transfer->extents_n;
+    memcpy(order->extents, transfer->extents, transfer->extents_n * sizeof *order->extents);
+    replica_buffer_append(&order->bytes, transfer->index.data, transfer->index.size);
+    return order;
+}
+
+static int on_put(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct transfer *transfer = context;
+    if (answer->code != 0)
+        return recover(bucket, transfer, answer);
+    transfer->stage = TRANSFER_REGISTERING;
+    bucket->update->again = true; /* Another object may begin. */
+    bucket_upload_note_registering(bucket, transfer->upload);
+    return ask_to_register(bucket, transfer);
+}
+
+/* url: NULL on a voter, which uses its own credentials. */
+static int put(struct gossip_bucket *bucket, struct transfer *transfer, const struct bucket_ticket *ticket,
+               const char *url, size_t url_size)
+{
+    struct gossip_bucket_order *order;
+    transfer->stage = TRANSFER_PUTTING;
+    transfer->object.id = ticket->object;
+    transfer->nonce = ticket->nonce;
+    order = new_body_order(bucket, transfer, GOSSIP_BUCKET_PUT);
+    if (order != NULL && url != NULL) {
+        replica_buffer_append(&order->url, url, url_size);
+        order->has_digest = true;
+        memcpy(order->digest, transfer->digest, sizeof order->digest);
+    }
+    return bucket_call_shell(bucket, order, on_put, transfer);
+}
+
+/* DIGESTING and ASKING */
+
+static int on_url(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct replica_pack_reader reader;
+    struct bucket_ticket ticket;
+    const char *url;
+    size_t items, n;
+    if (answer->code != 0)
+        return recover(bucket, context, answer);
+    replica_pack_reader_init(&reader, answer->data, answer->size);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    replica_pack_read_id(&reader, &ticket.object);
+    replica_pack_read_id(&reader, &ticket.nonce);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    if (replica_pack_read_str(&reader, GOSSIP_BUCKET_URL_MAX, &url, &n) != 0 || n == 0)
+        return fail_malformed(bucket, context);
+    return put(bucket, context, &ticket, url, n);
+}
+
+static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    struct replica_buffer payload;
+    transfer->stage = TRANSFER_ASKING;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 3);
+    replica_pack_uint(&payload, transfer->object.size);
+    replica_pack_uint(&payload, transfer->object.index_size);
+    replica_pack_bin(&payload, transfer->digest, sizeof transfer->digest);
+    return ask(bucket, transfer, BUCKET_METHOD_WRITE_URL, &payload, on_url);
+}
+
+static int on_digest(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct transfer *transfer = context;
+    if (answer->code != 0)
+        return recover(bucket, transfer, answer);
+    if (answer->size != sizeof transfer->digest)
+        return REPLICA_E_CORRUPT;
+    memcpy(transfer->digest, answer->data, answer->size);
+    transfer->upload->digested++;
+    bucket->update->again = true;
+    return ask_for_url(bucket, transfer);
+}
+
+static int begin_sending(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    const struct gossip_peer *peer = bucket->peer;
+    struct bucket_ticket ticket;
+    if (!gossip_control_has_seat(peer->control, &transfer->upload->volume->id, &peer->self)) {
+        transfer->stage = TRANSFER_DIGESTING;
+        return bucket_call_shell(bucket, new_body_order(bucket, transfer, GOSSIP_BUCKET_DIGEST), on_digest,
+                                 transfer);
+    }
+    ticket = bucket_register_issue(bucket, &peer->self, transfer->object.size, transfer->object.index_size);
+    return put(bucket, transfer, &ticket, NULL, 0);
+}
+
+/* FETCHING */
+
+static int on_fetched(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct transfer *transfer = context;
+    if (answer->code != 0)
+        return recover(bucket, transfer, answer);
+    if (--transfer->fetches == 0)
+        schedule(bucket, transfer, TRANSFER_FETCHING, 0);
+    return 0;
+}
+
+/* Returns BUSY if a piece is missing and may not be fetched now. */
+static int fetch_extent(struct gossip_bucket *bucket, struct transfer *transfer,
+                        const struct replica_extent *extent, bool may_fetch)
+{
+    struct replica_contents *contents = bucket->peer->contents;
+    const struct replica_content_id *content = &extent->content;
+    const uint32_t end = extent->first + extent->count;
+    int rv = 0;
+    bucket->update->reads++;
+    if (extent->is_hole || replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED ||
+        (!transfer->lacks_derived && replica_contents_is_derived(contents, content)))
+        return 0;
+    for (uint32_t slot = extent->first, count = 1; slot < end && rv == 0; slot += count) {
+        count = 1;
+        if (replica_contents_has(contents, content, replica_extent_piece(content->length, slot)))
+            continue;
+        if (!may_fetch)
+            return REPLICA_E_BUSY;
+        transfer->has_fetched = true;
+        transfer->fetches++;
+        rv = bucket_upload_fetch(bucket, transfer->upload, (struct bucket_span){*content, slot, end - slot},
+                                 on_fetched, transfer, &count);
+    }
+    return rv;
+}
+
+static int fetch_some(struct gossip_bucket *bucket, struct transfer *transfer, bool may_fetch)
+{
+    int rv = 0;
+    while (rv == 0 && transfer->checked < transfer->extents_n && transfer->fetches < FETCHES_MAX &&
+           bucket->update->reads < GOSSIP_STEP_READS_MAX) {
+        rv = fetch_extent(bucket, transfer, &transfer->extents[transfer->checked], may_fetch);
+        transfer->checked += rv == 0;
+    }
+    if (rv == REPLICA_E_BUSY) {
+        transfer->is_due = true; /* The end of another transfer's PUT causes the next tick. */
+        return 0;
+    }
+    if (rv != 0 || transfer->fetches > 0)
+        return rv;
+    if (transfer->checked == transfer->extents_n)
+        return begin_sending(bucket, transfer);
+    schedule(bucket, transfer, TRANSFER_FETCHING, 0);
+    return 0;
+}
+
+int bucket_upload_transfer_run(struct gossip_bucket *bucket, struct transfer *transfer, bool may_fetch)
+{
+    transfer->is_due = false;
+    switch (transfer->stage) {
+    case TRANSFER_FETCHING:
+        return fetch_some(bucket, transfer, may_fetch || transfer->has_fetched);
+    case TRANSFER_DIGESTING:
+    case TRANSFER_PUTTING:
+        return begin_sending(bucket, transfer);
+    case TRANSFER_ASKING:
+        return ask_for_url(bucket, transfer);
+    case TRANSFER_COPYING:
+        return ask_to_copy(bucket, transfer);
+    case TRANSFER_REGISTERING:
+        return ask_to_register(bucket, transfer);
+    }
+    return 0;
+}

@@ -180,6 +180,32 @@ static void zero_chunks_become_holes(void **state)
     test_bucket_end(&test);
 }
 
+static void files_of_holes_are_readable_from_the_bucket(void **state)
+{
+    const struct {
+        size_t size, data_at; /* of its only byte that is not zero, if that lies within it */
+    } files[] = {{257, SIZE_MAX},     {MIB - 1, SIZE_MAX},    {MIB, SIZE_MAX}, {MIB + 1, SIZE_MAX},
+                 {2 * MIB, SIZE_MAX}, {2 * MIB, 2 * MIB - 1}, {2 * MIB, 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        uint8_t *bytes = calloc(1, files[i].size);
+        struct test_bucket test;
+        assert_non_null(bytes);
+        if (files[i].data_at < files[i].size)
+            bytes[files[i].data_at] = 1;
+        test_bucket_default(&test, 20, 6);
+        test_bucket_put(&test, WRITER, "padding", TEST_BUCKET_DIRECT_BYTES, 1);
+        publish_bytes(&test, WRITER, "a", bytes, files[i].size);
+        assert_int_equal(received_by_voters(&test), 0);
+        world_node_crash(test.three.world, WRITER, false);
+        world_bucket_set_reachable(test.three.world, 5, false);
+        see_bytes(&test, 5, "a", bytes, files[i].size);
+        see_bytes(&test, OTHER, "a", bytes, files[i].size);
+        free(bytes);
+        test_bucket_end(&test);
+    }
+}
+
 /* The second writer has never read the file, so it has to fetch the chunk ids of the previous version. */
 static void a_changed_file_uploads_only_its_changed_chunks(void **state)
 {
@@ -524,6 +550,7 @@ int main(void)
         cmocka_unit_test(only_commits_from_direct_bytes_on_are_uploaded),
         cmocka_unit_test(small_files_are_packed_in_order_and_only_once),
         cmocka_unit_test(zero_chunks_become_holes),
+        cmocka_unit_test(files_of_holes_are_readable_from_the_bucket),
         cmocka_unit_test(a_changed_file_uploads_only_its_changed_chunks),
         cmocka_unit_test(a_voter_inherits_verified_locations_as_verified),
         cmocka_unit_test(a_rename_uploads_nothing),

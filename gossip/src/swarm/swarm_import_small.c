@@ -448,6 +448,8 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
     if (is_located)
         fetch->import->location = location;
+    if (is_located && location.extent.is_hole) /* It lies in no block. */
+        fetch->import->is_alone = true;
     if (!fetch->import->is_active || !fetch->begun || swarm_import_add_writer(swarm, fetch, &location))
         swarm_holder_begin_asking(swarm, fetch, swarm->update);
     else if (!swarm_arrival_finish_if_filled(swarm, fetch, swarm->update) &&

@@ -2,6 +2,8 @@
  * never change, and the caller drops the list when an object has failed. */
 #include "bucket/read/bucket_read.h"
 
+#include "replica/merkle.h"
+
 #include <stdlib.h>
 
 /* A shorter list is read from the map each time, so that small files do not displace the lists of large ones. */
@@ -10,7 +12,8 @@
 static int add_location(void *context, const struct replica_location *location)
 {
     struct bucket_located *located = context;
-    if (location->extent.is_hole) /* The store knows a hole by its id. */
+    /* The store learns of holes from their PAGE, but a content of one chunk has none. */
+    if (location->extent.is_hole && location->extent.content.length > REPLICA_CHUNK_SIZE)
         return 0;
     if (replica_grow(&located->locations, located->n, &located->capacity, sizeof *location) != 0)
         return REPLICA_E_NOMEM;

@@ -205,7 +205,7 @@ set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SO
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
 set_tests_properties(integration.test_commits integration.test_hostile PROPERTIES TIMEOUT 5400) # half an hour in full sizes
 # They compare times with a limit, in their full sizes: `sh tests/run.sh full` runs them one after the other.
-set(TIMED "^integration.(python|test_(cli_waiting|commits|full|hostile|limits|metrics|mount_endurance))$|^browser.test_live$")
+set(TIMED "^integration.(python|test_(bucket_read|cli_waiting|commits|full|hostile|limits|metrics|mount_endurance))$|^browser.test_live$")
 
 # What the thread sanitizer looks at: tests that pass through a node's threads, with the programs that they need. The cores have none.
 set(THREADED "^unit.test_(node|client|contents|kv)|^integration.test_(bad_input|hostile_app)$")

@@ -83,9 +83,11 @@ class Reads(unittest.TestCase):
         return node.cli("cat", self.volume, f"/tree/{name}", *options, **more)
 
     def expect_once(self, size):
+        """A node that stalls for seconds loses its leases, so the upper bounds need a quiet machine. tests/sim/test_bucket_read.c
+        asserts them in every run."""
         self.assertGreaterEqual(sum(self.downloads()), size)
-        # A node that the machine stops for seconds loses its ranges, so the exact bound holds only on a quiet one.
-        self.assertLessEqual(sum(self.downloads()), remora.scale(2.5, 1.1) * size)
+        if remora.LONG:
+            self.assertLessEqual(sum(self.downloads()), 1.1 * size)
 
     def on_all(self, function):
         readers = [self.add_cache() for _ in range(remora.scale(4, 16))]
@@ -115,7 +117,8 @@ class Reads(unittest.TestCase):
 
         self.on_all(read)
         self.expect_once(size)
-        self.assertLessEqual(len(self.downloads()), len(files) // remora.scale(25, 50))
+        if remora.LONG:
+            self.assertLessEqual(len(self.downloads()), len(files) // 50)
         print(f"{len(files)} files: {sum(self.downloads()) / size:.3f} times the data in {len(self.downloads())} requests")
 
     def test_a_file_passes_through_a_smaller_cache(self):

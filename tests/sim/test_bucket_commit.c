@@ -334,6 +334,20 @@ static void an_offer_starts_the_upload_and_the_commit_waits_for_it(void **state)
     test_bucket_end(&test);
 }
 
+static void small_offers_wait_until_they_fill_an_object(void **state)
+{
+    const size_t size = TEST_BUCKET_OBJECT_BYTES / 4;
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 10, 4);
+    for (uint64_t offers = 1; offers <= 4; offers++) {
+        put_and_offer(&test, size, offers /* seed */);
+        world_run_for(test.three.world, 500);
+        assert_int_equal(puts_by(&test, WRITER), offers == 4);
+    }
+    test_bucket_end(&test);
+}
+
 static void the_upload_of_an_abandoned_offer_is_cancelled(void **state)
 {
     struct test_bucket test;
@@ -556,6 +570,7 @@ int main(void)
         cmocka_unit_test(a_rename_uploads_nothing),
         cmocka_unit_test(a_writer_does_not_rely_on_the_claim_of_a_liar),
         cmocka_unit_test(an_offer_starts_the_upload_and_the_commit_waits_for_it),
+        cmocka_unit_test(small_offers_wait_until_they_fill_an_object),
         cmocka_unit_test(the_upload_of_an_abandoned_offer_is_cancelled),
         cmocka_unit_test(a_withdrawn_commit_resumes_by_object),
         cmocka_unit_test(a_slow_upload_outlasts_the_timeout_of_its_commit),

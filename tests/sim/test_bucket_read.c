@@ -402,22 +402,139 @@ static void expect_few_requests(const struct test_bucket *test, size_t readers)
     assert_in_range(traffic_of(test, READER, readers).requests[GOSSIP_BUCKET_GET], 1, FILES / 50);
 }
 
-static void readers_of_a_tree_share_its_blocks(void **state)
-{
-    static struct world_call *calls[4][FILES];
-    struct replica_content_id contents[FILES];
+struct tree {
     struct test_bucket test;
+    struct replica_content_id contents[FILES];
+    struct world_call *calls[READERS_MAX][FILES];
+};
+
+static struct tree *begin_tree(size_t readers)
+{
+    static struct tree tree;
+    begin(&tree.test, readers);
+    publish_small(&tree.test, readers, tree.contents);
+    return &tree;
+}
+
+/* The readers [first, end) fetch all files. */
+static void start_tree(struct tree *tree, size_t first, size_t end)
+{
+    for (size_t i = 0; i < FILES; i++)
+        for (size_t reader = first; reader < end; reader++)
+            tree->calls[reader][i] = start_fetch(&tree->test, READER + reader, &tree->contents[i]);
+}
+
+static void expect_tree(struct tree *tree, size_t first, size_t end)
+{
+    for (size_t i = 0; i < FILES; i++)
+        for (size_t reader = first; reader < end; reader++)
+            expect_done(&tree->test, tree->calls[reader][i]);
+}
+
+static void end_tree(struct tree *tree, size_t readers)
+{
+    expect_tree(tree, 0, readers);
+    expect_few_requests(&tree->test, readers);
+    test_bucket_end(&tree->test);
+}
+
+static void sixteen_readers_of_a_tree_share_its_blocks(void **state)
+{
+    struct tree *tree = begin_tree(16);
     (void)state;
-    begin(&test, 4);
-    publish_small(&test, 4, contents);
-    for (size_t i = 0; i < FILES; i++)
-        for (size_t reader = 0; reader < 4; reader++)
-            calls[reader][i] = start_fetch(&test, READER + reader, &contents[i]);
-    for (size_t i = 0; i < FILES; i++)
-        for (size_t reader = 0; reader < 4; reader++)
-            expect_done(&test, calls[reader][i]);
-    expect_few_requests(&test, 4);
-    test_bucket_end(&test);
+    start_tree(tree, 0, 16);
+    end_tree(tree, 16);
+}
+
+#define SLOW_MS 3000 /* more than the deadline of a request */
+
+static void a_lessee_that_pauses_keeps_its_blocks(void **state)
+{
+    struct tree *tree = begin_tree(3);
+    (void)state;
+    start_tree(tree, 0, 1);
+    expect_tree(tree, 0, 1);
+    world_node_pause(tree->test.three.world, READER, SLOW_MS);
+    start_tree(tree, 1, 3);
+    expect_tree(tree, 1, 3);
+    expect_few_requests(&tree->test, 3);
+    test_bucket_end(&tree->test);
+}
+
+static void readers_of_a_tree_wait_for_trackers_that_pause(void **state)
+{
+    struct tree *tree = begin_tree(3);
+    (void)state;
+    for (size_t node = 0; node < VOTERS; node++)
+        world_node_pause(tree->test.three.world, node, SLOW_MS);
+    start_tree(tree, 0, 3);
+    end_tree(tree, 3);
+}
+
+static int hold_blocks_of_reader(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    return node == READER && order->operation == GOSSIP_BUCKET_FETCH ? WORLD_BUCKET_HOLD : WORLD_BUCKET_PASS;
+}
+
+/* The first reader has leased all blocks, and its downloads do not end. */
+static struct tree *begin_held_tree(size_t readers)
+{
+    struct tree *tree = begin_tree(readers);
+    world_bucket_set_filter(tree->test.three.world, hold_blocks_of_reader, NULL);
+    start_tree(tree, 0, 1);
+    world_run_for(tree->test.three.world, 500);
+    assert_true(world_bucket_held(tree->test.three.world) > 0);
+    return tree;
+}
+
+static void release_tree(struct tree *tree)
+{
+    world_bucket_set_filter(tree->test.three.world, NULL, NULL);
+    world_bucket_release(tree->test.three.world);
+}
+
+static void a_lessee_with_slow_downloads_keeps_its_blocks(void **state)
+{
+    struct tree *tree = begin_held_tree(3);
+    (void)state;
+    start_tree(tree, 1, 3);
+    world_run_for(tree->test.three.world, SLOW_MS);
+    release_tree(tree);
+    end_tree(tree, 3);
+}
+
+static void take_blocks_over(bool dies)
+{
+    struct tree *tree = begin_held_tree(3);
+    struct world *world = tree->test.three.world;
+    const uint64_t began_ms = world_now(world);
+    if (dies)
+        world_node_crash(world, READER, false);
+    start_tree(tree, 1, 3);
+    expect_tree(tree, 1, 3);
+    assert_in_range(world_now(world) - began_ms, 0, 15000);
+    release_tree(tree);
+    test_bucket_end(&tree->test);
+}
+
+static void a_stuck_or_dead_lessee_loses_its_blocks(void **state)
+{
+    (void)state;
+    take_blocks_over(false);
+    take_blocks_over(true);
+}
+
+static void a_reader_that_waits_for_a_file_leaves_a_stuck_lessee_sooner(void **state)
+{
+    struct tree *tree = begin_held_tree(2);
+    const uint64_t began_ms = world_now(tree->test.three.world);
+    (void)state;
+    expect_done(&tree->test, start_chunk(&(struct loop){.test = &tree->test, .contents = tree->contents},
+                                         1 /* reader */, 0 /* chunk */));
+    assert_in_range(world_now(tree->test.three.world) - began_ms, 6000, 7000);
+    release_tree(tree);
+    test_bucket_end(&tree->test);
 }
 
 /* Each reader has its own order. */
@@ -685,7 +802,12 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_writer_serves_its_file_unless_it_is_slow),
         cmocka_unit_test(a_stuck_or_dead_reader_loses_its_ranges),
         cmocka_unit_test(a_file_passes_through_a_smaller_cache),
-        cmocka_unit_test(readers_of_a_tree_share_its_blocks),
+        cmocka_unit_test(sixteen_readers_of_a_tree_share_its_blocks),
+        cmocka_unit_test(a_lessee_that_pauses_keeps_its_blocks),
+        cmocka_unit_test(readers_of_a_tree_wait_for_trackers_that_pause),
+        cmocka_unit_test(a_lessee_with_slow_downloads_keeps_its_blocks),
+        cmocka_unit_test(a_stuck_or_dead_lessee_loses_its_blocks),
+        cmocka_unit_test(a_reader_that_waits_for_a_file_leaves_a_stuck_lessee_sooner),
         cmocka_unit_test(readers_of_one_file_at_a_time_share_blocks_too),
         cmocka_unit_test(one_small_file_is_downloaded_alone_and_once),
         cmocka_unit_test(a_node_without_access_reads_through_voters_with_less_capacity),

@@ -134,7 +134,7 @@ bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done)
 }
 
 bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request *request,
-                        bucket_done_fn *done)
+                        uint32_t silence_ms, bucket_done_fn *done)
 {
     struct gossip_swarm *swarm = job->swarm;
     const struct gossip_volume *entry =
@@ -144,9 +144,8 @@ bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request
                                           : (struct replica_id){{0}};
     job->state = SWARM_JOB_LEASING;
     job->began_ms = swarm->now_ms;
-    return entry != NULL &&
-           swarm_import_check(swarm, bucket_lease_ask(swarm->bucket, entry, request, &skipped,
-                                                      swarm->options.request_ms_min, done, job));
+    return entry != NULL && swarm_import_check(swarm, bucket_lease_ask(swarm->bucket, entry, request,
+                                                                       &skipped, silence_ms, done, job));
 }
 
 /* The request goes to the quorum, and so never steps the swarm from within itself. */

@@ -33,9 +33,10 @@ struct swarm_import {
     uint64_t relies_ms; /* since when complete peers have all that the fetch could import; 0: they do not */
     /* Small contents */
     struct replica_location location;
-    bool is_alone;     /* It is downloaded without its neighbours. */
-    uint8_t referrals; /* to peers that did not deliver */
-    uint64_t told_ms;  /* when the tracker made the last referral */
+    bool is_alone;        /* It is downloaded without its neighbours. */
+    uint8_t referrals;    /* to peers that did not deliver */
+    uint64_t told_ms;     /* when the tracker made the last referral */
+    uint64_t followed_ms; /* when this fetch followed it */
 };
 
 enum swarm_job_state {
@@ -148,7 +149,7 @@ void swarm_import_free_job(struct swarm_job *job);
 bool swarm_import_add_extent(struct swarm_job *job, const struct replica_extent *extent);
 bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done);
 bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request *request,
-                        bucket_done_fn *done);
+                        uint32_t silence_ms, bucket_done_fn *done);
 bool swarm_import_reload(struct swarm_job *job, bucket_done_fn *done);
 /* A callback begins and ends with these. The former notes what the answer says about the bucket or the tracker. */
 struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const struct swarm_job *job,

@@ -435,7 +435,7 @@ static void request_lease(struct plan *plan, uint32_t jobs, uint32_t patience_ms
         request->known[request->known_n++].age_ms = tolerated_ms(swarm, holder, patience_ms);
     }
     job->request = malloc(sizeof *request);
-    if (job->request == NULL || !swarm_import_lease(job, request, on_leased)) {
+    if (job->request == NULL || !swarm_import_lease(job, request, swarm->options.request_ms_min, on_leased)) {
         swarm->no_memory = swarm->no_memory || job->request == NULL;
         swarm_import_free_job(job);
         return;

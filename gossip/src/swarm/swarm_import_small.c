@@ -7,6 +7,9 @@
  *   3. the block, if the tracker has seen enough interest in it
  *   4. the file alone, with a lease of its own
  *
+ * Taking a lease over costs the bucket another copy of the block. So a fetch that no reader waits for keeps waiting for a
+ * tracker or a lessee that is slow but alive.
+ *
  * The index of an object says which files a block has. The index is untrusted: a file is stored only if the volume
  * references it and its bytes match its id, and a fetch that its block has not completed uses its own location. */
 #include "swarm/swarm_import_job.h"
@@ -48,8 +51,14 @@ void swarm_import_small_queue(struct gossip_swarm *swarm, struct swarm_fetch *fe
 bool swarm_import_bypasses(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     const struct swarm_peer *peer = holder->peer;
-    return holder->fetch->large == NULL && swarm_import_is_active(holder->fetch) && !holder->is_member &&
-           !holder->is_lessee && peer->measured && peer->srtt_ms > SLOW_WRITER_MS &&
+    const struct swarm_fetch *fetch = holder->fetch;
+    const uint64_t timeout_ms = swarm->options.request_ms_min;
+    if (fetch->large != NULL || !swarm_import_is_active(fetch) || holder->is_member)
+        return false;
+    if (holder->is_lessee) /* It still answers BUSY, and a reader has waited long enough. */
+        return fetch->is_awaited && swarm->now_ms < peer->paused_until_ms + timeout_ms &&
+               swarm->now_ms >= fetch->import->followed_ms + SWARM_PATIENCE * timeout_ms;
+    return peer->measured && peer->srtt_ms > SLOW_WRITER_MS &&
            swarm->now_ms < peer->progress_ms + swarm->options.stalled_ms;
 }
 
@@ -291,6 +300,20 @@ static void choose_files(struct swarm_job *job)
 
 /* Leases */
 
+/* Makes a lessee that has missed a deadline usable again. False: it is not worth waiting for. */
+static bool revive_lessee(struct gossip_swarm *swarm, struct swarm_holder *holder)
+{
+    const struct swarm_import *import = holder->fetch->import;
+    struct swarm_peer *peer = holder->peer;
+    const uint64_t heard_ms = peer->progress_ms > import->told_ms ? peer->progress_ms : import->told_ms;
+    if (holder->fetch->is_awaited || holder->state == SWARM_LACKS || holder->state == SWARM_BAD ||
+        swarm->now_ms >= heard_ms + swarm->options.stalled_ms || !swarm_holder_is_alive(swarm, &peer->store))
+        return false;
+    holder->state = SWARM_UNKNOWN;
+    swarm_peer_revive(swarm, peer);
+    return swarm_holder_usable(swarm, holder);
+}
+
 /* Makes that store the fetch's source. False: the fetch has tried it already. */
 static bool follow_referral(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                             const struct replica_id *store, uint64_t told_ms)
@@ -304,14 +327,25 @@ static bool follow_referral(struct gossip_swarm *swarm, struct swarm_fetch *fetc
                  : swarm_holder_add(swarm, fetch, store, fetch->volume, SWARM_UNKNOWN);
     if (holder == NULL)
         return false;
+    fetch->import->followed_ms = swarm->now_ms;
     holder->is_lessee = true;
     holder->is_member = holder->reads_through = false;
     if (holder->state == SWARM_LACKS)
         holder->state = SWARM_UNKNOWN;
-    if (!swarm_holder_usable(swarm, holder))
+    if (!swarm_holder_usable(swarm, holder) && !revive_lessee(swarm, holder))
         return false;
     swarm_holder_begin_asking(swarm, fetch, swarm->update);
     return true;
+}
+
+static bool ask_lessee_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        if (holder->is_lessee && revive_lessee(swarm, holder)) {
+            swarm_holder_begin_asking(swarm, fetch, swarm->update);
+            return true;
+        }
+    return false;
 }
 
 static void refer_fetches(struct swarm_job *job, const struct replica_id *store)
@@ -378,9 +412,12 @@ static bool request_lease(struct swarm_job *job)
     const struct gossip_swarm *swarm = job->swarm;
     const struct swarm_index *index = find_index(swarm, &job->download.object);
     struct bucket_lease_request request = {.units_n = 1, .most = 1, .age_ms = BUCKET_LEASE_NEVER};
+    uint32_t silence_ms = swarm->options.stalled_ms;
     for (const struct swarm_link *link = job->fetches.next; link != &job->fetches; link = link->next) {
         const struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_fetch, timer);
         const uint32_t age_ms = tolerated_ms(swarm, fetch->import);
+        if (fetch->is_awaited)
+            silence_ms = swarm->options.request_ms_min;
         request.content = fetch->content;
         /* Some callers fetch in the order of the ids, whose first bytes then hardly differ. */
         request.interest |= (uint64_t)1 << fetch->content.root[REPLICA_HASH_SIZE - 1] % 64;
@@ -394,7 +431,7 @@ static bool request_lease(struct swarm_job *job)
         request.object = job->download.object;
         request.units[0] = job->block;
     }
-    return swarm_import_lease(job, &request, on_leased);
+    return swarm_import_lease(job, &request, silence_ms, on_leased);
 }
 
 /* Choosing a source */
@@ -453,7 +490,7 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     if (!fetch->import->is_active || !fetch->begun || swarm_import_add_writer(swarm, fetch, &location))
         swarm_holder_begin_asking(swarm, fetch, swarm->update);
     else if (!swarm_arrival_finish_if_filled(swarm, fetch, swarm->update) &&
-             !follow_known_referral(swarm, fetch))
+             !ask_lessee_again(swarm, fetch) && !follow_known_referral(swarm, fetch))
         join_job(swarm, fetch);
 }
 
@@ -491,13 +528,12 @@ void swarm_import_small_pump(struct gossip_swarm *swarm, bool is_timer)
     start_queued(swarm);
 }
 
-/* A slow download is not waited for: the asker then takes the lease over. */
+/* After a download has stalled or has taken too long, the asker takes the lease over. */
 static bool is_in_progress(const struct gossip_swarm *swarm, const struct swarm_job *job)
 {
-    const uint64_t patience_ms = swarm->options.request_ms_min, now_ms = swarm->now_ms;
     return job->is_small && !job->is_abandoned && job->state != SWARM_JOB_QUEUED &&
-           job->state != SWARM_JOB_RELOADING && now_ms < job->began_ms + SWARM_PATIENCE * patience_ms &&
-           (now_ms < job->began_ms + patience_ms || now_ms < swarm->imports->pace.arrival_ms + patience_ms);
+           job->state != SWARM_JOB_RELOADING &&
+           swarm->now_ms < job->began_ms + 2 * (uint64_t)swarm->options.stalled_ms;
 }
 
 bool swarm_import_is_coming(struct gossip_swarm *swarm, const struct replica_id *volume,

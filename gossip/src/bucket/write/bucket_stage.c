@@ -29,6 +29,9 @@
 #define OFFERS_RUNNING_MAX 4         /* stages of offers; further offers collect in the next one */
 #define OFFERED_MAX        (1 << 19) /* contents of that one; further ones wait for their commit */
 #define OFFER_CHECK_MS     5000      /* between checks whether the put of a running offer was given up */
+/* Offers collect until they have this size, however low direct_bytes is. Each stage begins a new object, and readers pay two
+ * requests for each object with small files. */
+#define OFFER_BYTES_MIN ((uint64_t)4 << 20)
 
 enum stage_phase { ADDING, CATCHING_UP, SCANNING, PLANNING, FETCHING_IDS, UPLOADING, WAITING, DONE };
 
@@ -562,6 +565,12 @@ void bucket_stage_insist(struct gossip_bucket *bucket, struct bucket_volume *vol
 
 /* Offers */
 
+static bool has_enough_offers(const struct gossip_bucket *bucket, const struct stage *stage)
+{
+    return stage->new_bytes >= bucket->options.direct_bytes &&
+           (stage->new_bytes >= OFFER_BYTES_MIN || stage->new_bytes >= bucket->options.object_bytes);
+}
+
 int bucket_stage_offer(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct replica_content_id *contents, size_t n,
                        const struct replica_content_id *previous)
@@ -575,7 +584,7 @@ int bucket_stage_offer(struct gossip_bucket *bucket, struct bucket_volume *volum
             rv = bucket_stage_add(volume, &none, &contents[i], previous);
         stage = find_stage(volume, &none);
     }
-    if (stage != NULL && stage->new_bytes >= bucket->options.direct_bytes)
+    if (stage != NULL && has_enough_offers(bucket, stage))
         bucket->update->again = true;
     return rv;
 }
@@ -586,8 +595,7 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
     const uint64_t now_ms = bucket->time.now_ms;
     bool is_referenced = true;
     int rv = 0;
-    if (stage->phase == ADDING && running < OFFERS_RUNNING_MAX &&
-        stage->new_bytes >= bucket->options.direct_bytes) {
+    if (stage->phase == ADDING && running < OFFERS_RUNNING_MAX && has_enough_offers(bucket, stage)) {
         begin_scan(bucket, stage);
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }

@@ -36,7 +36,9 @@ class Collect(unittest.TestCase):
             self.assertEqual(cluster.add_cache("reader").cli("cat", "v", "/kept/7").stdout, files["kept/7"])
 
             cluster[1].cli("volume", "create", "plain")
-            self.assertIn(b"has no bucket", cluster[1].cli("volume", "gc", "plain", check=2).stderr)
+            refusal = cluster[1].cli("volume", "gc", "plain", check=2).stderr
+            self.assertIn(b"has no bucket", refusal)
+            self.assertIn(b"`remora volume gc --history plain`", refusal)
             self.assertIn(b"--dry-run", cluster[1].cli("volume", "gc", "v", "--dry-run", check=2).stderr)
 
 

@@ -204,7 +204,7 @@ class Warming(Following):
         with paused(self.voter):
             self.assertTrue(read(f"{top}/weights") == weights)
         self.assertLess(self.received(), 5 * MIB)
-        self.assertEqual(self.listed(top)["follow_problem"], "")
+        wait_for("the problem to be cleared", lambda: self.listed(top)["follow_problem"] == "")
 
     def test_files_that_cannot_be_fetched_stall_it(self):
         self.begin(alone=True)

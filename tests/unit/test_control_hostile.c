@@ -400,7 +400,7 @@ static void a_forged_cluster_is_not_adopted(void **state)
 static void no_such_type(void **state)
 {
     struct control_net *net = *state;
-    for (unsigned type = 0; type < 256; type = type == 0 ? TYPES : type + 1)
+    for (unsigned type = 0; type < 256; type = type == 0 ? CONTROL_ERA + 1 : type + 1)
         expect_refused(net, 0, &net->nodes[1].principal, (uint8_t)type, samples[0].payload, samples[0].size,
                        REPLICA_E_MALFORMED);
 }

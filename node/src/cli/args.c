@@ -472,24 +472,16 @@ static int refuse_options(struct parser *parser)
     return 0;
 }
 
-/* Explains the two common slips that leave a word over. False: it is neither. */
+/* Explains the extra argument in `--follow warm`. Returns false for any other extra argument. */
 static bool explain_extra_word(struct parser *parser)
 {
     const struct cli_args *args = parser->args;
     bool has_warm = false;
     for (size_t i = 0; i < args->words_n; i++)
         has_warm = has_warm || strcmp(args->words[i], "warm") == 0;
-    if (has_warm && cli_args_find(args, "follow") != NULL)
-        snprintf(parser->message, CLI_MESSAGE_MAX,
-                 "the value of --follow needs an equals sign: --follow=warm");
-    else if (strcmp(args->verb->name, "volume gc") == 0 && cli_args_find(args, "history") == NULL)
-        snprintf(
-            parser->message, CLI_MESSAGE_MAX,
-            "`volume gc` works on the whole node and takes no volume; `remora volume gc --history %.200s` "
-            "frees that volume's old versions permanently",
-            args->words[0]);
-    else
+    if (!has_warm || cli_args_find(args, "follow") == NULL)
         return false;
+    snprintf(parser->message, CLI_MESSAGE_MAX, "the value of --follow needs an equals sign: --follow=warm");
     return true;
 }
 

@@ -47,6 +47,9 @@ int cli_collect_bucket(struct cli *cli, const char *volume)
         cli_json_close(&json);
     } else if (code == 0) {
         print_collected(cli, &map);
+    } else if (code == CLI_REFUSED) {
+        cli_say(cli, "`remora volume gc --history %s` permanently frees the old versions of a volume",
+                volume);
     }
     cli_result_close(&result);
     return code;

@@ -162,7 +162,7 @@ static bool is_small(const struct bucket_tally *tally, uint64_t object_bytes)
            tally->used_n < BUCKET_REGISTER_LOCATIONS_MAX / SMALL_SHARE;
 }
 
-/* An object in use stays for now. */
+/* Classifies an object by its retirement, age and references. A referenced object is kept in this pass. */
 static enum bucket_fate first_fate(const struct bucket_tally *tally, struct bucket_census_times times)
 {
     if (tally->retired_hlc > times.grace_hlc)

@@ -58,7 +58,6 @@ pkg_check_modules(CURL REQUIRED libcurl>=7.68) # only its headers: node/src/http
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(FUSE IMPORTED_TARGET fuse3)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 pkg_check_modules(FUSE IMPORTED_TARGET fuse3) # optional: the mount
 find_path(MSGPACK_INCLUDE_DIR msgpack.h REQUIRED)

@@ -82,6 +82,11 @@ foreach(source ${SIM_TESTS})
   set_tests_properties(sim.${name} PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
 endforeach()
 
+# With sanitizers, optimising a test's own code takes longer than running it.
+if(REMORA_FUZZ)
+  set_source_files_properties(${UNIT_TESTS} ${SIM_TESTS} PROPERTIES COMPILE_OPTIONS "-O0;-fno-sanitize=fuzzer-no-link")
+endif()
+
 # remora-sim with the switches of replica/mutant.h, and with those tests to catch what they remove. Never installed. Only in plain builds: what a
 # sanitizer adds is for the code as it is.
 list(REMOVE_ITEM SCHEDULES test_kv test_contents_draft_small test_kv_leveldb test_contents_lives test_contents_backlog test_contents_writeback test_contents_write) # each replaces a system call
@@ -234,10 +239,20 @@ add_dependencies(threaded remora hostile)
 # Those that last longest begin first, so that no processor is idle at the end.
 set(LONG "^sim.(mutants|seeds|table_swim|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters)$")
 
+# Only the long run has these: the reproductions of published figures, and a second pass over the largest simulations under ASan.
+set(FULL_ONLY "^sim.table_(lifeguard|swim)$")
+if(REMORA_SANITIZE)
+  string(APPEND FULL_ONLY "|^sim.test_(fanout|bucket_read_small|world_(bounds|bulk|forget|group_faults|image|mass_failure|restored))$"
+                          "|^unit.test_(swarm|swarm_runs|control_(begin|change|members|raft))$")
+endif()
+
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)
 foreach(test ${ALL_TESTS})
   if(test MATCHES "${TIMED}")
     set_property(TEST ${test} APPEND PROPERTY LABELS timed)
+  endif()
+  if(test MATCHES "${FULL_ONLY}")
+    set_property(TEST ${test} APPEND PROPERTY LABELS full)
   endif()
   if(test MATCHES "${LONG}")
     set_tests_properties(${test} PROPERTIES COST 100)

@@ -33,12 +33,13 @@ run_part() {
         sh tests/format.sh
         sh tests/lint.sh
         ;;
-    release) if [ $full = yes ]; then check release -LE integration; else check release; fi ;;
+    release) if [ $full = yes ]; then check release -LE integration; else check release -LE full; fi ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
     commits | hostile) check release -R "^integration.test_$1\$" ;;
     asan)
-        check asan -L 'unit|sim|fuzz|slice'
+        if [ $full = yes ]; then set --; else set -- -LE full; fi
+        check asan -L 'unit|sim|fuzz|slice' "$@"
         sh tests/coverage.sh build/asan
         ;;
     asan-?) check asan -L integration -I "${1#*-},,3" ;;

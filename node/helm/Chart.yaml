@@ -2,5 +2,5 @@ apiVersion: v2
 name: remora
 description: Peer-to-peer replicated volumes, with mounts for unprivileged pods
 type: application
-version: 0.1.0
+version: 0.2.0
 kubeVersion: ">=1.29.0-0" # for native sidecars

@@ -30,8 +30,7 @@ class Podman:
                 self("import", "-", BASE, stdin=archive.stdout)
 
     def build(self, dockerfile, name):
-        self("build", "--format=docker", "--isolation=chroot", "--network=host", f"--ignorefile={dockerfile}.dockerignore",
-             f"--file={dockerfile}", f"--tag={name}", TOP)
+        self("build", "--format=docker", "--isolation=chroot", "--network=host", f"--file={dockerfile}", f"--tag={name}", TOP)
 
 
 def address_of(i):

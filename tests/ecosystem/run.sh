@@ -16,7 +16,7 @@ others=$PWD/build/ecosystem
         pytorch-cpu transformers datasets safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test and the abstract suite need the newest fsspec, also in an environment from an earlier run.
-"$others/bin/python" -m pip install -q --upgrade fsspec zarr
+"$others/bin/python" -m pip install -q --upgrade botocore fsspec zarr
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin" REMORA_TEST_LONG=1
 for tests in python ecosystem; do

@@ -1,9 +1,13 @@
 """The pods of docs/examples/containers/kubernetes and of the chart as a kubelet runs them: sidecars, probes, users and volumes are those of the manifests. What
 belongs to a cluster is put in their place: its network, its secrets, and the images' registry."""
+import contextlib
 import glob
+import importlib
 import os
 import shutil
 import signal
+import sys
+import urllib.request
 
 import chart
 import kubelet
@@ -13,6 +17,7 @@ from test_containers import read
 
 IMAGE = "localhost/remora:latest"
 KEY = 7410  # the group that may read the secret
+VOTERS = {"remora-0": "127.0.2.1", "remora-1": "127.0.2.2", "remora-2": "127.0.2.3"}
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not all(map(shutil.which, ("kubelet", "containerd", "podman"))),
                                 reason="needs root, kubelet, containerd and podman")
@@ -137,3 +142,57 @@ def test_a_voter_of_the_chart_becomes_ready(machine, founder):
     settings["REMORA_JOIN"]["value"] = settings["REMORA_ADVERTISE"]["value"]
     with machine.run("voter", pod):
         nodes.wait_for(tell(machine, "voter"), lambda: machine.container("voter", "remora").get("ready"))
+
+
+def at_address(machine, workload, founder, address, **commands):
+    """A pod with a loopback address of its own, which finds the chart's voters by their DNS names."""
+    spec = workload["spec"]["template"]["spec"]
+    node = spec.get("initContainers", spec["containers"])[0]
+    environment = [dict(one, value=one["value"].replace("0.0.0.0", address).replace("$(POD_IP)", address)) if "value" in one else one
+                   for one in node["env"]]
+    pod = pod_of(machine, workload, founder, **commands)
+    node.update(env=[*environment, {"name": "AWS_EC2_METADATA_DISABLED", "value": "true"}], ports=[])
+    pod["hostAliases"] = [{"ip": ip, "hostnames": [f"{name}.remora.default.svc", "remora.default.svc"]} for name, ip in VOTERS.items()]
+    return pod
+
+
+def fetch(url):
+    with urllib.request.urlopen(url, timeout=120) as response:
+        return response.read()
+
+
+def test_three_voters_and_a_sidecar_use_a_bucket_the_hub_and_metrics(machine, founder, helper, monkeypatch):
+    monkeypatch.syspath_prepend(os.path.dirname(nodes.__file__))
+    monkeypatch.setitem(sys.modules, "remora", nodes)
+    buckets = importlib.import_module("buckets")
+    hub_port = nodes.free_ports(1)[0]
+    with buckets.Minio() as server, importlib.import_module("hub_server").Hub() as hub, contextlib.ExitStack() as pods:
+        hub.publish("owner/model", {"config.json": b"{}"})
+        values = ["voters.topologyKey=", "metrics.enabled=true", "hub.enabled=true", f"hub.port={hub_port}", f"hub.upstream={hub.url}",
+                  "bucket.url=s3://bucket/volumes", f"bucket.region={server.region}", f"bucket.endpoint={server.url}"]
+        for name, address in VOTERS.items():
+            pod = at_address(machine, chart.render(*values)["StatefulSet"], founder, address)
+            pod["volumes"].append({"name": "data", "emptyDir": {}})
+            # A secret needs a cluster, and a static pod's name has a suffix.
+            given = {"POD_NAME": name, "AWS_ACCESS_KEY_ID": buckets.KEY_ID, "AWS_SECRET_ACCESS_KEY": buckets.SECRET}
+            pod["containers"][0]["env"][:1] = [{"name": key, "value": value} for key, value in given.items()]
+            pods.enter_context(machine.run(name, pod))
+        for name in VOTERS:
+            nodes.wait_for(lambda: machine.logs(name, "remora"), lambda: machine.container(name, "remora").get("ready"))
+
+        def on_voter(*words):
+            socket = f"/proc/{machine.pid('remora-0', 'remora')}/root/run/remora/remora.sock"
+            result = nodes.run(*words, socket_path=socket)
+            assert result.returncode == 0, result.stderr
+            return result.stdout
+
+        on_voter("volume", "create", "runs")
+        train = "set -e; seq 500000 >/volumes/runs/shard; remora commit /volumes/runs; echo $HF_ENDPOINT; trap exit TERM; sleep infinity & wait"
+        pods.enter_context(machine.run("job", at_address(machine, chart.render(*values)["Job"], founder, "127.0.2.4", trainer=train)))
+        nodes.wait_for(tell(machine, "job"), lambda: f"http://127.0.0.1:{hub_port}" in machine.logs("job", "trainer"))
+        shard = on_voter("cat", "runs", "/shard")
+        assert shard.split() == [b"%d" % (i + 1) for i in range(500000)]
+        assert sum(one["Size"] for one in server.s3.list_objects_v2(Bucket="bucket", Prefix="volumes/")["Contents"]) > len(shard)
+        assert fetch(f"http://127.0.0.1:{hub_port}/owner/model/resolve/main/config.json") == b"{}"
+        for address in (*VOTERS.values(), "127.0.2.4"):
+            assert b"remora_build_info" in fetch(f"http://{address}:7414/metrics")

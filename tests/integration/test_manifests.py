@@ -61,6 +61,10 @@ class Manifests(unittest.TestCase):
                 for flag in (word.partition("=")[0] for word in words if word.startswith("--")):
                     self.assertRegex(help_.stdout.decode(), rf"(?m)^ .*{flag}\b")
 
+    def test_the_chart_has_the_version_of_the_programs(self):
+        with open(os.path.join(CONTAINERS, "../../../node/helm/Chart.yaml"), encoding="utf-8") as file:
+            self.assertEqual(run("--version").stdout.decode(), f"remora {yaml.safe_load(file)['version']}\n")
+
     def test_no_example_mounts_over_the_default_socket(self):
         with open(os.path.join(CONTAINERS, "../README.md"), encoding="utf-8") as file:
             places = re.findall(r"(?:-v \w+:|remora mount \w+ )(/[\w/]*)", file.read())

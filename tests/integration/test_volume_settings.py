@@ -24,13 +24,13 @@ class Alone(remora.AloneTest):
         node = self.node
         node.cli("volume", "create", "v")
         self.assertEqual(settings(node, "v"), ([], None, True))
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nfeatures +none\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nencryption +optional\naudit +off\nfeatures +none\n")
         self.assertIn(b"keeps history for 36 hours", node.cli("volume", "set", "v", "--history", "36h").stderr)
         self.assertEqual(settings(node, "v"), (["versions"], DAY_MS * 3 // 2, True))
         node.cli("volume", "set", "v", "--free-history", "off")
         node.kill()
         node.start().wait_cluster()
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nfeatures +versions\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nencryption +optional\naudit +off\nfeatures +versions\n")
         for text, history_ms in (("0", 0), ("2", 2 * DAY_MS), ("36500d", 36500 * DAY_MS), ("default", None)):
             node.cli("volume", "set", "v", "--history", text)
             self.assertEqual(settings(node, "v"), (["versions"], history_ms, False))
@@ -42,6 +42,15 @@ class Alone(remora.AloneTest):
         self.assertEqual(settings(self.node, "v"), (["versions"], DAY_MS, False))
         self.node.cli("volume", "create", "plain", "--history", "default", "--free-history", "off")
         self.assertEqual(settings(self.node, "plain"), ([], None, False))
+
+    def test_a_safeguard_changes_only_when_it_is_named(self):
+        node = self.node
+        node.cli("volume", "create", "v", "--audit")
+        node.cli("volume", "set", "v", "--history", "1d", "--require-encryption=off")
+        self.assertEqual([volume(node, "v")[key] for key in ("features", "audit", "require_encryption")], [["versions", "safeguards"], True, False])
+        node.cli("volume", "set", "v", "--audit=off")
+        self.assertRegex(node.cli("volume", "info", "v").stdout, rb"\naudit +off\n")
+        self.assertIn(b"volume set", node.cli("volume", "create", "v", "--if-missing", "--audit", check=2).stderr)
 
     def test_bad_settings_change_nothing(self):
         self.node.cli("volume", "create", "v")

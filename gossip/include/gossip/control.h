@@ -28,12 +28,24 @@
 
 #define GOSSIP_BUCKET_ADDRESS_MAX 511 /* bytes of s3://BUCKET/PREFIX */
 
-/* Where a volume's data lives. The address and the epoch are set once. */
+/* How the objects of a volume are encrypted. Neither value is secret. */
+struct gossip_bucket_encryption {
+    struct replica_id key;  /* the id of the bucket key; zero: the objects are not encrypted */
+    struct replica_id salt; /* from which the volume's own keys are derived */
+};
+
+/* Where a volume's data lives. The address, the epoch and the encryption are set once. */
 struct gossip_volume_bucket {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* without a trailing slash; "": the volume has no bucket */
     uint64_t epoch; /* of this volume's ownership of the prefix: 1, or one more with each recovery */
     bool is_fenced; /* Another volume has taken the prefix over, so this one is read-only for good. */
+    struct gossip_bucket_encryption encryption; /* A key enables GOSSIP_FEATURE_SAFEGUARDS. */
 };
+
+/* Switches of a volume. Each of them enables GOSSIP_FEATURE_SAFEGUARDS. */
+#define GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE                                                                   \
+    (1u << 0)                            /* Only nodes with encrypted storage may use the volume. */
+#define GOSSIP_SAFEGUARD_AUDIT (1u << 1) /* Nodes record accesses in their audit logs. */
 
 struct gossip_volume {
     struct replica_id id;
@@ -49,6 +61,7 @@ struct gossip_volume {
     uint32_t features;   /* GOSSIP_FEATURE_* that are enabled */
     uint64_t history_ms; /* retention of superseded versions, or GOSSIP_HISTORY_DEFAULT */
     bool frees_history;  /* A full voter frees the oldest history before it refuses a commit. */
+    uint32_t safeguards; /* GOSSIP_SAFEGUARD_* that are on */
     struct gossip_volume_bucket bucket;
 };
 
@@ -57,6 +70,8 @@ struct gossip_settings {
     bool has_history, has_frees_history;
     uint64_t history_ms; /* at most GOSSIP_HISTORY_MS_MAX, or GOSSIP_HISTORY_DEFAULT */
     bool frees_history;
+    uint32_t safeguards_on,
+        safeguards_off; /* disjoint sets of GOSSIP_SAFEGUARD_*; the others do not change */
     /* With an address, the volume gets that bucket, which enables GOSSIP_FEATURE_BUCKETS. REFUSED if it has another one, or
      * if another volume has this one. is_fenced fences the volume. */
     struct gossip_volume_bucket bucket;

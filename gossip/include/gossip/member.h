@@ -34,10 +34,13 @@ enum gossip_member_state {
 /* Features that older nodes would mishandle. A member announces the features that it supports, and a volume
  * records the features that are enabled for it (gossip/control.h). A new feature takes the next bit, and a
  * name in node/src/api/feature.c. */
-#define GOSSIP_FEATURE_VERSIONS (1u << 0) /* tags, group commits, commit messages, retention per volume */
-#define GOSSIP_FEATURE_BUCKETS  (1u << 1) /* data in an object store */
-#define GOSSIP_FEATURES                                                                                      \
-    (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS) /* all that this version supports */
+#define GOSSIP_FEATURE_VERSIONS   (1u << 0) /* tags, group commits, commit messages, retention per volume */
+#define GOSSIP_FEATURE_BUCKETS    (1u << 1) /* data in an object store */
+#define GOSSIP_FEATURE_SAFEGUARDS (1u << 2) /* encryption, the audit log, erasure */
+/* All features that this version supports. */
+#define GOSSIP_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
+/* A member announces this bit with its features if its data directory is encrypted. */
+#define GOSSIP_MEMBER_ENCRYPTED (1u << 31)
 
 /* What is known of a member. The texts are borrowed until the next step; NULL is taken for an empty one. */
 struct gossip_member_record {
@@ -53,7 +56,7 @@ struct gossip_member_record {
     const char *version;  /* of the software */
     const char *group;    /* its cache group (gossip/group.h); empty: none */
     uint64_t weight;      /* in a group: the bytes of its cache, rounded down to MiB and at least one */
-    uint32_t features;    /* GOSSIP_FEATURE_* that its software supports */
+    uint32_t features;    /* GOSSIP_FEATURE_* that its software supports, and GOSSIP_MEMBER_ENCRYPTED */
 };
 
 /* Descriptions of members: what does not change while one lives (all of a record but incarnation, state and

@@ -45,6 +45,7 @@ struct gossip_principal {
     struct replica_id store;
     enum gossip_role role;
     bool every_volume; /* else only the named ones */
+    bool is_encrypted; /* The node states in its hello that its data directory is encrypted. */
     size_t volumes_n;
     struct {
         struct replica_id volume_name_hash; /* first 16 bytes of SHA-256 of the volume's name */

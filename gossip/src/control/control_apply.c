@@ -26,6 +26,8 @@ static void apply_settings(const struct control_proposal *proposal, struct gossi
 {
     const struct gossip_volume_bucket *bucket = &proposal->settings.bucket;
     volume->features |= proposal->features;
+    volume->safeguards |= proposal->settings.safeguards_on;
+    volume->safeguards &= ~proposal->settings.safeguards_off;
     if (bucket->address[0] != '\0' && volume->bucket.address[0] == '\0') {
         volume->bucket = *bucket;
         volume->bucket.epoch = bucket->epoch > 0 ? bucket->epoch : 1;

@@ -9,7 +9,11 @@
 #define PROPOSAL_FIELDS 23
 #define OUTCOME_FIELDS  5
 #define BUCKET_FIELDS   1 /* They follow in volumes and proposals that have GOSSIP_FEATURE_BUCKETS. */
-#define BUCKET_ITEMS    3
+/* These come last, in records that have GOSSIP_FEATURE_SAFEGUARDS. */
+#define VOLUME_SAFEGUARD_FIELDS   1
+#define PROPOSAL_SAFEGUARD_FIELDS 2
+#define BUCKET_ITEMS              3
+#define ENCRYPTED_BUCKET_ITEMS    5
 /* The records of versions without features end after so many fields. */
 #define VOLUME_FIELDS_MIN   16
 #define PROPOSAL_FIELDS_MIN 17
@@ -65,6 +69,11 @@ static bool history_valid(uint64_t history_ms)
     return history_ms <= GOSSIP_HISTORY_MS_MAX || history_ms == GOSSIP_HISTORY_DEFAULT;
 }
 
+static bool is_encrypted(const struct gossip_volume_bucket *bucket)
+{
+    return !replica_id_is_zero(&bucket->encryption.key);
+}
+
 static bool bucket_valid(const struct gossip_volume_bucket *bucket)
 {
     const size_t n = strnlen(bucket->address, sizeof bucket->address);
@@ -74,18 +83,22 @@ static bool bucket_valid(const struct gossip_volume_bucket *bucket)
 
 bool control_record_settings_valid(const struct gossip_settings *settings)
 {
-    return (!settings->has_history || history_valid(settings->history_ms)) && bucket_valid(&settings->bucket);
+    return (!settings->has_history || history_valid(settings->history_ms)) &&
+           bucket_valid(&settings->bucket) && (settings->safeguards_on & settings->safeguards_off) == 0;
 }
 
 uint32_t control_record_features_needed(const struct control_proposal *proposal)
 {
     const struct gossip_settings *settings = &proposal->settings;
-    if (settings->bucket.address[0] != '\0' || settings->bucket.is_fenced ||
-        (proposal->features & GOSSIP_FEATURE_BUCKETS) != 0)
-        return GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS;
-    return settings->has_history || (proposal->kind == CONTROL_SET && settings->has_frees_history)
-               ? GOSSIP_FEATURE_VERSIONS
-               : 0;
+    uint32_t needed = proposal->features;
+    if (settings->bucket.address[0] != '\0' || settings->bucket.is_fenced)
+        needed |= GOSSIP_FEATURE_BUCKETS;
+    if ((settings->safeguards_on | settings->safeguards_off) != 0 || is_encrypted(&settings->bucket))
+        needed |= GOSSIP_FEATURE_SAFEGUARDS;
+    if ((needed & GOSSIP_FEATURES) != 0 || settings->has_history ||
+        (proposal->kind == CONTROL_SET && settings->has_frees_history))
+        needed |= GOSSIP_FEATURE_VERSIONS;
+    return needed;
 }
 
 bool control_record_is_verdict(const struct control_outcome *outcome)
@@ -147,19 +160,33 @@ static size_t bucket_fields(uint32_t features)
     return (features & GOSSIP_FEATURE_BUCKETS) != 0 ? BUCKET_FIELDS : 0;
 }
 
+static bool has_safeguards(uint32_t features)
+{
+    return (features & GOSSIP_FEATURE_SAFEGUARDS) != 0;
+}
+
+static size_t optional_fields(uint32_t features, size_t safeguard_fields)
+{
+    return bucket_fields(features) + (has_safeguards(features) ? safeguard_fields : 0);
+}
+
 static void pack_bucket(struct replica_buffer *out, const struct gossip_volume_bucket *bucket)
 {
-    replica_pack_array(out, BUCKET_ITEMS);
+    replica_pack_array(out, is_encrypted(bucket) ? ENCRYPTED_BUCKET_ITEMS : BUCKET_ITEMS);
     replica_pack_cstr(out, bucket->address);
     replica_pack_uint(out, bucket->epoch);
     replica_pack_bool(out, bucket->is_fenced);
+    if (is_encrypted(bucket)) {
+        replica_pack_id(out, &bucket->encryption.key);
+        replica_pack_id(out, &bucket->encryption.salt);
+    }
 }
 
 /* bucket is all zero before. */
 static void read_bucket(struct replica_pack_reader *reader, struct gossip_volume_bucket *bucket)
 {
     const char *text;
-    size_t items, n;
+    size_t items, n, known = BUCKET_ITEMS;
     replica_pack_read_array(reader, FIELDS_MAX, &items);
     if (replica_pack_read_str(reader, GOSSIP_BUCKET_ADDRESS_MAX, &text, &n) == 0 && n > 0) {
         memcpy(bucket->address, text, n);
@@ -168,7 +195,12 @@ static void read_bucket(struct replica_pack_reader *reader, struct gossip_volume
     }
     replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &bucket->epoch);
     replica_pack_read_bool(reader, &bucket->is_fenced);
-    control_record_skip(reader, items, BUCKET_ITEMS);
+    if (items >= ENCRYPTED_BUCKET_ITEMS) {
+        replica_pack_read_id(reader, &bucket->encryption.key);
+        replica_pack_read_id(reader, &bucket->encryption.salt);
+        known = ENCRYPTED_BUCKET_ITEMS;
+    }
+    control_record_skip(reader, items, known);
     if (items < BUCKET_ITEMS)
         reader->failed = true;
 }
@@ -213,8 +245,9 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
 {
     assert(configuration_valid(&volume->configuration)); /* or this node would not start any more */
     /* Without a feature the settings have their defaults, and the record stays as every release writes it. */
-    replica_pack_array(out, volume->features != 0 ? VOLUME_FIELDS + bucket_fields(volume->features)
-                                                  : VOLUME_FIELDS_MIN);
+    replica_pack_array(out, volume->features != 0
+                                ? VOLUME_FIELDS + optional_fields(volume->features, VOLUME_SAFEGUARD_FIELDS)
+                                : VOLUME_FIELDS_MIN);
     replica_pack_id(out, &volume->id);
     replica_pack_cstr(out, volume->name);
     replica_pack_uint(out, volume->version);
@@ -238,6 +271,8 @@ void control_record_pack_volume(struct replica_buffer *out, const struct gossip_
     replica_pack_bool(out, volume->frees_history);
     if (bucket_fields(volume->features) > 0)
         pack_bucket(out, &volume->bucket);
+    if (has_safeguards(volume->features))
+        replica_pack_uint(out, volume->safeguards);
 }
 
 /* Reads the rest of a volume record of n fields. */
@@ -255,6 +290,10 @@ static void read_volume_settings(struct replica_pack_reader *reader, size_t n, s
     if (n > known && bucket_fields(volume->features) > 0) {
         read_bucket(reader, &volume->bucket);
         known += BUCKET_FIELDS;
+    }
+    if (n > known && has_safeguards(volume->features)) {
+        volume->safeguards = read_u32(reader, UINT32_MAX);
+        known += VOLUME_SAFEGUARD_FIELDS;
     }
     control_record_skip(reader, n, known);
     if (!history_valid(volume->history_ms))
@@ -294,7 +333,8 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
 {
     const bool is_extended = proposal->features != 0 || proposal->settings.has_history ||
                              proposal->settings.has_frees_history || proposal->verdict != 0;
-    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS + bucket_fields(proposal->features)
+    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS +
+                                              optional_fields(proposal->features, PROPOSAL_SAFEGUARD_FIELDS)
                                         : PROPOSAL_FIELDS_MIN);
     replica_pack_uint(out, proposal->kind);
     replica_pack_id(out, &proposal->id);
@@ -323,6 +363,10 @@ void control_record_pack_proposal(struct replica_buffer *out, const struct contr
     replica_pack_uint(out, proposal->verdict);
     if (bucket_fields(proposal->features) > 0)
         pack_bucket(out, &proposal->settings.bucket);
+    if (has_safeguards(proposal->features)) {
+        replica_pack_uint(out, proposal->settings.safeguards_on);
+        replica_pack_uint(out, proposal->settings.safeguards_off);
+    }
 }
 
 /* Reads the rest of a proposal of n fields. */
@@ -341,6 +385,11 @@ static void read_proposal_settings(struct replica_pack_reader *reader, size_t n,
     if (n > known && bucket_fields(proposal->features) > 0) {
         read_bucket(reader, &proposal->settings.bucket);
         known += BUCKET_FIELDS;
+    }
+    if (n >= known + PROPOSAL_SAFEGUARD_FIELDS && has_safeguards(proposal->features)) {
+        proposal->settings.safeguards_on = read_u32(reader, UINT32_MAX);
+        proposal->settings.safeguards_off = read_u32(reader, UINT32_MAX);
+        known += PROPOSAL_SAFEGUARD_FIELDS;
     }
     control_record_skip(reader, n, known);
 }

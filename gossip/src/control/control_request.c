@@ -488,12 +488,21 @@ static bool may_write_any(const struct gossip_principal *from)
     return from->every_volume;
 }
 
+/* Safeguards restrict the users of a volume, so only an operator of the cluster may change them. */
+static bool may_set_safeguards(const struct gossip_principal *from, const struct control_proposal *proposal)
+{
+    return proposal->kind != CONTROL_SET ||
+           (proposal->settings.safeguards_on | proposal->settings.safeguards_off) == 0 ||
+           (from->role == GOSSIP_ROLE_VOTER && from->every_volume);
+}
+
 static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
 {
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
         return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
+           may_set_safeguards(from, proposal) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
 }
 

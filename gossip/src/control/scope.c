@@ -29,6 +29,7 @@ const struct gossip_volume *gossip_scope_mask(const struct gossip_principal *pri
                                       .configuration = volume->configuration,
                                       .index = volume->index,
                                       .features = volume->features,
+                                      .safeguards = volume->safeguards,
                                       .history_ms = volume->history_ms};
     replica_id_format(&volume->id, scratch->name + PREFIX_SIZE);
     return scratch;

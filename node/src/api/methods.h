@@ -60,7 +60,7 @@ void api_volume_undelete(struct api_call *call);
 void api_volume_recover(struct api_call *call);
 
 /* volume_settings.c */
-#define API_VOLUME_SETTINGS_KEYS 4 /* that api_volume_settings_pack adds to a map */
+#define API_VOLUME_SETTINGS_KEYS 6 /* that api_volume_settings_pack adds to a map */
 void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_volume *volume);
 /* Reads the settings of a new volume into its CREATE request. Returns 0, or answers the call. */
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);

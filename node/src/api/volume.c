@@ -173,6 +173,12 @@ static void on_created(struct api_call *call, void *context, int code, const uin
                           ? "no bucket; `remora volume bucket NAME URL` gives it one"
                           : "another bucket: ",
                       volume->bucket.address);
+    else if (code == 0 && volume != NULL &&
+             (creating->request.control.settings.safeguards_on & ~volume->safeguards) != 0)
+        api_call_fail(call, REPLICA_E_REFUSED,
+                      "a volume \"%s\" exists already without the requested encryption or audit setting; "
+                      "change it with `remora volume set`",
+                      volume->name);
     else
         on_changed(call, context, code, result, n);
 }

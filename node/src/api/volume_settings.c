@@ -6,6 +6,29 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const struct {
+    const char *key;
+    uint32_t bit;
+} SAFEGUARDS[] = {{"require_encryption", GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE},
+                  {"audit", GOSSIP_SAFEGUARD_AUDIT}};
+#define SAFEGUARDS_N (sizeof SAFEGUARDS / sizeof SAFEGUARDS[0])
+
+/* Returns 0, or answers the call. */
+static int read_safeguards(struct api_call *call, struct gossip_settings *settings)
+{
+    for (size_t i = 0; i < SAFEGUARDS_N; i++) {
+        struct replica_pack_reader reader;
+        bool is_on = false;
+        if (api_params_get_bool(call, SAFEGUARDS[i].key, &is_on) != 0)
+            return REPLICA_E_INVALID;
+        if (is_on)
+            settings->safeguards_on |= SAFEGUARDS[i].bit;
+        else if (api_params_find(call, SAFEGUARDS[i].key, &reader))
+            settings->safeguards_off |= SAFEGUARDS[i].bit;
+    }
+    return 0;
+}
+
 static int read_history(struct replica_pack_reader *reader, uint64_t *ret_history_ms)
 {
     static const char DEFAULT[] = "default";
@@ -33,7 +56,8 @@ static int read_settings(struct api_call *call, struct gossip_settings *ret_sett
         return REPLICA_E_INVALID;
     }
     settings.has_frees_history = api_params_find(call, "free_history", &reader);
-    if (api_params_get_bool(call, "free_history", &settings.frees_history) != 0)
+    if (api_params_get_bool(call, "free_history", &settings.frees_history) != 0 ||
+        read_safeguards(call, &settings) != 0)
         return REPLICA_E_INVALID;
     *ret_settings = settings;
     return 0;
@@ -46,6 +70,7 @@ int api_volume_settings_read_new(struct api_call *call, struct gossip_control_re
         return REPLICA_E_INVALID;
     if (settings->history_ms == GOSSIP_HISTORY_DEFAULT)
         settings->has_history = false;
+    settings->safeguards_off = 0; /* The default needs no feature. */
     /* Older nodes ignore the default. If the caller asks for it, they must be refused instead. */
     if (settings->frees_history)
         request->features = GOSSIP_FEATURE_VERSIONS;
@@ -63,6 +88,8 @@ void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_vo
     else
         replica_pack_uint(out, volume->history_ms);
     api_pack_bool(out, "free_history", volume->frees_history);
+    for (size_t i = 0; i < SAFEGUARDS_N; i++)
+        api_pack_bool(out, SAFEGUARDS[i].key, (volume->safeguards & SAFEGUARDS[i].bit) != 0);
     api_volume_bucket_pack(out, volume);
 }
 
@@ -87,14 +114,16 @@ void api_volume_set(struct api_call *call)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL,
                                           .control = {.kind = GOSSIP_CONTROL_SET}};
+    struct gossip_settings *settings = &request.control.settings;
     const struct gossip_volume *volume;
     struct target *target;
-    if (api_params_get_volume(call, "name", &volume) != 0 ||
-        read_settings(call, &request.control.settings) != 0)
+    if (api_params_get_volume(call, "name", &volume) != 0 || read_settings(call, settings) != 0)
         return;
-    if (!request.control.settings.has_history && !request.control.settings.has_frees_history) {
+    if (!settings->has_history && !settings->has_frees_history &&
+        (settings->safeguards_on | settings->safeguards_off) == 0) {
         api_call_fail(call, REPLICA_E_INVALID,
-                      "volume.set: no setting was given; pass `history_ms` or `free_history`");
+                      "volume.set: no setting was given; pass `history_ms`, `free_history`, "
+                      "`require_encryption` or `audit`");
         return;
     }
     target = api_call_new_state(call, sizeof *target, free);

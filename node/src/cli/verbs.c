@@ -69,6 +69,10 @@ static const struct cli_option VOLUME_SET[] = {
     {0, "history", CLI_TEXT, "TIME",
      "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
     {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full"},
+    {0, "require-encryption", CLI_OPTIONAL, NULL,
+     "allow only nodes with encrypted storage to use the volume; append =off to allow all"},
+    {0, "audit", CLI_OPTIONAL, NULL,
+     "record every access to the volume in the audit log; append =off to stop"},
     END,
 };
 static const struct cli_option VOLUME_CREATE[] = {
@@ -79,6 +83,9 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "history", CLI_TEXT, "TIME",
      "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
     {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full (default on)"},
+    {0, "require-encryption", CLI_OPTIONAL, NULL,
+     "allow only nodes with encrypted storage to use the volume"},
+    {0, "audit", CLI_OPTIONAL, NULL, "record every access to the volume in the audit log"},
     {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
     {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
     END,
@@ -368,7 +375,7 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
     {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
      cli_verb_volume_info},
-    {"volume set", "NAME", "change a volume's retention settings",
+    {"volume set", "NAME", "change a volume's settings",
      "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
      "the volume and all members of the control log must run a version of Remora that supports them.",
      VOLUME_SET, 1, 1, cli_verb_volume_set},

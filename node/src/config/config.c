@@ -95,6 +95,9 @@ void node_config_close(struct node_config *config)
     free(config->listen);
     free(config->advertise);
     free(config->key);
+    free(config->encrypt_key);
+    free(config->bucket_key);
+    free(config->audit_dir);
     free(config->zone);
     free(config->cache_group);
     free(config->name);

@@ -27,16 +27,21 @@ struct node_config {
     bool listen_given; /* else the default, and the next free pair if that is taken */
     char *advertise;   /* NULL: listen, as bound */
     char *key;         /* key file; NULL: none */
+    char *encrypt_key; /* the file whose key encrypts the data directory; NULL: none */
+    char *bucket_key;  /* the key file for encrypted buckets; NULL: none */
     char *zone;
     char *cache_group; /* NULL: none */
     char *name;        /* for people; the host name */
     char *config_file;
-    char *allow;          /* rules of policy.h; "": none */
-    char *metrics;        /* ADDRESS:PORT; NULL: none are served */
-    char *http;           /* likewise, of the page for browsers */
-    char *http_url;       /* the public URL of the dashboard (public_url.h); NULL: none */
-    char *default_bucket; /* the address below which new volumes get a prefix; NULL: none */
-    char *mountd;         /* the socket of remora-mountd; NULL: none */
+    char *allow;              /* rules of policy.h; "": none */
+    char *metrics;            /* ADDRESS:PORT; NULL: none are served */
+    char *http;               /* likewise, of the page for browsers */
+    char *http_url;           /* the public URL of the dashboard (public_url.h); NULL: none */
+    char *default_bucket;     /* the address below which new volumes get a prefix; NULL: none */
+    char *mountd;             /* the socket of remora-mountd; NULL: none */
+    char *audit_dir;          /* of the audit log; NULL: `audit` in the data directory */
+    uint64_t audit_file_size; /* bytes at which the audit log is rotated */
+    uint32_t audit_keep_days; /* retention of its rotated files */
     struct gossip_bucket_options bucket;
     struct node_hub_config hub;
     char *join[GOSSIP_JOIN_MAX];

@@ -55,6 +55,7 @@ void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_te
 #define NODE_MODULE_BENCH      65
 #define NODE_MODULE_REVOCATION 66
 #define NODE_MODULE_LEASE      67
+#define NODE_MODULE_AUDIT      68
 /* Sends one, as far as the other is there and knows the module; payload borrowed. */
 void node_wire_tell(struct node *node, const struct replica_id *to, uint8_t module, uint8_t type,
                     const struct replica_buffer *payload);
@@ -67,6 +68,7 @@ struct node_revoker *node_get_revoker(struct node *node);       /* revocation/re
 const struct node_keyring *node_get_keyring(struct node *node);
 struct node_transport *node_get_transport(struct node *node);
 struct node_leases *node_get_leases(struct node *node); /* lease/lease.h */
+struct node_audit *node_get_audit(struct node *node);
 
 struct node_mounts *node_get_mounts(struct node *node); /* mount/mount.h; NULL where it was built without */
 struct node_dashboard *node_get_dashboard(struct node *node); /* dashboard/dashboard.h; NULL: no --http */

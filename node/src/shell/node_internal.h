@@ -245,6 +245,7 @@ struct node {
     struct node_store *store;
     struct node_syncer *syncer;
     struct node_keyring *keyring;
+    struct node_audit *audit;
     struct node_revoker *revoker;       /* Outlives the transport, whose threads read its set. */
     struct node_transport *transport;   /* another one when keys are exchanged */
     struct gossip_principal principal;  /* our own */

@@ -25,15 +25,16 @@ enum replica_view_flags {
     REPLICA_VIEW_READ_ONLY = 1u << 0,
     REPLICA_VIEW_PRIVATE =
         1u << 1, /* of one command or session: gone when it is closed or its session ends */
-    REPLICA_VIEW_NO_LINKS = 1u << 3, /* of a version 1 volume: hard links are refused (PERM) */
-    REPLICA_VIEW_AUTO = 1u << 2,     /* the background commit and shutdown publish it … */
-    REPLICA_VIEW_HELD = 1u << 4,     /* … but not now */
-    REPLICA_VIEW_OWNS = 1u << 5,     /* private; once its owner is gone, the volume is deleted first */
-    REPLICA_VIEW_FIXED = 1u << 6,    /* it is never reloaded */
-    REPLICA_VIEW_RESCUE = 1u << 7,   /* it keeps a state that the cluster has lost: replica/rewind.h */
-    REPLICA_VIEW_LAYERED = 1u << 8,  /* It reads a layer over its snapshot: replica/layer.h. */
-    REPLICA_VIEW_FOLLOWS = 1u << 12, /* Its mount reloads it after each commit … */
-    REPLICA_VIEW_WARMS = 1u << 13,   /* … once the new files are local. */
+    REPLICA_VIEW_NO_LINKS = 1u << 3,  /* of a version 1 volume: hard links are refused (PERM) */
+    REPLICA_VIEW_AUTO = 1u << 2,      /* the background commit and shutdown publish it … */
+    REPLICA_VIEW_HELD = 1u << 4,      /* … but not now */
+    REPLICA_VIEW_OWNS = 1u << 5,      /* private; once its owner is gone, the volume is deleted first */
+    REPLICA_VIEW_FIXED = 1u << 6,     /* it is never reloaded */
+    REPLICA_VIEW_RESCUE = 1u << 7,    /* it keeps a state that the cluster has lost: replica/rewind.h */
+    REPLICA_VIEW_LAYERED = 1u << 8,   /* It reads a layer over its snapshot: replica/layer.h. */
+    REPLICA_VIEW_FOLLOWS = 1u << 12,  /* Its mount reloads it after each commit … */
+    REPLICA_VIEW_WARMS = 1u << 13,    /* … once the new files are local. */
+    REPLICA_VIEW_VERIFIES = 1u << 14, /* Its mount checks every read against the file's hash. */
 };
 
 enum replica_commit_state {
@@ -97,7 +98,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
 /* Sets or clears REPLICA_VIEW_HELD. */
 void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_batch *log);
 
-/* Replaces REPLICA_VIEW_FOLLOWS and REPLICA_VIEW_WARMS by those in `flags`. */
+/* Replaces REPLICA_VIEW_FOLLOWS, REPLICA_VIEW_WARMS and REPLICA_VIEW_VERIFIES by those in `flags`. */
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log);
 
 /* NULL: there is none, or it is being closed … */

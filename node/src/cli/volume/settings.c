@@ -1,4 +1,4 @@
-/* The options --history and --free-history of `volume create` and `volume set`. */
+/* The settings in `volume create` and `volume set`. */
 #include "cli/volume/settings.h"
 
 #include "process/quantity.h"
@@ -8,43 +8,85 @@
 #include <string.h>
 
 #define HISTORY_DAYS_MAX 36500 /* the node's limit, checked here for a message that names the option */
+#define FEATURE_NAME_MAX 64
+
+/* In the order of their features: a node that has one feature has all earlier ones. */
+static const struct {
+    const char *option, *key, *feature;
+    const char *label, *on, *off; /* as `volume info` shows the switch */
+} SWITCHES[CLI_SETTINGS_SWITCHES] = {
+    {"free-history", "free_history", "versions", "free history", "on", "off"},
+    {"require-encryption", "require_encryption", "safeguards", "encryption", "required", "optional"},
+    {"audit", "audit", "safeguards", "audit", "on", "off"},
+};
+
+static int parse_switches(const struct cli *cli, struct cli_settings *settings)
+{
+    for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++) {
+        const struct cli_given *given = cli_args_find(&cli->args, SWITCHES[i].option);
+        if (given == NULL)
+            continue;
+        const bool is_bare = given->option->kind == CLI_OPTIONAL && given->text[0] == '\0';
+        settings->feature = SWITCHES[i].feature;
+        settings->switches[i].is_given = true;
+        settings->switches[i].is_on = is_bare || strcmp(given->text, "on") == 0;
+        if (!settings->switches[i].is_on && strcmp(given->text, "off") != 0)
+            return cli_fail(CLI_REFUSED, "--%s must be \"on\" or \"off\"", SWITCHES[i].option);
+    }
+    return 0;
+}
 
 int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
 {
-    const char *history = cli_text(cli, "history"), *free_history = cli_text(cli, "free-history");
+    const char *history = cli_text(cli, "history");
     struct cli_settings settings = {.has_history = history != NULL,
                                     .is_history_default = history != NULL && strcmp(history, "default") == 0,
-                                    .has_free_history = free_history != NULL,
-                                    .free_history = free_history != NULL && strcmp(free_history, "on") == 0};
+                                    .feature = history != NULL ? "versions" : NULL};
     if (history != NULL && !settings.is_history_default &&
         (node_quantity_parse_duration(history, NODE_DAY_MS, &settings.history_ms) != 0 ||
          settings.history_ms > HISTORY_DAYS_MAX * NODE_DAY_MS))
         return cli_fail(CLI_REFUSED,
                         "--history must be a duration of at most %d days, such as 12h or 30d, or \"default\"",
                         HISTORY_DAYS_MAX);
-    if (free_history != NULL && !settings.free_history && strcmp(free_history, "off") != 0)
-        return cli_fail(CLI_REFUSED, "--free-history must be \"on\" or \"off\"");
+    if (parse_switches(cli, &settings) != 0)
+        return CLI_REFUSED;
     *ret_settings = settings;
     return 0;
 }
 
-int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings)
+static bool has_feature(const struct cli_result *node_info, const char *feature)
 {
     struct replica_pack_reader map, features;
+    const char *name;
+    size_t size;
+    cli_result_reader(node_info, &map);
+    for (size_t n = cli_result_array(&map, "features", &features); n > 0; n--)
+        if (replica_pack_read_str(&features, FEATURE_NAME_MAX, &name, &size) == 0 &&
+            size == strlen(feature) && memcmp(name, feature, size) == 0)
+            return true;
+    return false;
+}
+
+int cli_settings_require_feature(struct cli *cli, const char *feature, const char *what)
+{
     struct replica_buffer params;
     struct cli_result result;
     int code;
-    if (!settings->has_history && !settings->has_free_history)
-        return 0;
     replica_buffer_init(&params);
     replica_pack_map(&params, 0);
     code = cli_call(cli, "node.info", &params, NULL, &result);
-    cli_result_reader(&result, &map);
-    if (code == 0 && !cli_result_find(&map, "features", &features))
-        code = cli_fail(CLI_REFUSED,
-                        "the node runs a version of Remora that has no volume settings; upgrade it first");
+    if (code == 0 && !has_feature(&result, feature))
+        code =
+            cli_fail(CLI_REFUSED, "the node runs a version of Remora that has no %s; upgrade it first", what);
     cli_result_close(&result);
     return code;
+}
+
+int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings)
+{
+    return settings->feature == NULL
+               ? 0
+               : cli_settings_require_feature(cli, settings->feature, "such volume settings");
 }
 
 void cli_settings_pack(const struct cli_settings *settings, struct replica_buffer *params)
@@ -56,11 +98,13 @@ void cli_settings_pack(const struct cli_settings *settings, struct replica_buffe
         replica_pack_uint(params, settings->history_ms);
     else
         replica_pack_nil(params);
-    replica_pack_cstr(params, "free_history");
-    if (settings->has_free_history)
-        replica_pack_bool(params, settings->free_history);
-    else
-        replica_pack_nil(params);
+    for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++) {
+        replica_pack_cstr(params, SWITCHES[i].key);
+        if (settings->switches[i].is_given)
+            replica_pack_bool(params, settings->switches[i].is_on);
+        else
+            replica_pack_nil(params);
+    }
 }
 
 static const struct {
@@ -83,8 +127,10 @@ void cli_settings_tell(const struct cli *cli, const char *volume, const struct c
     else if (settings->has_history)
         cli_say(cli, "volume %s now keeps history for %llu %s%s", volume, (unsigned long long)count,
                 UNITS[unit].word, replica_plural(count, "", "s"));
-    if (settings->has_free_history)
-        cli_say(cli, "free history is now %s for volume %s", settings->free_history ? "on" : "off", volume);
+    for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++)
+        if (settings->switches[i].is_given)
+            cli_say(cli, "%s is now %s for volume %s", SWITCHES[i].label,
+                    settings->switches[i].is_on ? SWITCHES[i].on : SWITCHES[i].off, volume);
 }
 
 /* Prints a duration as --history accepts it: "1d12h". */
@@ -107,5 +153,9 @@ void cli_settings_print(const struct replica_pack_reader *volume)
         print_duration(cli_result_number(volume, "history_ms"));
     else
         printf("default");
-    printf("\nfree history  %s\n", cli_result_bool(volume, "free_history") ? "on" : "off");
+    putchar('\n');
+    for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++)
+        if (cli_result_find(volume, SWITCHES[i].key, &value))
+            printf("%-13s %s\n", SWITCHES[i].label,
+                   cli_result_bool(volume, SWITCHES[i].key) ? SWITCHES[i].on : SWITCHES[i].off);
 }

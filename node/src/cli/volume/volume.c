@@ -101,10 +101,14 @@ int cli_verb_volume_set(struct cli *cli)
     struct replica_buffer params;
     struct cli_result result;
     int code = cli_settings_parse(cli, &settings);
-    if (code == 0 && !settings.has_history && !settings.has_free_history)
-        code = cli_fail(CLI_REFUSED, "no setting was given; use --history or --free-history");
+    if (code == 0 && settings.feature == NULL)
+        code =
+            cli_fail(CLI_REFUSED,
+                     "no setting was given; use --history, --free-history, --require-encryption or --audit");
     if (code == 0)
         code = cli_connect(cli);
+    if (code == 0)
+        code = cli_settings_check_node(cli, &settings);
     if (code != 0)
         return code;
     begin_params(&params, 2 + CLI_SETTINGS_KEYS);

@@ -46,6 +46,7 @@ static const struct cli_option KEYGEN[] = {
     {0, "role", CLI_TEXT, "ROLE", "the credential's role: voter, cache or client"},
     {0, "volume", CLI_TEXT, "V[:ro]", "allow access to this volume, read-only with :ro (repeatable)"},
     {0, "expires", CLI_TEXT, "T", "expiry: 90d, 12h, 30m, or 2027-01-31[T12:00:00Z]"},
+    {0, "encryption", CLI_FLAG, NULL, "create a key that encrypts data directories or buckets"},
     END,
 };
 

@@ -8,9 +8,8 @@
 
 #include <sodium.h>
 
-#define NODE_KEYS_MAX     8                      /* in one file: a rotation needs two */
-#define NODE_CHAIN_MAX    (NODE_LINEAGE_MAX - 1) /* certificates from the cluster key down */
-#define NODE_KEY_FILE_MAX (64u << 10)            /* eight credentials with full chains are 24 KiB */
+#define NODE_KEYS_MAX  8                      /* in one file: a rotation needs two */
+#define NODE_CHAIN_MAX (NODE_LINEAGE_MAX - 1) /* certificates from the cluster key down */
 
 #define NODE_SEED_SIZE      32
 #define NODE_PUBLIC_SIZE    32

@@ -4,17 +4,14 @@
 #include "gossip/control.h"
 #include "process/loop.h"
 #include "replica/merkle.h"
+#include "store/secret_file.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 static int parse_volume(const char *text, struct gossip_principal *principal, char **ret_message)
 {
@@ -192,54 +189,6 @@ static void describe_key(const struct node_keygen_options *options, const struct
     append_text(out, ". Keep it secret.\n");
 }
 
-static int sync_directory(const char *path)
-{
-    char *copy = strdup(path);
-    int fd, rc;
-    if (copy == NULL)
-        return -1;
-    fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    free(copy);
-    if (fd < 0)
-        return -1;
-    rc = fsync(fd);
-    close(fd);
-    return rc;
-}
-
-static int write_all(int fd, const uint8_t *data, size_t n)
-{
-    while (n > 0) {
-        ssize_t written = write(fd, data, n);
-        if (written < 0 && errno != EINTR)
-            return -1;
-        if (written > 0) {
-            data += written;
-            n -= (size_t)written;
-        }
-    }
-    return fsync(fd);
-}
-
-static int write_file(const char *path, const struct replica_buffer *text, char **ret_message)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool failed;
-    if (fd < 0 && errno == EEXIST)
-        return node_complain(REPLICA_E_EXISTS, ret_message,
-                             "key: \"%s\" exists already; choose another name, or remove it first", path);
-    if (fd < 0)
-        return node_complain(REPLICA_E_IO, ret_message, "key: cannot write \"%s\": %s", path,
-                             strerror(errno));
-    failed = write_all(fd, text->data, text->size) != 0;
-    failed |= close(fd) != 0;
-    if (!failed && sync_directory(path) == 0)
-        return 0;
-    node_complain(REPLICA_E_IO, ret_message, "key: cannot write \"%s\": %s", path, strerror(errno));
-    unlink(path); /* we have just made it, and half a key is of no use */
-    return REPLICA_E_IO;
-}
-
 static int write_key(const struct node_keygen_options *options, const struct node_key *key,
                      char **ret_message)
 {
@@ -251,7 +200,7 @@ static int write_key(const struct node_keygen_options *options, const struct nod
     if (!text.failed) {
         assert(text.data[text.size - 1] == '\0');
         text.data[text.size - 1] = '\n'; /* instead of the NUL */
-        code = write_file(options->path, &text, ret_message);
+        code = node_secret_file_create(options->path, text.data, text.size, ret_message);
     }
     if (text.data != NULL)
         sodium_memzero(text.data, text.capacity);

@@ -2,101 +2,26 @@
  * so that keys can be exchanged on one node after the other. */
 #include "credential/credential_internal.h"
 
-#include "process/text.h"
+#include "store/secret_file.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-static int check_mode(const char *path, const struct stat *stat, char **ret_message)
+static int add_key(void *context, const char *line, const char **ret_reason)
 {
-    if (!S_ISREG(stat->st_mode))
-        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" is not a file", path);
-    if ((stat->st_mode & S_IRWXO) != 0)
-        return node_complain(
-            REPLICA_E_DENIED, ret_message,
-            "key: everybody on this machine may use \"%s\" (mode %04o); run: chmod o= \"%s\"", path,
-            (unsigned)stat->st_mode & 07777u, path);
-    if (stat->st_size > NODE_KEY_FILE_MAX)
-        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" is too large to be a key file",
-                             path);
-    return 0;
-}
-
-/* The whole file into text, NUL-terminated. Symbolic links are followed: Kubernetes mounts secrets through
- * them. */
-static int read_file(const char *path, char text[NODE_KEY_FILE_MAX + 1], size_t *ret_n, char **ret_message)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), code;
-    struct stat stat;
-    size_t n = 0;
-    ssize_t got = 1;
-    if (fd < 0)
-        return node_complain(errno == EACCES ? REPLICA_E_DENIED : REPLICA_E_NOTFOUND, ret_message,
-                             "key: cannot open \"%s\": %s", path, strerror(errno));
-    code = fstat(fd, &stat) != 0 ? node_complain(REPLICA_E_MALFORMED, ret_message,
-                                                 "key: cannot stat \"%s\": %s", path, strerror(errno))
-                                 : check_mode(path, &stat, ret_message);
-    while (code == 0 && got > 0 && n < NODE_KEY_FILE_MAX) {
-        got = read(fd, text + n, NODE_KEY_FILE_MAX - n);
-        if (got < 0)
-            code = node_complain(REPLICA_E_MALFORMED, ret_message, "key: cannot read \"%s\": %s", path,
-                                 strerror(errno));
-        else
-            n += (size_t)got;
-    }
-    close(fd);
-    text[n] = '\0';
-    *ret_n = n;
+    struct node_keyring *keyring = context;
+    const int code = node_key_parse(line, strlen(line), &keyring->keys[keyring->n], ret_reason);
+    if (code == 0)
+        keyring->n++;
     return code;
-}
-
-static int add_line(struct node_keyring *keyring, const char *path, unsigned number, char *line,
-                    char **ret_message)
-{
-    const char *reason = NULL;
-    size_t n;
-    int code;
-    line[strcspn(line, "#;")] = '\0'; /* Neither occurs in a key. */
-    line = node_text_unquote(node_text_trim(line));
-    n = strlen(line);
-    if (n == 0)
-        return 0;
-    if (keyring->n == NODE_KEYS_MAX)
-        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\", line %u: more than %d keys",
-                             path, number, NODE_KEYS_MAX);
-    code = node_key_parse(line, n, &keyring->keys[keyring->n], &reason);
-    if (code == REPLICA_E_MALFORMED)
-        return node_complain(code, ret_message, "key: \"%s\", line %u: %s", path, number, reason);
-    if (code != 0)
-        return node_complain(code, ret_message, "key: %s", replica_error_text(code));
-    keyring->n++;
-    return 0;
 }
 
 static int load_lines(struct node_keyring *keyring, const char *path, char **ret_message)
 {
-    char *text = malloc(NODE_KEY_FILE_MAX + 1), *next = text, *line;
-    unsigned number = 0;
-    size_t n = 0;
-    int code = text == NULL ? REPLICA_E_NOMEM : read_file(path, text, &n, ret_message);
-    const char *problem = code == 0 ? node_text_check(text, n) : NULL;
-    if (problem != NULL)
-        code = node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" %s", path, problem);
-    while (code == 0 && (line = node_text_next_line(&next)) != NULL)
-        code = add_line(keyring, path, ++number, line, ret_message);
-    if (code == 0 && keyring->n == 0)
-        code = node_complain(REPLICA_E_MALFORMED, ret_message,
-                             "key: \"%s\" holds no key (`remora keygen FILE` makes one)", path);
-    if (text != NULL)
-        sodium_memzero(text, NODE_KEY_FILE_MAX + 1);
-    free(text);
-    return code;
+    const struct node_secret_parser parser = {
+        .secrets_max = NODE_KEYS_MAX, .command = "remora keygen FILE", .parse = add_key, .context = keyring};
+    return node_secret_file_read(path, &parser, ret_message);
 }
 
 static int draw_key(struct node_keyring *keyring)

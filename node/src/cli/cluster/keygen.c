@@ -4,6 +4,7 @@
 
 #include "credential/credential.h"
 #include "process/quantity.h"
+#include "store/key_file.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -69,6 +70,8 @@ static int read_options(const struct cli *cli, struct node_keygen_options *optio
         if (strcmp(cli->args.given[i].option->name, "volume") == 0)
             volumes[options->volumes_n++] = cli->args.given[i].text;
     options->volumes = volumes;
+    if (options->from != NULL && cli_flag(cli, "encryption"))
+        return cli_fail(CLI_REFUSED, "--encryption and --from cannot be combined");
     if (options->from == NULL &&
         (role != NULL || expires != NULL || options->volumes_n > 0 || options->name != NULL))
         return cli_fail(
@@ -85,16 +88,36 @@ static int read_options(const struct cli *cli, struct node_keygen_options *optio
     return 0;
 }
 
-static void print_json(const struct cli *cli, bool credential, const char *id)
+static void print_json(const struct cli *cli, const char *kind, const char *id)
 {
     struct cli_json json;
     cli_json_init(&json, stdout);
     cli_json_begin(&json, '{');
     cli_json_pair_text(&json, "file", cli->args.words[0]);
-    cli_json_pair_text(&json, "kind", credential ? "credential" : "key");
+    cli_json_pair_text(&json, "kind", kind);
     cli_json_pair_text(&json, "id", id);
     cli_json_end(&json, '}');
     cli_json_close(&json);
+}
+
+static int create_encryption_key(const struct cli *cli, const char *path)
+{
+    struct replica_id id = {{0}};
+    char *message = NULL, id_text[33];
+    const int error = node_key_file_create(path, &id, &message);
+    int code = 0;
+    replica_id_format(&id, id_text);
+    if (error != 0)
+        code = cli_fail(cli_exit_of(error), "%s", message != NULL ? message : replica_error_text(error));
+    else if (cli->json)
+        print_json(cli, "encryption", id_text);
+    else
+        cli_say(cli,
+                "%s holds a new encryption key with the id %s; back it up, because the data cannot be read "
+                "without it",
+                path, id_text);
+    free(message);
+    return code;
 }
 
 int cli_verb_keygen(struct cli *cli)
@@ -106,12 +129,14 @@ int cli_verb_keygen(struct cli *cli)
     int code = read_options(cli, &options, volumes), error;
     if (code != 0)
         return code;
+    if (cli_flag(cli, "encryption"))
+        return create_encryption_key(cli, options.path);
     error = node_keygen(&options, &message);
     replica_id_format(&id, id_text);
     if (error != 0)
         code = cli_fail(cli_exit_of(error), "%s", message != NULL ? message : replica_error_text(error));
     else if (cli->json)
-        print_json(cli, options.from != NULL, id_text);
+        print_json(cli, options.from != NULL ? "credential" : "key", id_text);
     else
         cli_say(cli, "%s holds %s with the id %s; whoever can read it belongs to the cluster", options.path,
                 options.from == NULL ? "a new cluster key" : "a new credential", id_text);

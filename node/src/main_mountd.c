@@ -147,7 +147,7 @@ int main(int argc, char **argv)
     standard_streams_take();
     path = read_arguments(argc, argv, &options);
     if (geteuid() != 0)
-        errx(EXIT_FAILURE, "it must run as root");
+        errx(EXIT_FAILURE, "this helper must run as root");
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;
         (void)setrlimit(RLIMIT_NOFILE, &files);

@@ -87,7 +87,7 @@ class Bulk(unittest.TestCase):
         for node, check in ((self.cluster[1], "address"), (cache, "peers")):
             told = [finding for finding in json.loads(node.cli("doctor", "--json").stdout)["findings"] if finding["check"] == check]
             self.assertEqual([finding["state"] for finding in told], ["warning"], told)
-            self.assertRegex(told[0]["text"], r"port \d+ of .*, for contents: Connection refused")
+            self.assertRegex(told[0]["text"], r"port \d+ of .*, for bulk transfers: Connection refused")
 
     def test_a_put_falls_back_when_the_port_is_blocked_in_mid_run(self):
         """The writer has open bulk connections when the voter's port begins to drop packets."""

@@ -18,10 +18,10 @@ class Verify(unittest.TestCase):
             for verb in ("verify", "fsck"):
                 result = cluster[3].cli("volume", verb, "v")
                 self.assertEqual(result.stdout, b"")
-                self.assertIn(b"3 contents of files, 3.0 MiB, are well; 0 mended, 0 lost, 0 not on this node", result.stderr)
+                self.assertIn(b"3 blobs, 3.0 MiB, are intact; 0 repaired, 0 lost, 0 not on this node", result.stderr)
             rot(cluster[3], whole, MIB)
             result = cluster[3].cli("volume", "verify", "v", "/t")
-            self.assertEqual(result.stdout, b"t/whole: was damaged here, and was fetched from another holder\n")
+            self.assertEqual(result.stdout, b"t/whole: was damaged on this node, and was repaired from a peer\n")
             wait_held(cluster[3], source, "whole")
             rot(cluster[3], content(source, "packed"))
             told = json.loads(cluster[3].cli("volume", "fsck", "v", "--json").stdout)
@@ -61,7 +61,7 @@ class Verify(unittest.TestCase):
             node.cli("volume", "create", "v")
             for arguments, code, said in ((("verify",), 2, b"usage: remora volume verify NAME [PATH]"), (("verify", "none"), 1, b"none"),
                                           (("verify", "v", "/none"), 1, b"none: No such file or directory"), (("verify", "v", "/../x"), 2, b"not a path inside"),
-                                          (("fsck", "none"), 1, b"none"), (("fsck", "v", "/x"), 2, b"too much")):
+                                          (("fsck", "none"), 1, b"none"), (("fsck", "v", "/x"), 2, b"unexpected argument")):
                 self.assertIn(said, node.cli("volume", *arguments, check=code).stderr)
             self.assertEqual(node.cli("volume", "fsck", "v").stdout, b"")
 
@@ -110,7 +110,7 @@ class Collect(unittest.TestCase):
                 api.commit(view)  # what was written here is not what is let go of
             self.assertEqual(cache.cli("cat", "v", "/t/whole").stdout, content(source, "whole"))
             self.assertEqual(self.gc(cluster[1]), (0, 0))
-            self.assertEqual(cluster[1].cli("volume", "gc", "--dry-run").stdout, b"0 contents, 0 B, could go\n")
+            self.assertEqual(cluster[1].cli("volume", "gc", "--dry-run").stdout, b"0 blobs, 0 B, would be deleted\n")
             cluster[1].cli("volume", "gc", "v", check=2)
 
 

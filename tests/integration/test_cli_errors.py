@@ -45,19 +45,19 @@ class Errors(unittest.TestCase):
 class Usage(Errors):
     def test_slips(self):
         for said, *arguments in (
-                ("a verb is missing; see `remora help`", "--json"), ("did you mean `remora put`", "ptu"), ("did you mean --recursive", "ls", "--recursiv", "v"),
-                ("followed by one of create list", "volume", "nothing"), ("did you mean `remora volume create`", "volume", "creat"), ("is too much; usage: remora version", "version", "x"),
+                ("a command is missing; see `remora help`", "--json"), ("did you mean `remora put`", "ptu"), ("did you mean --recursive", "ls", "--recursiv", "v"),
+                ("needs one of these subcommands: create list", "volume", "nothing"), ("did you mean `remora volume create`", "volume", "creat"), ('unexpected argument "x"; usage: remora version', "version", "x"),
                 ("--follow=warm", "mount", "v", "dir", "--follow", "warm"),
                 ("usage: remora put VOL LOCAL [REMOTE]", "put", "v"), ("argument 2 is empty", "ls", "v", ""), ("argument 1 is empty", "ls", ""),
                 ("--timeout takes a number of seconds, more than 0", "ls", "v", "--timeout", "0"), ("--socket needs a value: PATH", "ls", "v", "--socket"),
-                ('--socket takes PATH, not ""', "ls", "v", "--socket", ""), ("--version is 1 or 2", "volume", "create", "v", "--version", "3"),
-                ("--voters: 2 nodes", "volume", "create", "v", "--voters", "2"), ("--voters: 11 nodes", "volume", "create", "v", "--voters", "11"),
-                ("--set: 2 nodes", "volume", "voters", "v", "--set", "n1,n2"),
-                ('unknown verb "nothing"', "help", "nothing"), ("did you mean `remora volume put`", "help", "volume", "putt"),
+                ('--socket takes PATH, not ""', "ls", "v", "--socket", ""), ("--version must be 1 or 2", "volume", "create", "v", "--version", "3"),
+                ("--voters: a volume cannot have 2 voters", "volume", "create", "v", "--voters", "2"), ("--voters: a volume cannot have 11 voters", "volume", "create", "v", "--voters", "11"),
+                ("--set: a volume cannot have 2 voters", "volume", "voters", "v", "--set", "n1,n2"),
+                ('unknown command "nothing"', "help", "nothing"), ("did you mean `remora volume put`", "help", "volume", "putt"),
                 ("did you mean `remora volume list`", "list"), ("`remora volume list` lists the volumes", "volume", "ls"),
                 ("-v is missing: remora run -v weights:/models -- COMMAND", "run", "weights:/models", "--", "ls"),
-                ("did you mean `remora volume get`", "volume", "gte", "v"), ("did you mean `remora cp`", "copy", "v", "a", "b"), ('".." is not allowed', "cat", "v", "a/../b"), ("each part of it 255", "ls", "v", "x" * 256),
-                ("give -y", "volume", "delete", "v"), ("give -y", "volume", "rename", "v", "w")):
+                ("did you mean `remora volume get`", "volume", "gte", "v"), ("did you mean `remora cp`", "copy", "v", "a", "b"), ('".." is not allowed', "cat", "v", "a/../b"), ("each component 255", "ls", "v", "x" * 256),
+                ("pass -y", "volume", "delete", "v"), ("pass -y", "volume", "rename", "v", "w")):
             self.fails(2, said, *arguments, stdin=subprocess.DEVNULL)
         self.assertEqual(run()[0], 2)
 
@@ -65,7 +65,7 @@ class Usage(Errors):
         for meant, *arguments in (
                 ("ls weights /model`", "ls", "weights/model"), ("ls weights /`", "ls", "weights/"),
                 ("get weights /a.txt ...`; usage: remora get VOL REMOTE [LOCAL]", "get", "weights/a.txt", "x"), ("pin w /a`", "pin", "w/a")):
-            self.fails(2, f"is no volume: write `remora {meant}", *arguments)
+            self.fails(2, f"is not a volume: write `remora {meant}", *arguments)
 
     def test_put_with_its_words_in_another_order(self):
         file, none = self.path("file", "text"), self.path("none")
@@ -97,8 +97,8 @@ class Usage(Errors):
         stale = self.path("stale")
         with socket.socket(socket.AF_UNIX) as s:
             s.bind(stale)
-        for code, said, path in ((3, "there is no such socket (waited 0.2 s); start one by `remora node`", self.path("none")),
-                                 (3, "nobody listens on that socket", stale), (2, "is no socket", self.path("file", "text")),
+        for code, said, path in ((3, "there is no such socket (waited 0.2 s); start one with `remora node`", self.path("none")),
+                                 (3, "no process listens on that socket", stale), (2, "is not a socket", self.path("file", "text")),
                                  (2, "too long for the path of a socket", "x" * 300)):
             self.fails(code, said, "ls", "v", "--timeout", "0.2", "--socket", path)
             self.fails(code, path, "ls", "v", "--timeout", "0.2", "--socket", path)
@@ -120,7 +120,7 @@ class Usage(Errors):
             listener.listen()
             node = threading.Thread(target=answer, daemon=True)
             node.start()
-            self.fails(2, "is older than this program, and cannot do this (node.gc); start it anew", "volume", "gc", "--socket", path)
+            self.fails(2, "is older than this program and does not support node.gc; restart the node", "volume", "gc", "--socket", path)
             node.join()
 
     def test_a_node_that_tells_the_first_page_only(self):
@@ -152,10 +152,10 @@ class Usage(Errors):
     def test_keys(self):
         key = self.path("key")
         self.assertEqual(run("keygen", key)[0], 0)
-        self.fails(2, "exists already", "keygen", key)
+        self.fails(2, "already exists", "keygen", key)
         self.fails(1, "No such file", "keygen", self.path("none/key"))
-        self.fails(2, "made --from a key", "keygen", self.path("k"), "--role", "cache")
-        self.fails(2, "has a --role", "keygen", self.path("k"), "--from", key)
+        self.fails(2, "add --from KEY", "keygen", self.path("k"), "--role", "cache")
+        self.fails(2, "needs a --role", "keygen", self.path("k"), "--from", key)
         self.fails(2, 'not "boss"', "keygen", self.path("k"), "--from", key, "--role", "boss")
         for volume in "a/b", "..", ".:ro":
             self.fails(2, f'"{volume}" is neither NAME', "keygen", self.path("k"), "--from", key, "--role", "cache", "--volume", volume)
@@ -174,7 +174,7 @@ class NodeErrors(Errors):
                 (2, "there is no flag --bogus", "--bogus"), (2, "there is no flag --bogus", "--bogus", "3"), (2, "--capacity needs a value", "--capacity"),
                 (2, "did you mean --cache-size?", "--cach-size", "1G"), (2, "did you mean cache-size?", "--config", self.path("near", "cachesize = 1G\n")),
                 (2, 'capacity: "x" is not a size', "--capacity", "x"), (2, "is not an address", "--listen", "foo"), (2, "is even", "--expect", "2"),
-                (2, "upload-limit: at 100 bytes a second", "--upload-limit", "100"), (2, "give 256K or more", "--download-limit", "255K"),
+                (2, "upload-limit: at 100 bytes per second", "--upload-limit", "100"), (2, "give 256K or more", "--download-limit", "255K"),
                 (2, "expect: 1 node is expected and join lists 0 addresses; list exactly 1", "--expect", "1"),
                 (2, "conf:2: foo: no such setting", "--config", self.path("conf", "# comment\nfoo = 3\n")),
                 (2, 'number:1: capacity: "3x" is not a size', "--config", self.path("number", "capacity = 3x\n")),
@@ -182,7 +182,7 @@ class NodeErrors(Errors):
                 (2, "cannot read", "--config", self.path("none")), (1, "cannot open", "--key", self.path("none")),
                 (1, "neither a cluster key nor a credential", "--key", self.path("garbled", "garbage\n")),
                 (7, "chmod o=", "--key", self.path("open", "garbage\n", 0o644)),
-                (2, "nodes join with a cluster key", "--join", "tcp://127.0.0.1:1")):
+                (2, "join: a cluster key is required", "--join", "tcp://127.0.0.1:1")):
             self.fails(code, said, *self.node(*arguments))
 
     def test_a_home_that_the_shell_has_left(self):
@@ -246,17 +246,17 @@ class Verbs(Errors):
                       ("put", "-f", "v", self.path("file"), f"{printed}/file")):
             self.node.cli(*words)
         self.assertEqual(self.node.cli("ls", "v", "/").stdout, b"copy\nd\n")
-        self.cli_fails(1, "the volume is named already: write /d", "ls", "v", printed)
+        self.cli_fails(1, "the volume was already given: write /d", "ls", "v", printed)
 
     def test_two_files_of_a_pattern(self):
         """The shell makes `put v a b` of `put v *`: b is then taken for a's name in the volume."""
         for name in "a", "b":
             self.path(name, name)
         put = lambda *words: self.node.cli("put", "-f", "v", *words, cwd=self.at).stderr.decode()
-        self.assertIn("a is in the volume as b; the b that lies here was not put", put("a", "b"))
+        self.assertIn("a was uploaded as b; the local b was not uploaded", put("a", "b"))
         for words in ("a", "a"), ("./a", "a"), ("a", "/b"), ("a", "c"), ("a",):
             self.assertNotIn("warning", put(*words))
-        self.cli_fails(2, "one file or directory is put at a time", "put", "v", "a", "b", "c")
+        self.cli_fails(2, "put takes one file or directory", "put", "v", "a", "b", "c")
 
     def test_what_is_a_link(self):
         os.makedirs(self.path("tree"))
@@ -292,7 +292,7 @@ class Verbs(Errors):
         self.node.cli("volume", "create", "w")
         self.node.cli("put", "w", "-", "/new/was/f", input=b"in it")
         self.node.cli("put", "--delete", "w", self.path("new"), "/new")
-        self.cli_fails(1, "new/was: was a directory, and is none now: move away what is there", "restore", "w", "/new/was")
+        self.cli_fails(1, "new/was: was a directory, but is not one now; move it away", "restore", "w", "/new/was")
         self.node.cli("mv", "w", "/new/was", "/new/is")
         self.node.cli("restore", "w", "/new/was/f")
         self.assertEqual(self.node.cli("cat", "w", "/new/was/f").stdout, b"in it")
@@ -306,12 +306,12 @@ class Verbs(Errors):
                 (2, "d is a directory in the volume", "put", "v", file, "/d"), (1, "q: No such file or directory; `remora mkdir -p`", "mkdir", "v", "q//w"),
                 (1, "nowhere: No such file or directory", "mv", "v", "d/file", "nowhere/x"), (1, "d/file: Not a directory", "cp", "v", "d", "d/file/x", "-r"),
                 (2, "/: File exists", "mkdir", "v", "/"), (2, "the root of a volume", "rm", "v", "-r", "/"), (1, "into itself", "mv", "v", "d", "d/e"),
-                (2, "is no directory; use `remora get`", "checkout", "v:d/file", self.path("out")), (1, "none: No such file", "put", "v", self.path("none")),
-                (2, "name the file in the volume", "put", "v", "-"), (2, "exists; --force", "get", "v", "d/file", file),
-                (1, "none: No such file", "get", "v", "d/file", self.path("none/x")), (1, "nothing is mounted there", "commit", "/mnt"),
-                (1, "no program on this node works in a view of v", "commit", "v"), (1, "d/?[31mred?: No such file", "rm", "v", "d/\x1b[31mred\n"),
-                (1, "none: No such file or directory, and no version", "log", "v", "none"), (1, "no earlier version of it is kept", "restore", "v", "d/file"),
-                (1, "is a directory, or was one then", "restore", "v", "d", "--at", wrote), (2, "name what was in it", "restore", "v", "/"),
+                (2, "is not a directory; use `remora get`", "checkout", "v:d/file", self.path("out")), (1, "none: No such file", "put", "v", self.path("none")),
+                (2, "specify a file name in the volume", "put", "v", "-"), (2, "exists; --force", "get", "v", "d/file", file),
+                (1, "none: No such file", "get", "v", "d/file", self.path("none/x")), (1, "not a Remora mount", "commit", "/mnt"),
+                (1, "volume v has no mount or shared view on this node", "commit", "v"), (1, "d/?[31mred?: No such file", "rm", "v", "d/\x1b[31mred\n"),
+                (1, "none: No such file or directory, and the history has no version", "log", "v", "none"), (1, "the history has no earlier version", "restore", "v", "d/file"),
+                (1, "is a directory, or was one then", "restore", "v", "d", "--at", wrote), (2, "specify its files or directories", "restore", "v", "/"),
                 (1, "no version of it by commit", "restore", "v", "d/file", "--at", "0" * 32)):
             self.cli_fails(code, said, *arguments, stdin=subprocess.DEVNULL)
         self.assertEqual(self.node.cli("ls", "-r", "v").stdout, b"d\nd/file\n")  # nothing was changed
@@ -325,7 +325,7 @@ class Verbs(Errors):
         os.utime(file, (1, 1))
         self.node.cli("put", "-f", "v", file, "/d/file")
         self.assertEqual(len(self.node.cli("log", "v", "/d/file").stdout.splitlines()), 2)
-        self.cli_fails(1, "all earlier versions of it that are kept have the same bytes", "restore", "v", "/d/file")
+        self.cli_fails(1, "all earlier versions in the history have the same data", "restore", "v", "/d/file")
 
     def test_a_slash_at_the_end_is_for_directories(self):
         for verb, *target in ("cat",), ("stat",), ("ls",), ("du",), ("rm",), ("get", self.path("got")), ("get", "-"), ("mv", "moved"), ("cp", "copy"):

@@ -73,7 +73,7 @@ class Targets(Get):
         self.node.cli("get", "-f", "v", "small", self.path("plain"))
         self.assertEqual(self.read("plain"), b"bytes")
         os.symlink("nothing", self.path("dangling"))
-        self.refused("small", self.path("dangling"), "-f", saying="leads nowhere")
+        self.refused("small", self.path("dangling"), "-f", saying="is a dangling symbolic link")
         self.assertEqual(sorted(os.listdir(self.at)), ["dangling", "elsewhere", "link", "plain"])
 
     def test_a_merge_replaces_its_like_and_refuses_the_rest_before_anything_is_written(self):
@@ -141,7 +141,7 @@ class Exclude(Get):
         os.rename(self.path("tree/a.txt.d"), self.path("tree/a.txt"))
         with open(self.path("tree/a.log"), "w") as f:
             f.write("mine")
-        self.refused("tree", self.at, "-f", saying="a.txt is a directory here")
+        self.refused("tree", self.at, "-f", saying="a.txt is a local directory")
         self.node.cli("get", "-f", "v", "tree", self.at, "--exclude", "a.*")
         self.assertEqual((self.read("tree/a.log"), self.read("tree/a.txt/mine")), (b"mine", b"a.txt"))
 

@@ -36,7 +36,7 @@ class Put(unittest.TestCase):
             process.send_signal(signal.SIGINT)
             _, error = process.communicate(timeout=60 * remora.SLOW)
             self.assertEqual(process.returncode, 130, error)
-            self.assertIn("the same put sends the rest", error)
+            self.assertIn("repeating the command resumes the upload", error)
             self.assertEqual(node.cli("ls", "v").stdout, b"")
             first = self.settled(received)
             node.cli("put", "v", source, "/d")
@@ -79,7 +79,7 @@ class Put(unittest.TestCase):
             writer.start()
             try:
                 error = node.cli("put", "v", path, "/log", check=6).stderr.decode()
-                self.assertIn(f"{path}: it changes while it is being read", error)
+                self.assertIn(f"{path}: the file kept changing while it was being read", error)
                 self.assertEqual(node.cli("ls", "v").stdout, b"")
             finally:
                 ending.set()

@@ -42,7 +42,7 @@ class Streams(unittest.TestCase):
         self.node.cli("put", "v", "--from-command", "/dump", *command, "print('x' * 3000000, end='')")
         self.assertEqual(self.node.cli("cat", "v", "dump").stdout, b"x" * 3000000)
         for script, reason in (("import sys; print('half', flush=True); sys.exit(3)", "failed with exit code 3; nothing was put"),
-                               ("import os; print('half', flush=True); os.kill(os.getpid(), 9)", "was ended by signal 9 (Killed); nothing was put")):
+                               ("import os; print('half', flush=True); os.kill(os.getpid(), 9)", "was killed by signal 9 (Killed); nothing was put")):
             error = self.node.cli("put", "-f", "v", "--from-command", "/dump", *command, script, check=1).stderr.decode()
             self.assertIn(reason, error)
         self.node.cli("put", "-f", "v", "--from-command", "/empty", "--", "printf", "%s", "")  # an empty argument is the command's affair
@@ -70,7 +70,7 @@ class Streams(unittest.TestCase):
             self.node.cli("rm", "v", "f")
         refused = subprocess.run(["bash", "-c", "$0 put v <(echo text)", remora.REMORA], env=environment, capture_output=True)
         self.assertEqual(refused.returncode, 2)
-        self.assertIn(b"has no name: name the file in the volume", refused.stderr)
+        self.assertIn(b"has no name: specify a file name in the volume", refused.stderr)
 
     def test_a_socket_as_standard_input(self):
         """As inetd and some supervisors give it: it has a name in /dev, but cannot be opened by it."""

@@ -53,7 +53,7 @@ class Links(Trees):
                          "snapshots/main/config -> ../../blobs/2", "snapshots/main/here", "snapshots/main/same -> here")
         snapshot = os.path.join(tree, "snapshots", "main")
         said = self.put(snapshot, "/links")
-        self.assertIn("3 symbolic links lead out of what is put (config -> ../../blobs/2); -L puts what they lead to instead", said)
+        self.assertIn("3 symbolic links lead out of the uploaded directory (config -> ../../blobs/2); -L uploads what they lead to instead", said)
         self.assertEqual(self.entry("links/model")["target"], "../../blobs/1")
         self.assertNotIn("warning", self.put("-L", snapshot, "/model"))
         self.assertEqual(self.node.cli("cat", self.volume, "/model/model").stdout, b"blobs/1")
@@ -80,7 +80,7 @@ class LeftOut(Trees):
         mounted = os.path.join(self.at, "tree", "mounted")
         self.node.cli("mount", self.volume, mounted)
         self.addCleanup(subprocess.run, ["umount", "-l", mounted])
-        self.assertIn(f"{mounted} is left out: it is a mounted volume", self.put(os.path.join(self.at, "tree"), "/tree"))
+        self.assertIn(f"{mounted} was skipped: it is a mounted volume", self.put(os.path.join(self.at, "tree"), "/tree"))
         self.assertEqual(self.names("tree"), ["tree/f"])
         self.put(mounted, "/copy")
         self.assertEqual(self.names("copy"), ["copy/d", "copy/d/f"])
@@ -105,11 +105,11 @@ class LeftOut(Trees):
             pass
         for options in [], ["-f", "-L"]:
             said = self.put(*options, "--exclude", "*.log", home, "/home")
-            self.assertIn(f"{self.node.data} is left out: it is this node's own store", said)
-            self.assertIn(f"{checkout} is left out: it is a checkout of a volume", said)
-            self.assertIn(f"{unfinished} is left out: it is what a get has not finished", said)
+            self.assertIn(f"{self.node.data} was skipped: it is this node's own store", said)
+            self.assertIn(f"{checkout} was skipped: it is a checkout of a volume", said)
+            self.assertIn(f"{unfinished} was skipped: it is a temporary file of an unfinished get", said)
             self.assertEqual(self.names("home"), ["home/n1.sock"])
-        self.assertIn("lies in this node's own store", self.put(os.path.join(self.node.data, "contents"), "/x", check=2))
+        self.assertIn("is inside this node's own store", self.put(os.path.join(self.node.data, "contents"), "/x", check=2))
         self.put(checkout, "/copy")  # asked for by name
         self.assertEqual(self.names("copy"), ["copy/f"])
 
@@ -137,12 +137,12 @@ class Delete(Trees):
     def test_what_is_left_out_is_in_the_way(self):
         self.put(self.make("d/a.log"), "/t")
         tree = self.make("d", root="other")
-        self.assertIn("t/d/a.log is left out, and so is not removed to make room for a file", self.put("--delete", "--exclude", "*.log", tree, "/t", check=2))
+        self.assertIn("t/d/a.log is excluded, so it cannot be removed and replaced by a file", self.put("--delete", "--exclude", "*.log", tree, "/t", check=2))
         self.assertEqual(self.names(), ["t", "t/d", "t/d/a.log"])
 
     def test_it_is_for_directories(self):
         file = os.path.join(self.make("f"), "f")
-        self.assertIn("is no directory: there is nothing to --delete", self.put("--delete", file, "/f", check=2))
+        self.assertIn("is not a directory, so --delete does not apply", self.put("--delete", file, "/f", check=2))
         for option in "--delete", "--dry-run":
             self.assertIn("not for a stream", self.put(option, "-", "/f", input=b"", check=2))
         self.assertEqual(self.names(), [])
@@ -160,7 +160,7 @@ class Limits(Trees):
         self.assertIn(f"put in 2 commits: {links} files and 1 directory", self.put("--in-parts", tree, deep))
         self.assertEqual(self.commits(), 2)
         self.assertEqual(len(self.node.cli("ls", self.volume, deep).stdout.splitlines()), links)
-        self.assertIn("these are at least", self.put("-f", tree, deep, check=5))  # what is there is written again
+        self.assertIn("the upload has at least", self.put("-f", tree, deep, check=5))  # what is there is written again
 
 
 if __name__ == "__main__":

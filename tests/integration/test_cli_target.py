@@ -132,7 +132,7 @@ class Without(Target):
                                 (("checkout", "v:d", self.path("current")), "current/large")):
             result = self.node.cli(*arguments, "--json", check=1)
             self.assertEqual(json.loads(result.stdout)["left_out"], 1)
-            self.assertIn("the attribute user.large (16000 bytes) is left out: it is larger than this file system holds", result.stderr.decode())
+            self.assertIn("the attribute user.large (16000 bytes) was skipped: it is too large for this file system", result.stderr.decode())
             self.assertEqual(self.read(name), "bytes")
             self.assertEqual(os.getxattr(self.path(name), "user.small"), b"y")
         self.assertEqual(self.read("current/next"), "more")

@@ -74,7 +74,7 @@ class Views(remora.AloneTest):
     def test_a_mount_that_fails_leaves_no_directory(self):
         os.mkdir(os.path.join(self.at, "models"))
         for said, *words in (
-                ('did you mean "weights"?', "weihgts", "new"), ("what is in one is written weights:/models", "weights/models", "new"),
+                ('did you mean "weights"?', "weihgts", "new"), ("write a path in a volume as weights:/models", "weights/models", "new"),
                 ("the volume comes first, `remora mount weights ./models`", "./models", "weights"),
                 ("the volume comes first: `remora mount weights models`", "models", "weights")):
             self.assertIn(said, self.node.cli("mount", *words, check=1, cwd=self.at).stderr.decode())

@@ -64,7 +64,7 @@ class Volume(remora.AloneTest):
 
     def test_a_new_volume_is_not_taken_for_an_old_one(self):
         self.assertEqual(self.volume("create", "v").stderr, b"volume v is created\n")
-        self.assertEqual(self.volume("create", "v", "--if-missing").stderr, b"volume v is there\n")
+        self.assertEqual(self.volume("create", "v", "--if-missing").stderr, b"volume v exists\n")
 
     def test_a_list_tells_which_are_deleted(self):
         for name in "gone", "here", "twice":

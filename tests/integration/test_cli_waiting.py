@@ -58,7 +58,7 @@ class Timeout(unittest.TestCase):
     def test_a_terminal_learns_what_a_verb_waits_for(self):
         """And the verb goes on as soon as there is a majority again."""
         verbs = {("ls", "v"): "no majority of the voters of v answers: n", ("mkdir", "v", "d"): "no majority of the voters of v",
-                 ("volume", "create", "w"): "the cluster's log has no leader"}
+                 ("volume", "create", "w"): "the control log has no leader"}
         with remora.Cluster(3) as cluster, contextlib.ExitStack() as stack:
             cluster[1].cli("volume", "create", "v")
             cluster[2].kill()

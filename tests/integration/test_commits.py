@@ -86,7 +86,7 @@ class Visibility(unittest.TestCase):
             self.assertEqual(len(seen), 1)
             lost = [v for v in apis[0].call("volume.history", name="v")["versions"] if v["path"] == "index.jsonl"]
             self.assertEqual([v["lost"] for v in lost], [True, True])
-            self.assertIn(b"those that lost to another writer", cluster[1].cli("restore", "v", "index.jsonl", check=1).stderr)
+            self.assertIn(b"with different data lost a conflict", cluster[1].cli("restore", "v", "index.jsonl", check=1).stderr)
             # … and what they wrote is read by their commits, on every node, the small one's entry and the large one's content.
             wrote = {a["commit"]: b"line of %d\n" % i * (1 + 50000 * i) for i, a in enumerate(answers)}
             self.assertLess({v["commit"] for v in lost}, set(wrote))

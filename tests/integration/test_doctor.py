@@ -27,10 +27,10 @@ class Running(unittest.TestCase):
             self.assertIn("well     voters       all voters of all volumes are alive\n", lines)
             self.assertNotIn("well ", cluster[1].cli("doctor", "-q").stdout.decode())
             cluster[3].kill()
-            remora.wait_for("n3 is missed", lambda: findings(cluster[1], code=None)["voters"] == ("warning", "not all voters are alive of v"))
+            remora.wait_for("n3 is missed", lambda: findings(cluster[1], code=None)["voters"] == ("warning", "some voters are offline for v"))
             cluster[2].kill()
             remora.wait_for("n2 is missed", lambda: findings(cluster[1], code=None)["voters"][0] == "wrong")
-            self.assertIn("a majority of the voters is gone of v", findings(cluster[1], code=1)["voters"][1])
+            self.assertIn("a majority of the voters is offline for v", findings(cluster[1], code=1)["voters"][1])
             remora.wait_for("the log has no leader", lambda: findings(cluster[1], code=1)["cluster"][0] == "wrong")
 
     def test_an_address_that_leads_nowhere_and_a_clock_of_its_own(self):
@@ -128,8 +128,8 @@ class Down(unittest.TestCase):
             self.assertEqual(node.stop(), 0)
             told = findings(node, *options, code=1)
             self.assertEqual(told["node"][0], "wrong")
-            self.assertIn("it does not answer", told["node"][1])
-            self.assertEqual(told["store"], ("well", f"{node.data} has a format that this version reads, and its identity is well; its log is read by a start"))
+            self.assertIn("the node does not answer", told["node"][1])
+            self.assertEqual(told["store"], ("well", f"{node.data} has a supported format and a valid identity; the log is checked when the node starts"))
             told = findings(node, *options, "--key", os.path.join(node.directory, "key"), code=1)
             self.assertEqual(told["key"][0], "wrong")
             with open(os.path.join(node.data, "FORMAT")) as f:
@@ -153,7 +153,7 @@ class Down(unittest.TestCase):
         self.assertIn(b'listen: "here" is not an address', result.stderr)
         with remora.scratch() as directory:
             told = json.loads(remora.run("doctor", "--json", "--socket", directory + "/s", "--", "--data", directory + "/new").stdout)["findings"]
-            self.assertIn(f"{directory}/new is not there yet", {finding["check"]: finding["text"] for finding in told}["store"])
+            self.assertIn(f"{directory}/new does not exist yet", {finding["check"]: finding["text"] for finding in told}["store"])
             self.assertEqual(os.listdir(directory), [])
 
 

@@ -62,11 +62,11 @@ class Capacity(unittest.TestCase):
         self.assertEqual(node.stop(), 0)
         node.arguments = ["--capacity", "4M"]
         node.start()
-        self.assertIn(b"has no room for more", node.cli("doctor", check=1).stdout)
+        self.assertIn(b"has no space for more", node.cli("doctor", check=1).stdout)
         self.assertEqual(node.stop(), 0)
         node.arguments = ["--capacity", "24M"]
         node.start()
-        self.assertNotIn(b"has no room for more", node.cli("doctor", check=None).stdout)
+        self.assertNotIn(b"has no space for more", node.cli("doctor", check=None).stdout)
         node.cli("commit", "v", "--label", "work")
         node.cli("put", "v", self.directory + "/second", "/second")
 

@@ -361,7 +361,7 @@ class Mounting(unittest.TestCase):
             self.assertIn(b'no volume "w"', node.cli("mount", "w", path, check=1).stderr)
             os.mkdir(path)
             self.assertIn(b"nothing mounted", node.cli("umount", path, check=1).stderr)
-            self.assertIn(b"nothing is mounted there", node.cli("reload", path, check=1).stderr)
+            self.assertIn(b"not a Remora mount", node.cli("reload", path, check=1).stderr)
             self.assertIn(b"own data", node.cli("mount", "v", node.directory, check=2).stderr)
             self.assertRegex(node.cli("mount", "v", node.log, check=1).stderr, b"Not a directory$")
             self.assertIn(b"auto", node.cli("mount", "v", path, "--commit", "often", check=2).stderr)
@@ -578,7 +578,7 @@ class Mounting(unittest.TestCase):
             self.assertFalse(os.path.exists(gone))
             node.cli("mount", "v", top, "--commit", "manual")  # as a script does that mounts after each start
             self.assertIn(b"has a volume mounted there already", node.cli("mount", "v", top, check=None).stderr)  # with other options
-            self.assertIn(b"1 path was written there, and not committed", node.cli("umount", top).stderr)
+            self.assertIn(b"1 path was changed but not committed", node.cli("umount", top).stderr)
             self.assertEqual(node.stop(), 0)
             node.start()
             node.cli("mkdir", "v", "/x")

@@ -204,7 +204,7 @@ class Restored(unittest.TestCase):
         self.cache.cli("ls", "v")
         copy, out = self.rescued(), pathlib.Path(self.cluster.directory, "saved")
         got = self.cache.cli("get", copy, "/only", str(out), "--json", check=1)
-        self.assertRegex(got.stderr, b"only/absent: left out, .*--exclude")
+        self.assertRegex(got.stderr, b"only/absent: skipped, .*--exclude")
         self.assertEqual(json.loads(got.stdout)["left_out"], 1)
         self.assertEqual({path.name: path.read_bytes() for path in out.iterdir()}, {"large": LARGE})
         for command in (("volume", "verify", copy), ("log", copy), ("mount", copy, str(out / "mount"))):

@@ -287,7 +287,7 @@ class Running(unittest.TestCase):
                 (["-v", "v"], 2, b"VOL:DIR"),
                 (["-v", "v:/"], 2, b"root directory"),
                 (["-v", f"v:{node.directory}/place:sub=file"], 1, b"v:file: Not a directory"),
-                (["-v", f"v:{node.log}"], 2, b"no directory"),
+                (["-v", f"v:{node.log}"], 2, b"is not a directory"),
                 (["-v", f"none:{node.directory}"], 1, b"volume create none"),
                 (["-v", f"v:{node.directory}", "-v", f"v:{node.directory}/."], 2, b"only one volume"),
                 ([], 2, b"-v VOL:DIR"),

@@ -176,7 +176,7 @@ class Top(unittest.TestCase):
         def page(*arguments):
             """Once it has all; between two attempts to fetch the file there is no transfer."""
             text = self.node.cli("top", *arguments).stdout.decode()
-            return text if all(word in text for word in ("alpha", "weights", "second", "unreachable: who has it does not answer")) else None
+            return text if all(word in text for word in ("alpha", "weights", "second", "unreachable: no source responds")) else None
         once = remora.wait_for("the page lacks something", lambda: page("--once", "--sort", "name"))
         self.assertNotIn("\x1b", once)
         piped = remora.wait_for("the page lacks something", page)  # nobody sees what would change there
@@ -247,7 +247,7 @@ class Once(unittest.TestCase):
         for arguments in ((), ("--once",), ("--once", "--json")):
             code, error = self.ask(arguments, lambda _, connection: connection.shutdown(socket.SHUT_RDWR))
             self.assertEqual(code, 3, arguments)
-            self.assertIn(b"has gone before it answered", error)
+            self.assertIn(b"closed the connection before it answered", error)
             self.assertNotIn(b"again:", error)
 
 

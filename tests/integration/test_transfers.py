@@ -69,7 +69,7 @@ class Transfers(unittest.TestCase):
                 self.assertEqual([(content["content"], content["copies"]) for content in self.last["contents"]], [(transfer["content"], 1)])
                 self.assertEqual({member["name"]: member["answered"] for member in self.last["nodes"]}, {"n1": True, "cache": True})
                 self.assertEqual(self.last["sampled"], 1)
-            words = ("weights /model/big.bin", "24.0 MiB", "at least 1 copy", "to cache", "from n1", "unreachable", "does not answer", "network")
+            words = ("weights /model/big.bin", "24.0 MiB", "at least 1 copy", "to cache", "from n1", "unreachable", "no source responds", "three ports")
 
             def missing():
                 text = self.holder.cli("cluster", "transfers", "weights").stdout.decode()
@@ -81,7 +81,7 @@ class Transfers(unittest.TestCase):
             door.let(1 << 40)
         with self.holder.api() as api:
             remora.wait_for("it does not end", lambda: api.call("cluster.transfers")["transfers"] == [])
-        self.assertEqual(self.holder.cli("cluster", "transfers").stdout, b"nothing is under way\n")
+        self.assertEqual(self.holder.cli("cluster", "transfers").stdout, b"no active transfers\n")
 
     def test_over_the_bulk_channel(self):
         """Which contents take as a rule."""
@@ -124,7 +124,7 @@ class Transfers(unittest.TestCase):
             full.start().wait_cluster()
         self.cluster.add("third", "--vote").start().wait_cluster()
         self.look(self.holder, to="full", stall="disk")
-        self.assertIn(b"its disk is full", self.holder.cli("cluster", "transfers").stdout)
+        self.assertIn(b"the receiver's disk is full", self.holder.cli("cluster", "transfers").stdout)
 
     def test_nodes_of_other_versions(self):
         """A later one, whose messages have more fields, is understood; an earlier one does not answer, and nobody waits for it twice."""

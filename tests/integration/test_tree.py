@@ -123,7 +123,7 @@ class Tree(unittest.TestCase):
             cluster[1].cli("rm", "-r", "v", "a")
             cluster[1].cli("put", "v", "-", "/a/special/linked", input=b"newer")
             error = cluster[2].cli("restore", "v", "a").stderr
-            self.assertIn(b"a: what is there now stays (1)", error)
+            self.assertIn(b"a: existing entries were kept (1)", error)
             self.assertEqual(cluster[3].cli("cat", "v", "a/special/linked").stdout, b"newer")
             self.assertEqual(entries(cluster[3]).keys(), before.keys())
 

@@ -161,7 +161,7 @@ class Voters(unittest.TestCase):
     def test_leaving(self):
         with remora.Cluster(3) as cluster:
             cluster[1].cli("volume", "create", "v")
-            self.assertIn(b"given up, this node stays: no other node can take", cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr)
+            self.assertIn(b"this node cannot leave, and stays in the cluster: no other node can take", cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr)
             writer, left = remora.Writer(cluster[3]), []
             with remora.Threads(writer, lambda stop: left.append(cluster[1].cli("cluster", "leave", "--timeout", "300"))):
                 time.sleep(3)

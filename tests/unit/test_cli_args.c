@@ -317,11 +317,11 @@ static void what_is_nearly_a_volume_and_a_path_is_explained(void **state)
     PARSE(&line, "rm", "v:", "a"); /* a variable that was not set must not stand for the root */
     expect_complaint(&line, "write `remora rm v / ...`");
     PARSE(&line, "rm", "v:/a", "v:");
-    expect_complaint(&line, "\"v:\": the path behind the colon is missing");
+    expect_complaint(&line, "\"v:\": the path after the colon is missing");
     PARSE(&line, "rm", "v:/a", "w:/a");
     expect_complaint(&line, "\"w:/a\" is not in v");
     PARSE(&line, "get", "v:/a", "b", "c");
-    expect_complaint(&line, "\"c\" is too much");
+    expect_complaint(&line, "unexpected argument \"c\"");
 }
 
 /* A file of this machine must not be taken for one of the volume: who copies there means another verb. */
@@ -334,7 +334,7 @@ static void cp_is_not_scp(void **state)
     assert_int_equal(line.args.words_n, 4);
     cli_args_close(&line.args);
     PARSE(&line, "cp", "v:/a", ".");
-    expect_complaint(&line, "copy to this machine by `remora get`");
+    expect_complaint(&line, "download with `remora get`");
     PARSE(&line, "cp", "v:/a", "/b");
     expect_complaint(&line, "write v:/b if it is in the volume");
     PARSE(&line, "cp", "./a", "v:/b");

@@ -723,7 +723,7 @@ static void test_too_many_files_open(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
     assert_int_equal(remora_open(remora, &view, "a", &fd, &size, NULL), REMORA_E_IO);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
-    assert_non_null(strstr(remora_error(remora), "files open"));
+    assert_non_null(strstr(remora_error(remora), "too many open files"));
     check_open(remora, &view);
     finish(&script, remora);
 }

@@ -209,9 +209,9 @@ static void nobody_hands_out_more_than_he_has(void **state)
     make("first", "key", GOSSIP_ROLE_CACHE, "models:ro", soon);
     make_fails("first", GOSSIP_ROLE_VOTER, NULL, 0, "role");
     make_fails("first", GOSSIP_ROLE_CACHE, "models", 0, ":ro");
-    make_fails("first", GOSSIP_ROLE_CACHE, "other:ro", 0, "no \"other");
+    make_fails("first", GOSSIP_ROLE_CACHE, "other:ro", 0, "does not cover \"other");
     make_fails("first", GOSSIP_ROLE_CACHE, NULL, soon + 1, "expires");
-    make_fails("key", GOSSIP_ROLE_CACHE, NULL, 1, "already over");
+    make_fails("key", GOSSIP_ROLE_CACHE, NULL, 1, "in the past");
     make_fails("key", (enum gossip_role)0, NULL, 0, "role");
     make_fails("key", GOSSIP_ROLE_CACHE, "a:rw", 0, "NAME:ro");
 
@@ -388,11 +388,11 @@ static void what_is_no_key_file_is_said_with_its_line(void **state)
     damaged = strstr(text, "key-1 ") + 10; /* somewhere in the base64 */
     *damaged = *damaged == 'A' ? 'B' : 'A';
     write_text("damaged", text, 0600);
-    load_fails("damaged", REPLICA_E_MALFORMED, "cut or changed");
+    load_fails("damaged", REPLICA_E_MALFORMED, "truncated or modified");
     read_text("key", text, sizeof text);
     text[strlen(text) - 4] = '\0';
     write_text("cut", text, 0600);
-    load_fails("cut", REPLICA_E_MALFORMED, "cut or changed");
+    load_fails("cut", REPLICA_E_MALFORMED, "truncated or modified");
 }
 
 static void no_file_is_ever_overwritten(void **state)

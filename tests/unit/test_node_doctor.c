@@ -21,7 +21,7 @@ static void what_is_no_address_is_told_and_not_tried(void **state)
         doctor_report_init(&report);
         doctor_reach(&report, "peers", &peer, 1, "advice");
         assert_int_equal(report.n, 2 /* control and data */);
-        assert_true(says(&report, "this is no address"));
+        assert_true(says(&report, "the address is invalid"));
         doctor_report_close(&report);
     }
 }

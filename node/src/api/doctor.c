@@ -52,14 +52,14 @@ static void look_at_contents(struct api_call *call, struct doctor_report *report
     unsigned damaged = count_damaged(node_get_contents(node));
     uint64_t found = node_damaged_count(node);
     if (damaged > 0)
-        doctor_say(
-            report, "contents", DOCTOR_WARNING,
-            "`remora volume verify` names the files that need them: put these again; if it names none, "
-            "only history misses them, or nobody. Look at the disk (smartctl, dmesg)",
-            "damaged, and not back from others: %u%s", damaged, damaged == DAMAGED_MAX ? " and more" : "");
+        doctor_say(report, "contents", DOCTOR_WARNING,
+                   "`remora volume verify` lists the affected files: put them again. If it lists none, no "
+                   "current file is affected. Check the disk (smartctl, dmesg)",
+                   "damaged blobs that have not been repaired from peers: %u%s", damaged,
+                   damaged == DAMAGED_MAX ? " and more" : "");
     else if (found > 0)
-        doctor_say(report, "contents", DOCTOR_WARNING, "look at the disk (smartctl, dmesg)",
-                   "%llu were found damaged since the start, and are whole again", (unsigned long long)found);
+        doctor_say(report, "contents", DOCTOR_WARNING, "check the disk (smartctl, dmesg)",
+                   "damaged blobs since the node started: %llu, all repaired", (unsigned long long)found);
 }
 
 static void look_at_node(struct api_call *call, struct doctor_report *report)
@@ -70,7 +70,7 @@ static void look_at_node(struct api_call *call, struct doctor_report *report)
         doctor_say(report, "writes", DOCTOR_WRONG, "see docs/troubleshooting.md, \"A full disk\"", "%s",
                    text);
     else
-        doctor_say(report, "writes", DOCTOR_WELL, "", "the store takes them");
+        doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
 }
 
 /* A cache frees space by itself, unless what it has may not go. */
@@ -95,7 +95,7 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
                "move volumes to other voters (`remora volume voters --set`)",
                "this voter %s: %s",
                capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
-                                 : "has no room for more file data",
+                                 : "has no space for more file data",
                usage);
 }
 
@@ -137,11 +137,11 @@ static void look_at_cluster(struct api_call *call, struct doctor_report *report)
     gossip_control_status(control, &status);
     if (waiting[0] != '\0')
         doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/operations.md, \"Bootstrapping a cluster\"",
-                   "this node is in none yet: %s", waiting);
+                   "this node is not in a cluster yet: %s", waiting);
     else if (replica_id_is_zero(&status.leader) || node_alarm_log_is_stopped(api_node(call->api)))
         doctor_say(report, "cluster", DOCTOR_WRONG,
-                   "start those of its members that are down (`remora cluster status` names them)",
-                   "its log has no leader: volumes cannot be created, renamed or deleted");
+                   "start the control log's offline members (`remora cluster status` lists them)",
+                   "the control log has no leader: volumes cannot be created, renamed or deleted");
     else
         doctor_say(report, "cluster", DOCTOR_WELL, "", "%zu %s alive", alive,
                    replica_plural(alive, "node is", "nodes are"));
@@ -165,13 +165,12 @@ static void look_at_former(struct api_call *call, struct doctor_report *report,
     char name[GOSSIP_NAME_MAX + 1];
     name_former(call, refusal->endpoint, name);
     if (name[0] != '\0' && strstr(refusal->reason, "another cluster") != NULL)
-        doctor_say(
-            report, "clusters", DOCTOR_WRONG,
-            "see docs/troubleshooting.md, \"When all founders have lost their disks\"; until then keep what "
-            "this node holds: `--local` reads it",
-            "%s at %s was a member of this node's cluster, has lost its store, and is in another "
-            "cluster now",
-            name, refusal->endpoint);
+        doctor_say(report, "clusters", DOCTOR_WRONG,
+                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; until then "
+                   "keep this node's data, which `--local` can read",
+                   "%s at %s was a member of this node's cluster, has lost its store, and is in another "
+                   "cluster now",
+                   name, refusal->endpoint);
 }
 
 static void look_at_foreigners(struct api_call *call, struct doctor_report *report)
@@ -182,13 +181,12 @@ static void look_at_foreigners(struct api_call *call, struct doctor_report *repo
     for (size_t i = 0; i < n; i++) {
         replica_id_format(&foreigners[i].store, store);
         replica_id_format(&foreigners[i].cluster, cluster);
-        doctor_say(
-            report, "clusters", DOCTOR_WARNING,
-            "if this cluster is new and that one had the data, all founders have lost their disks: see "
-            "docs/troubleshooting.md, \"When all founders have lost their disks\"; else start that node with "
-            "an empty directory by --data",
-            "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused", store,
-            foreigners[i].endpoint, cluster);
+        doctor_say(report, "clusters", DOCTOR_WARNING,
+                   "if this cluster is new and that one had the data, all founders have lost their disks: "
+                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; otherwise "
+                   "restart that node with an empty --data directory",
+                   "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused",
+                   store, foreigners[i].endpoint, cluster);
     }
 }
 
@@ -204,15 +202,15 @@ static void look_at_join(struct api_call *call, struct doctor_report *report)
                        "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
         else if (refusals[i].reason[0] != '\0')
             doctor_say(report, "join", DOCTOR_WRONG,
-                       "of another cluster: get out what this node holds, and start it with an empty "
-                       "directory by --data; else see docs/operations.md, \"Keys\"",
+                       "if this node belongs to another cluster, copy its files out and restart it with an "
+                       "empty --data directory; otherwise see docs/operations.md, \"Keys\"",
                        "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
         else
-            doctor_say(
-                report, "join", DOCTOR_WRONG,
-                "start that node, open its three ports in the firewalls between, give both the same key file",
-                "%s has not answered: it does not run, cannot be reached, or has another cluster key",
-                refusals[i].endpoint);
+            doctor_say(report, "join", DOCTOR_WRONG,
+                       "start that node, open its three ports in all firewalls, and give both nodes the same "
+                       "key file",
+                       "%s has not answered: it is offline, is unreachable, or has another cluster key",
+                       refusals[i].endpoint);
     }
 }
 
@@ -239,11 +237,12 @@ static void look_at_members(struct api_call *call, struct doctor *doctor)
     }
     if (others > 0)
         doctor_say(&doctor->report, "version", DOCTOR_WARNING,
-                   "update them one after the other; `remora cluster members` names them",
+                   "upgrade the nodes one at a time; `remora cluster members` shows their versions",
                    "%zu %s another version than this one (" REMORA_VERSION ")", others,
                    replica_plural(others, "node runs", "nodes run"));
     else
-        doctor_say(&doctor->report, "version", DOCTOR_WELL, "", REMORA_VERSION ", as all others");
+        doctor_say(&doctor->report, "version", DOCTOR_WELL, "",
+                   REMORA_VERSION ", the same as all other nodes");
 }
 
 static bool is_scoped_cache(const struct node_lineage *lineage)
@@ -311,11 +310,11 @@ static void look_at_voters(struct api_call *call, struct doctor_report *report)
            lacking_n = node_alarm_volumes_lacking(node, false, lacking, sizeof lacking);
     if (stopped_n > 0)
         doctor_say(report, "voters", DOCTOR_WRONG, "start the nodes that `remora volume voters NAME` lists",
-                   "a majority of the voters is gone of %s: nothing can be committed there", stopped);
+                   "a majority of the voters is offline for %s, so commits fail", stopped);
     if (lacking_n > 0)
         doctor_say(report, "voters", DOCTOR_WARNING,
-                   "start them, or let others take their seats (docs/operations.md, \"Who votes\")",
-                   "not all voters are alive of %s", lacking);
+                   "start the offline voters, or replace them (docs/operations.md, \"Who votes\")",
+                   "some voters are offline for %s", lacking);
     if (stopped_n + lacking_n == 0)
         doctor_say(report, "voters", DOCTOR_WELL, "", "all voters of all volumes are alive");
 }
@@ -330,8 +329,9 @@ static void look_at_views(struct api_call *call, struct doctor_report *report)
                    *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
         if (problem != NULL)
             doctor_say(report, "commits", DOCTOR_WRONG,
-                       "until then all that is written there stays on this node only, and is tried again",
-                       "nothing of %s is published: %s", path != NULL ? path : info->options.label, problem);
+                       "fix the cause; until then, the changes stay only on this node, which keeps retrying",
+                       "the changes in %s cannot be published: %s", path != NULL ? path : info->options.label,
+                       problem);
     }
 }
 
@@ -388,12 +388,12 @@ static void run_doctor(struct api_call *call)
 {
     struct doctor *doctor = call->state;
     doctor_machine(&doctor->report, doctor->config, true);
-    doctor_reach(
-        &doctor->report, "address", &doctor->own, 1,
-        "others use this address: give one by --advertise that leads here, and open its three ports");
+    doctor_reach(&doctor->report, "address", &doctor->own, 1,
+                 "peers connect to this address: set --advertise to an address of this node, and open its "
+                 "three ports");
     if (doctor->peers_n > 0)
         doctor_reach(&doctor->report, "peers", doctor->peers, doctor->peers_n,
-                     "if that node runs, open its three ports in the firewalls between, in both directions");
+                     "if that node is running, open its three ports in all firewalls, in both directions");
 }
 
 static void reply_doctor(struct api_call *call)

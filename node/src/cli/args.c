@@ -291,18 +291,18 @@ static void unknown_verb(const struct cli_verb *verbs, size_t verbs_n, const cha
             node_guess_consider(&guess, blank + 1, verbs[i].name);
     }
     if (guess.text[0] != '\0')
-        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown verb \"%.200s\"; did you mean `remora %s`?", word,
+        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.200s\"; did you mean `remora %s`?", word,
                  guess.text);
     else
-        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown verb \"%.200s\"; see `remora help`", word);
+        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.200s\"; see `remora help`", word);
 }
 
 static void list_group(const struct cli_verb *verbs, size_t verbs_n, const char *group, size_t n,
                        char ret_message[CLI_MESSAGE_MAX])
 {
     const char *name;
-    n +=
-        (size_t)snprintf(ret_message + n, CLI_MESSAGE_MAX - n, "`remora %.60s` is followed by one of", group);
+    n += (size_t)snprintf(ret_message + n, CLI_MESSAGE_MAX - n,
+                          "`remora %.60s` needs one of these subcommands:", group);
     for (size_t i = 0; i < verbs_n && n < CLI_MESSAGE_MAX; i++)
         if (cli_args_in_group(&verbs[i], group, &name))
             n += (size_t)snprintf(ret_message + n, CLI_MESSAGE_MAX - n, " %s", name);
@@ -313,7 +313,8 @@ static void unknown_in_group(const struct cli_verb *verbs, size_t verbs_n, const
 {
     struct node_guess guess = guess_for_verb(word);
     const char *name;
-    size_t n = (size_t)snprintf(ret_message, CLI_MESSAGE_MAX, "unknown verb \"%.60s %.200s\"; ", group, word);
+    size_t n =
+        (size_t)snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.60s %.200s\"; ", group, word);
     for (size_t i = 0; i < verbs_n; i++)
         if (cli_args_in_group(&verbs[i], group, &name))
             node_guess_consider(&guess, name, name);
@@ -378,8 +379,8 @@ static int check_upload(struct parser *parser)
     if (n == 0 || args->words[1][n] != ':' || strchr(args->words[0], ':') != NULL)
         return 0;
     snprintf(parser->message, CLI_MESSAGE_MAX,
-             "`remora put %.*s %.200s %.200s` puts files of this machine into a volume; usage: remora %s %s",
-             (int)n, args->words[1], args->words[0], path, args->verb->name, args->verb->arguments);
+             "`remora put %.*s %.200s %.200s` uploads local files to a volume; usage: remora %s %s", (int)n,
+             args->words[1], args->words[0], path, args->verb->name, args->verb->arguments);
     return -1;
 }
 
@@ -394,10 +395,9 @@ static int strip_volume(struct parser *parser, const char **word)
     if (n == 0 || (*word)[n] != ':' || (!is_same && (*word)[n + 1] != '/')) { /* a name may hold a colon */
         if (!copies(parser->args->verb))
             return 0;
-        snprintf(
-            parser->message, CLI_MESSAGE_MAX,
-            "\"%.200s\": write %s:%.200s if it is in the volume, or copy to this machine by `remora get`",
-            *word, volume, *word);
+        snprintf(parser->message, CLI_MESSAGE_MAX,
+                 "\"%.200s\": write %s:%.200s if it is in the volume, or download with `remora get`", *word,
+                 volume, *word);
         return -1;
     }
     if (is_same && (*word)[n + 1] != '\0') {
@@ -405,8 +405,8 @@ static int strip_volume(struct parser *parser, const char **word)
         return 0;
     }
     snprintf(parser->message, CLI_MESSAGE_MAX,
-             is_same ? "\"%.200s\": the path behind the colon is missing"
-                     : "\"%.200s\" is not in %s, and a command is about one volume",
+             is_same ? "\"%.200s\": the path after the colon is missing"
+                     : "\"%.200s\" is not in %s, and a command works on one volume",
              *word, volume);
     return -1;
 }
@@ -442,7 +442,7 @@ static int split_volume(struct parser *parser)
         return 0;
     if (word[n] != ':' || word[n + 1] == '\0') { /* behind the colon is perhaps a variable that was not set */
         snprintf(parser->message, CLI_MESSAGE_MAX,
-                 "\"%.200s\" is no volume: write `remora %s %.*s %.200s%s`; usage: remora %s %s", word,
+                 "\"%.200s\" is not a volume: write `remora %s %.*s %.200s%s`; usage: remora %s %s", word,
                  verb->name, (int)n, word, path, parser->args->words_n > 1 ? " ..." : "", verb->name,
                  verb->arguments);
         return -1;
@@ -517,7 +517,7 @@ static int check_words(struct parser *parser)
         snprintf(parser->message, CLI_MESSAGE_MAX, "usage: remora %s %s%s", verb->name, verb->arguments,
                  strcmp(verb->name, "ls") == 0 ? "; `remora volume list` lists the volumes" : "");
     else if (!explain_extra_word(parser))
-        snprintf(parser->message, CLI_MESSAGE_MAX, "\"%.200s\" is too much; usage: remora %s%s%s",
+        snprintf(parser->message, CLI_MESSAGE_MAX, "unexpected argument \"%.200s\"; usage: remora %s%s%s",
                  parser->args->words[verb->words_max], verb->name, verb->arguments[0] != '\0' ? " " : "",
                  verb->arguments);
     return -1;

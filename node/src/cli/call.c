@@ -29,15 +29,14 @@ int cli_call_fail(struct cli *cli, int error, const char *about)
     const char *meant = error == REPLICA_E_NOTFOUND ? find_second_volume(cli) : NULL;
     cli_progress_hide(&cli->progress);
     if (error == REPLICA_E_INVALID && unknown != NULL)
-        return cli_fail(
-            cli_exit_of(error),
-            "the node that runs here is older than this program, and cannot do this (%.*s); start "
-            "it anew with the version that is installed",
-            (int)(unknown - text), text);
+        return cli_fail(cli_exit_of(error),
+                        "the running node is older than this program and does not support %.*s; restart the "
+                        "node with the installed version",
+                        (int)(unknown - text), text);
     if (error == REPLICA_E_CANCELLED)
         return cli_fail(CLI_INTERRUPTED, "interrupted");
     if (meant != NULL)
-        return cli_fail(CLI_FAILED, "%s%s; the volume is named already: write %s",
+        return cli_fail(CLI_FAILED, "%s%s; the volume was already given: write %s",
                         about != NULL ? about : text, about != NULL ? ": No such file or directory" : "",
                         meant);
     if (error == REPLICA_E_NOTFOUND && about != NULL && cli->view.at[0] == '\0' && !cli_call_blames_link(cli))

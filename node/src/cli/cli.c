@@ -62,7 +62,7 @@ int cli_refuse_json(const struct cli *cli)
 {
     return !cli->json
                ? 0
-               : cli_fail(CLI_REFUSED, "standard output gets the bytes of files: there is no --json of them");
+               : cli_fail(CLI_REFUSED, "--json cannot be used when file data is written to standard output");
 }
 
 /* Options */
@@ -90,7 +90,8 @@ int cli_confirm(const struct cli *cli, const char *question, const char *name)
     if (cli_flag(cli, "yes"))
         return 0;
     if (!isatty(STDIN_FILENO))
-        return cli_fail(CLI_REFUSED, "%s %s? There is nobody to ask: give -y if so", question, name);
+        return cli_fail(CLI_REFUSED, "%s %s? Standard input is not a terminal: pass -y to confirm", question,
+                        name);
     fprintf(stderr, "%s %s? [y/N] ", question, name);
     if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y'))
         return 0;
@@ -186,7 +187,7 @@ static int run(struct cli *cli)
 {
     int code;
     if (cli->args.verb == NULL && cli->args.group == NULL && !cli_flag(cli, "help"))
-        return cli_fail(CLI_REFUSED, "a verb is missing; see `remora help`");
+        return cli_fail(CLI_REFUSED, "a command is missing; see `remora help`");
     if (takes_no_node(cli)) {
         cli_help(cli, stdout);
         return CLI_DONE;

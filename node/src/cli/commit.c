@@ -62,7 +62,7 @@ static void say_commit(const struct cli *cli, const char *what, const struct cli
     if (count != NULL && count->excluded > 0)
         snprintf(excluded, sizeof excluded, "; %llu excluded", (unsigned long long)count->excluded);
     if (is_nothing(commit))
-        cli_say(cli, "%s%s: nothing to commit, all of it was there%s", what, counted, excluded);
+        cli_say(cli, "%s%s: nothing to commit, already up to date%s", what, counted, excluded);
     else
         cli_say(cli, "%s%s: %llu %s, commit %s%s", what, counted, (unsigned long long)commit->paths,
                 replica_plural(commit->paths, "path", "paths"), commit->commit, excluded);
@@ -84,10 +84,9 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
     if (error == REPLICA_E_INDETERMINATE && cli_interrupted())
         return cli_fail(
             CLI_INTERRUPTED,
-            "interrupted while the commit was under way: the node goes on with it; see `remora log`");
+            "interrupted during the commit, which the node continues; see `remora log` for the outcome");
     if (error == REPLICA_E_INDETERMINATE)
-        return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for how it ended",
-                        remora_error(cli->remora));
+        return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for the outcome", remora_error(cli->remora));
     return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
 }
 

@@ -81,8 +81,8 @@ int cli_connect_view(struct cli *cli, const char *volume, unsigned flags)
     if (error == REPLICA_E_NOTFOUND)
         return cli_fail(CLI_FAILED, "%s", remora_error(cli->remora));
     if (error == REPLICA_E_UNAVAILABLE && (flags & REMORA_READ_ONLY))
-        return cli_fail(CLI_UNAVAILABLE, "%s: %s; --local reads what this node knows", volume,
-                        remora_error(cli->remora));
+        return cli_fail(CLI_UNAVAILABLE, "%s: %s; --local reads this node's state, which may be stale",
+                        volume, remora_error(cli->remora));
     if (error != 0)
         return cli_call_fail(cli, error, volume);
     if (at != NULL)

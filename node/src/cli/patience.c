@@ -112,7 +112,7 @@ static bool find_lack(const struct cli *cli, const char *about, const struct cli
     cli_result_label(&map, "waiting", ret_text, size);
     if (ret_text[0] != '\0')
         return true;
-    snprintf(ret_text, size, "the cluster's log has no leader: most of its members do not answer");
+    snprintf(ret_text, size, "the control log has no leader: a majority of its members does not answer");
     return !cli_result_find(&map, "leader", &leader);
 }
 

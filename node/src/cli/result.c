@@ -83,7 +83,7 @@ bool cli_result_bool(const struct replica_pack_reader *map, const char *key)
 void cli_result_warn_more(const struct replica_pack_reader *map, const char *what)
 {
     if (cli_result_bool(map, "more"))
-        cli_warn("there are more %s than the node tells at once: some are not shown", what);
+        cli_warn("there are more %s than the node can list at once; some are not shown", what);
 }
 
 size_t cli_result_array(const struct replica_pack_reader *map, const char *key,

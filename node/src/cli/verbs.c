@@ -181,7 +181,7 @@ static const struct cli_option CAT[] = {
     {0, "length", CLI_SIZE, "N", "write at most N bytes"},
     AT,
     LOCAL,
-    NO_JSON("standard output gets the bytes of files: there is no --json of them"),
+    NO_JSON("--json cannot be used when file data is written to standard output"),
     END,
 };
 static const struct cli_option DU[] = {
@@ -286,7 +286,7 @@ static const struct cli_option RUN[] = {
     {'v', "volume", CLI_TEXT, "VOL:DIR[:...]", "mount this volume at DIR (repeatable)"},
     {0, "label", CLI_TEXT, "LABEL", "resume with the changes that a failed run left under this label"},
     LOCAL,
-    NO_JSON("standard output is the program's: there is no --json of a run"),
+    NO_JSON("--json is not supported, because standard output belongs to the program"),
     END,
 };
 static const struct cli_option LOG[] = {
@@ -356,7 +356,7 @@ const struct cli_verb CLI_VERBS[] = {
      "Use this command to remove a node permanently; a node that is merely stopped remains a voter. The\n"
      "command reports what it is waiting for.",
      NULL, 0, 0, cli_verb_cluster_leave},
-    {"cluster recover", "", "make this node the only voter, after the others were lost for good",
+    {"cluster recover", "", "make this node the only voter, after the others were lost permanently",
      "Run this command on one surviving voter, the one with the newest commits. It shows what may be lost "
      "and\n"
      "asks for confirmation. Former voters that return lose their votes, and the commits that only they had.",
@@ -582,7 +582,7 @@ const struct cli_verb CLI_VERBS[] = {
      "The list has the credentials of all nodes, their issuers, and the revoked credentials. With FILE,\n"
      "the command needs no node.",
      NULL, 0, 1, cli_verb_key_list},
-    {"key revoke", "ID", "end a credential and all that derive from it",
+    {"key revoke", "ID", "revoke a credential and all that derive from it",
      "ID is from `key list`; its first 8 digits are enough for a credential in use. A revocation cannot be\n"
      "undone. Exits with 1 if a running node is too old to enforce it, and with 4 if a running node has\n"
      "not confirmed it within ten seconds. Offline nodes get it when they return.",

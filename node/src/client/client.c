@@ -82,16 +82,16 @@ static int explain(int error, const char *path, int wait_ms, char **ret_message)
     switch (error) {
     case ENOENT:
         return say(ret_message, REPLICA_E_UNAVAILABLE,
-                   "no node answers at %s: there is no such socket%s; start one by `remora node`, or name "
-                   "its socket by --socket or REMORA_SOCKET",
+                   "no node answers at %s: there is no such socket%s; start one with `remora node`, or "
+                   "specify its socket with --socket or REMORA_SOCKET",
                    path, waited);
     case ECONNREFUSED:
         return say(ret_message, REPLICA_E_UNAVAILABLE,
-                   "no node answers at %s: nobody listens on that socket%s; start one by `remora node`", path,
-                   waited);
+                   "no node answers at %s: no process listens on that socket%s; start one with `remora node`",
+                   path, waited);
     case ENOTSOCK:
         return say(ret_message, REPLICA_E_INVALID,
-                   "%s is no socket; name the node's by --socket or REMORA_SOCKET", path);
+                   "%s is not a socket; specify the node's socket with --socket or REMORA_SOCKET", path);
     case EAGAIN:
         return say(ret_message, REPLICA_E_UNAVAILABLE, "the node at %s does not accept connections%s", path,
                    waited);
@@ -136,11 +136,10 @@ static int check_owner(const char *path, int fd, char **ret_message)
     if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &owner, &n) == 0 &&
         (owner.uid == geteuid() || owner.uid == 0))
         return 0;
-    return say(
-        ret_message, REPLICA_E_DENIED,
-        "who answers at %s is another user, not a node of yours; name the socket of the one that you mean "
-        "by --socket or REMORA_SOCKET",
-        path);
+    return say(ret_message, REPLICA_E_DENIED,
+               "the process at %s belongs to another user; specify your node's socket with --socket or "
+               "REMORA_SOCKET",
+               path);
 }
 
 static void set_timeout(struct remora *remora, uint32_t timeout_ms)

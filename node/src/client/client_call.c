@@ -42,9 +42,10 @@ static void push_deadline(struct exchange *exchange)
 static int lost(struct exchange *exchange)
 {
     client_lose(exchange->remora);
-    return client_fail(exchange->remora, REPLICA_E_UNAVAILABLE,
-                       "%s: the node at %s has gone before it answered; start it again, and see its log",
-                       exchange->method, exchange->remora->path);
+    return client_fail(
+        exchange->remora, REPLICA_E_UNAVAILABLE,
+        "%s: the node at %s closed the connection before it answered; check its log, and restart it",
+        exchange->method, exchange->remora->path);
 }
 
 static bool is_cancelled(const struct exchange *exchange)
@@ -59,7 +60,7 @@ static int timed_out(struct exchange *exchange)
 {
     bool moved = exchange->bytes > 0 || exchange->steps > 0;
     return client_fail(exchange->remora, REPLICA_E_UNAVAILABLE,
-                       "%s: the node at %s %s for %.3g s; see its log, or give it more time",
+                       "%s: the node at %s %s for %.3g s; see its log, or raise the timeout",
                        exchange->method, exchange->remora->path,
                        moved ? "made no progress" : "did not answer",
                        (double)exchange->remora->timeout_ms / 1000);
@@ -116,8 +117,8 @@ static void pack_lost_fds(struct replica_buffer *answer)
     replica_buffer_init(answer);
     replica_pack_array(answer, 2);
     replica_pack_cstr(answer, "IO");
-    replica_pack_cstr(answer, "the file was opened, but this program has as many files open as it may; close "
-                              "some, or raise its limit (ulimit -n)");
+    replica_pack_cstr(answer, "the file was opened, but this program has too many open files; close some, or "
+                              "raise its limit (ulimit -n)");
     replica_pack_nil(answer);
 }
 
@@ -246,9 +247,8 @@ static int receive(struct exchange *exchange)
     if (code == 0)
         return 0;
     client_lose(remora);
-    return client_fail(remora, REPLICA_E_MALFORMED,
-                       "%s: what answers at %s does not speak the API of a Remora node", exchange->method,
-                       remora->path);
+    return client_fail(remora, REPLICA_E_MALFORMED, "%s: the process at %s is not a Remora node",
+                       exchange->method, remora->path);
 }
 
 /* Sending */
@@ -305,7 +305,7 @@ static int send_all(struct exchange *exchange, const struct replica_buffer *requ
             push_deadline(exchange);
         } else if (n < 0 && errno == ETOOMANYREFS) {
             code = client_fail(exchange->remora, REPLICA_E_BUSY,
-                               "%s: too many descriptors of this user are under way; try again",
+                               "%s: too many descriptors of this user are in flight; try again",
                                exchange->method);
         } else if (n < 0 && errno == EBADF) {
             code = client_fail(exchange->remora, REPLICA_E_INVALID,

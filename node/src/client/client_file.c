@@ -338,7 +338,7 @@ static int anonymous(struct remora *remora, const uint8_t *data, size_t n, int *
     int fd = memfd_create("remora", MFD_CLOEXEC | MFD_ALLOW_SEALING), read_only;
     size_t done = 0;
     if (fd < 0)
-        return client_fail(remora, REPLICA_E_IO, "fs.open: cannot make an anonymous file: %s",
+        return client_fail(remora, REPLICA_E_IO, "fs.open: cannot create an anonymous file: %s",
                            strerror(errno));
     while (done < n) {
         ssize_t wrote = write(fd, data + done, n - done);

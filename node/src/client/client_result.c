@@ -34,8 +34,7 @@ bool client_result_find(const struct client_result *result, const char *key,
 
 int client_result_malformed(struct remora *remora, const char *method)
 {
-    return client_fail(remora, REPLICA_E_MALFORMED,
-                       "%s: the node at %s answered something else than its documentation says", method,
+    return client_fail(remora, REPLICA_E_MALFORMED, "%s: the node at %s sent a malformed response", method,
                        remora->path);
 }
 

@@ -161,7 +161,7 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
         /* An older node cannot undo it, and no node does while others wait for the same commit. */
         remora->unanswered = code != 0;
         if (code == 0)
-            code = client_fail(remora, REPLICA_E_CANCELLED, "view.commit: given up; nothing happened");
+            code = client_fail(remora, REPLICA_E_CANCELLED, "view.commit: cancelled; nothing was committed");
     }
     remora->progress = progress;
     remora->timeout_ms = timeout_ms;
@@ -179,8 +179,8 @@ int remora_commit(struct remora *remora, const struct remora_view *view, struct 
         code = give_up_commit(remora, view, &result);
     if (code != 0 && remora->unanswered) /* nobody knows whether it has happened or will */
         code = client_fail(remora, REPLICA_E_INDETERMINATE,
-                           "view.commit: no answer from the node at %s: whether the commit happened is not "
-                           "known; the node goes on with it when it runs",
+                           "view.commit: no answer from the node at %s, so the outcome is not known; the "
+                           "node continues the commit when it runs again",
                            remora->path);
     if (code == 0)
         code = client_view_read_commit(remora, &result, ret_commit);

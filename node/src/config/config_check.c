@@ -39,7 +39,7 @@ static int check_limit(const char *name, uint64_t limit, char **ret_message)
     if (limit == 0 || limit >= LIMIT_MIN)
         return 0;
     return node_complain(REPLICA_E_INVALID, ret_message,
-                         "%s: at %llu %s a second nodes would take each other for unreachable; give %lluK or "
+                         "%s: at %llu %s per second, transfers between nodes would time out; give %lluK or "
                          "more, such as 100M, or 0 for no limit",
                          name, (unsigned long long)limit, replica_plural(limit, "byte", "bytes"),
                          (unsigned long long)(LIMIT_MIN >> 10));
@@ -61,33 +61,32 @@ int node_config_check(const struct node_config *config, char **ret_message)
                              "http-url: the dashboard is off; also set http to the address that the proxy "
                              "forwards to, such as 127.0.0.1:7413");
     if (config->expect != 0 && config->expect % 2 == 0)
-        return node_complain(
-            REPLICA_E_INVALID, ret_message,
-            "expect: %u is even, and an odd number of nodes is what can have a majority; use 1, 3 or 5",
-            config->expect);
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "expect: %u is even, but the number of voters must be odd; use 1, 3 or 5",
+                             config->expect);
     if (config->expect != 0 && config->join_n != config->expect)
         return node_complain(
             REPLICA_E_INVALID, ret_message,
-            "expect: %u %s expected and join lists %zu %s; list exactly %u, this node's among them",
+            "expect: %u %s expected and join lists %zu %s; list exactly %u, including this node's",
             config->expect, replica_plural(config->expect, "node is", "nodes are"), config->join_n,
             replica_plural(config->join_n, "address", "addresses"), config->expect);
     if (config->join_n > 0 && config->key == NULL)
-        return node_complain(
-            REPLICA_E_INVALID, ret_message,
-            "join: nodes join with a cluster key; give its file by key (`remora keygen FILE` makes one)");
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "join: a cluster key is required; specify its file with --key (`remora keygen "
+                             "FILE` creates one)");
     if (config->key == NULL && !is_loopback(config->listen))
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "listen: without a cluster key a node listens on 127.0.0.1 only, and \"%s\" is "
-                             "not it; give a key file by key (`remora keygen FILE` makes one)",
+                             "listen: without a cluster key a node listens on 127.0.0.1 only, not on \"%s\"; "
+                             "specify a key file with --key (`remora keygen FILE` creates one)",
                              config->listen);
     if (is_any(config->listen) && config->advertise == NULL)
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "advertise: listening on \"%s\" does not say where others reach this node; give "
-                             "its own address by advertise",
+                             "advertise: peers cannot connect to the wildcard address \"%s\"; set "
+                             "--advertise to this node's own address",
                              config->listen);
     if (config->advertise != NULL && is_any(config->advertise))
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "advertise: nobody can reach \"%s\"; give this node's own address",
+                             "advertise: peers cannot reach \"%s\"; give this node's own address",
                              config->advertise);
     return 0;
 }

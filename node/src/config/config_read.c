@@ -73,7 +73,7 @@ static int apply_line(struct node_config *config, char *line, char **ret_message
     equals = strchr(name, '=');
     if (equals == NULL) /* the line is not quoted: it may be from a key file */
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "this line is not of the form \"name = value\"; a key file belongs to --key");
+                             "this line is not of the form \"name = value\"; pass a key file with --key");
     *equals = '\0';
     name = node_text_trim(name);
     value = node_text_trim(equals + 1);
@@ -81,7 +81,7 @@ static int apply_line(struct node_config *config, char *line, char **ret_message
         *c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
     if (strcmp(name, "config") == 0)
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "config: a configuration file cannot name another");
+                             "config: a configuration file cannot include another one");
     return node_config_set(config, name, value, ret_message);
 }
 

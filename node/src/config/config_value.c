@@ -134,8 +134,8 @@ static int set_join(struct node_config *config, const char *name, const char *va
     while (code == 0 && (one = next_item(&rest, ", ")) != NULL) {
         if (config->join_n == GOSSIP_JOIN_MAX) {
             code = node_complain(REPLICA_E_INVALID, ret_message,
-                                 "%s: more than %d addresses; a few nodes that are always there are enough",
-                                 name, GOSSIP_JOIN_MAX);
+                                 "%s: more than %d addresses; a few stable nodes are enough", name,
+                                 GOSSIP_JOIN_MAX);
             break;
         }
         config->join[config->join_n] = NULL;
@@ -161,8 +161,8 @@ static int add_mount(struct node_config *config, const char *name, const char *t
         code = node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is not an absolute path", name,
                              words->directory);
     if (code == 0 && config->mounts_n == NODE_CONFIG_MOUNTS_MAX)
-        code =
-            node_complain(REPLICA_E_INVALID, ret_message, "%s: more than %d", name, NODE_CONFIG_MOUNTS_MAX);
+        code = node_complain(REPLICA_E_INVALID, ret_message, "%s: more than %d values", name,
+                             NODE_CONFIG_MOUNTS_MAX);
     free(words);
     if (code != 0)
         return code;

@@ -90,7 +90,7 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
     if (!words->automatic && (value_n != 6 || memcmp(value, "manual", value_n) != 0))
-        return refuse(message, "\"%.*s\": commit is auto or manual", (int)n, word);
+        return refuse(message, "\"%.*s\": commit must be auto or manual", (int)n, word);
     return 0;
 }
 

@@ -72,10 +72,11 @@ static int parse_rule(char *text, struct rule *rule, char **ret_message)
     if (!parse_who(text, rule))
         return node_complain(
             REPLICA_E_INVALID, ret_message,
-            "\"%s\" says of nobody what they may; write uid:NUMBER=VOLUME or gid:NUMBER=VOLUME", text);
+            "\"%s\" is not a rule for a user or group; write uid:NUMBER=VOLUME or gid:NUMBER=VOLUME", text);
     if (list == NULL || *list == '\0')
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "\"%s\" names no volume; write %s=VOLUME[:ro][,…], or * for each", text, text);
+                             "\"%s\" names no volume; write %s=VOLUME[:ro][,…], or * for all volumes", text,
+                             text);
     while ((volume = strsep(&list, ",")) != NULL) {
         if (rule->grants_n == NODE_RULE_VOLUMES_MAX)
             return node_complain(REPLICA_E_INVALID, ret_message,
@@ -83,7 +84,7 @@ static int parse_rule(char *text, struct rule *rule, char **ret_message)
                                  NODE_RULE_VOLUMES_MAX);
         if (!parse_grant(volume, &rule->grants[rule->grants_n++]))
             return node_complain(REPLICA_E_INVALID, ret_message,
-                                 "\"%s\" has no volume's name, or something other than :ro behind it", text);
+                                 "\"%s\" has an invalid volume name, or a suffix other than :ro", text);
     }
     return 0;
 }
@@ -130,7 +131,7 @@ int node_policy_parse(const char *text, struct node_policy **ret_policy, char **
             continue;
         if (policy->rules_n == NODE_RULES_MAX)
             code = node_complain(REPLICA_E_INVALID, ret_message,
-                                 "more than %d rules; give one to a group instead", NODE_RULES_MAX);
+                                 "more than %d rules; use a rule for a group instead", NODE_RULES_MAX);
         else
             code = parse_rule(one, &policy->rules[policy->rules_n++], ret_message);
     }

@@ -64,7 +64,7 @@ static int read_chain(struct replica_pack_reader *reader, struct node_key *key, 
     *ret_reason = "its chain of certificates is damaged";
     if (code != 0)
         return REPLICA_E_MALFORMED;
-    *ret_reason = "its chain of certificates is another key's";
+    *ret_reason = "its chain of certificates belongs to another key";
     if (memcmp(holder, key->public, sizeof holder) != 0)
         return REPLICA_E_MALFORMED;
     return replica_buffer_append(&key->chain, reader->data + begin, reader->offset - begin);
@@ -97,7 +97,7 @@ static int parse_payload(bool cluster, const uint8_t *payload, size_t n, struct 
     struct node_key key;
     int code;
     if (cluster) {
-        *ret_reason = "a cluster key of another length";
+        *ret_reason = "the cluster key has the wrong length";
         return n == NODE_SEED_SIZE ? node_key_from_seed(payload, ret_key) : REPLICA_E_MALFORMED;
     }
     memset(&key, 0, sizeof key);
@@ -133,7 +133,7 @@ int node_key_parse(const char *line, size_t n, struct node_key *ret_key, const c
         *ret_reason = "neither a cluster key nor a credential";
         return REPLICA_E_MALFORMED;
     }
-    *ret_reason = "the key was cut or changed";
+    *ret_reason = "the key was truncated or modified";
     if (sodium_base642bin(payload, sizeof payload, line + at, n - at, NULL, &size, NULL, BASE64_VARIANT) ==
             0 &&
         size > CHECK_SIZE) {

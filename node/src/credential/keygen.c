@@ -46,8 +46,8 @@ static int check_volume(const struct node_rights *issuer, const struct gossip_pr
                                      "volume: the credential in --from may only read \"%s\"; add :ro", text);
             return 0;
         }
-    return node_complain(REPLICA_E_INVALID, ret_message, "volume: the credential in --from has no \"%s\"",
-                         text);
+    return node_complain(REPLICA_E_INVALID, ret_message,
+                         "volume: the credential in --from does not cover \"%s\"", text);
 }
 
 static int wanted_volumes(const struct node_keygen_options *options, const struct node_rights *issuer,
@@ -87,10 +87,11 @@ static int wanted_rights(const struct node_keygen_options *options, const struct
     if (options->role < GOSSIP_ROLE_CLIENT || options->role > GOSSIP_ROLE_VOTER)
         return node_complain(REPLICA_E_INVALID, ret_message, "role: voter, cache or client is needed");
     if (options->role > issuer->principal.role)
-        return node_complain(REPLICA_E_INVALID, ret_message, "role: the credential in --from is a %s's",
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "role: the credential in --from has only the role %s",
                              node_lineage_role_name(issuer->principal.role));
     if (options->expires_ms != 0 && options->expires_ms <= node_wall_ms())
-        return node_complain(REPLICA_E_INVALID, ret_message, "expires: that time is already over");
+        return node_complain(REPLICA_E_INVALID, ret_message, "expires: that time is in the past");
     if (issuer->expires_ms != 0 && options->expires_ms > issuer->expires_ms)
         return node_complain(REPLICA_E_INVALID, ret_message,
                              "expires: the credential in --from expires before that");
@@ -128,10 +129,10 @@ static int make_credential(const struct node_keygen_options *options, const stru
     if (code != 0)
         return code;
     if (issuer->chain_n == NODE_CHAIN_MAX)
-        return node_complain(
-            REPLICA_E_INVALID, ret_message,
-            "from: \"%s\" is %d credentials below the cluster key, and none may be made from it",
-            options->from, NODE_CHAIN_MAX);
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "from: \"%s\" is %d levels below the cluster key, which is the limit; derive "
+                             "from a key higher in the chain",
+                             options->from, NODE_CHAIN_MAX);
     memcpy(key->root, issuer->root, sizeof key->root);
     memcpy(key->gate_seed, issuer->gate_seed, sizeof key->gate_seed);
     randombytes_buf(key->seed, sizeof key->seed);

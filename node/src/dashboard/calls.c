@@ -165,7 +165,8 @@ static void answer_call(struct dashboard_calls *calls, uint64_t number, const st
 
 void dashboard_calls_end(struct dashboard_calls *calls)
 {
-    static const char SYMBOL[] = "UNAVAILABLE", TEXT[] = "the node stops; try again when it runs";
+    static const char SYMBOL[] = "UNAVAILABLE",
+                      TEXT[] = "the node is stopping; try again after it has restarted";
     const struct dashboard_answer answer = {
         .symbol = SYMBOL, .symbol_n = sizeof SYMBOL - 1, .text = TEXT, .text_n = sizeof TEXT - 1};
     calls->over = true;

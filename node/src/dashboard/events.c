@@ -216,7 +216,7 @@ void dashboard_events_serve(struct dashboard_visitor *visitor, struct node_http_
         stream = calloc(1, sizeof *stream);
     if (stream == NULL) {
         dashboard_serve_refusal(request, 503, "BUSY",
-                                "as many browsers watch this node as it can serve; close some");
+                                "too many browsers are connected to this node; close some dashboard tabs");
         return;
     }
     *stream = (struct dashboard_stream){

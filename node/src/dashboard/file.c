@@ -155,7 +155,7 @@ static void on_entry(void *context, const struct dashboard_answer *answer)
     if (replica_pack_find(&answer->result, "stamp", &value))
         replica_pack_read_str(&value, 48, &stamp, &stamp_n);
     if (kind_n != 4 || memcmp(kind, "file", 4) != 0) {
-        dashboard_serve_refusal(download->request, 400, "INVALID", "only a file has bytes to be read");
+        dashboard_serve_refusal(download->request, 400, "INVALID", "only a regular file can be read");
         return;
     }
     snprintf(version, sizeof version, "\"%.*s\"", (int)stamp_n, stamp);
@@ -173,7 +173,8 @@ static void on_opened(void *context, const struct dashboard_answer *error, const
     download->view = *view;
     ask(download, "fs.stat", 0, 0, on_entry);
     if (download->call == 0)
-        dashboard_serve_refusal(download->request, 503, "UNAVAILABLE", "the node cannot be asked just now");
+        dashboard_serve_refusal(download->request, 503, "UNAVAILABLE",
+                                "the node is not available; try again");
 }
 
 static void on_over(void *context)
@@ -204,12 +205,12 @@ void dashboard_file_serve(struct dashboard_visitor *visitor, struct node_http_re
     replica_buffer_init(&download->piece);
     node_http_request_on_over(request, on_over, download);
     if (!node_http_request_argument(request, "path", &download->path, &download->path_n)) {
-        dashboard_serve_refusal(request, 400, "INVALID", "`path` is missing: which file?");
+        dashboard_serve_refusal(request, 400, "INVALID", "`path` is missing");
         return;
     }
     (void)node_http_request_argument(request, "at", &download->at, &download->at_n);
     download->opening =
         dashboard_views_open(download->visitor, volume, DASHBOARD_VIEW_NEWEST, on_opened, download);
     if (download->opening == NULL)
-        dashboard_serve_refusal(request, 503, "UNAVAILABLE", "the node cannot be asked just now");
+        dashboard_serve_refusal(request, 503, "UNAVAILABLE", "the node is not available; try again");
 }

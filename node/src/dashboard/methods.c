@@ -132,13 +132,12 @@ static void call(struct query *query, const struct replica_id *view)
     replica_buffer_init(&params);
     if (!pack_params(&params, query, view)) {
         replica_buffer_close(&params);
-        dashboard_serve_refusal(query->request, 400, "INVALID",
-                                "an argument that should be a number is none");
+        dashboard_serve_refusal(query->request, 400, "INVALID", "a numeric argument is not a valid number");
         return;
     }
     query->call = dashboard_visitor_ask(query->visitor, query->method->name, &params, on_answer, query);
     if (query->call == 0)
-        dashboard_serve_refusal(query->request, 503, "UNAVAILABLE", "the node cannot be asked just now");
+        dashboard_serve_refusal(query->request, 503, "UNAVAILABLE", "the node is not available; try again");
 }
 
 static void on_opened(void *context, const struct dashboard_answer *error, const struct replica_id *view)
@@ -169,7 +168,7 @@ static void call_in_view(struct query *query)
                                               : DASHBOARD_VIEW_NEWEST,
                                           on_opened, query);
     if (query->opening == NULL)
-        dashboard_serve_refusal(query->request, 503, "UNAVAILABLE", "the node cannot be asked just now");
+        dashboard_serve_refusal(query->request, 503, "UNAVAILABLE", "the node is not available; try again");
 }
 
 static void on_over(void *context)
@@ -192,7 +191,7 @@ void dashboard_methods_serve(struct dashboard_visitor *visitor, struct node_http
         node_http_request_each_argument(request, is_known, &checked);
     if (checked == NULL) {
         dashboard_serve_refusal(request, 404, "INVALID",
-                                "there is no such method for the page, or not with these arguments");
+                                "the dashboard has no such method, or the arguments are invalid");
         return;
     }
     query = calloc(1, sizeof *query);

@@ -45,7 +45,7 @@ static void fail(struct restoring *restoring)
     struct node_http_request *request = restoring->request;
     if (request != NULL) {
         node_http_request_on_over(request, NULL, NULL);
-        dashboard_serve_refusal(request, 503, "UNAVAILABLE", "the node cannot be asked just now");
+        dashboard_serve_refusal(request, 503, "UNAVAILABLE", "the node is not available; try again");
     }
     end(restoring);
 }
@@ -134,7 +134,7 @@ void dashboard_restore_serve(struct dashboard_visitor *visitor, struct node_http
     if (visitor->who.caller.reads) {
         dashboard_serve_refusal(
             request, 403, "DENIED",
-            "this link only reads; `remora dashboard --write` gives one that can restore files");
+            "this link is read-only; `remora dashboard --write` prints one that can restore files");
         return;
     }
     restoring = calloc(1, sizeof *restoring);
@@ -150,7 +150,7 @@ void dashboard_restore_serve(struct dashboard_visitor *visitor, struct node_http
     if (!copy_argument(request, "path", &restoring->path, &restoring->path_n) ||
         !copy_argument(request, "at", &restoring->at, &restoring->at_n)) {
         dashboard_serve_refusal(request, 400, "INVALID",
-                                "`path` and `at` say which version of what comes back");
+                                "`path` and `at` are required to select the version to restore");
         end(restoring);
         return;
     }

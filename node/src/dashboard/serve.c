@@ -65,7 +65,8 @@ bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volum
     const char *text;
     size_t n;
     if (!node_http_request_argument(request, "volume", &text, &n) || !version_word_is_valid(text, n)) {
-        dashboard_serve_refusal(request, 400, "INVALID", "`volume` is missing, or no volume has such a name");
+        dashboard_serve_refusal(request, 400, "INVALID",
+                                "`volume` is missing, or is not a valid volume name");
         return false;
     }
     memcpy(ret_volume, text, n);
@@ -212,7 +213,7 @@ static void serve_visitor(struct node_dashboard *dashboard, struct node_http_req
     bool reads = has_method(request, "GET");
     if (link == NULL)
         dashboard_serve_refusal(request, 401, "DENIED",
-                                "this needs a link, which has an end: `remora dashboard` prints one");
+                                "the link is missing or has expired; `remora dashboard` prints a new one");
     else if (reads && strcmp(path, "/events") == 0)
         dashboard_events_serve(link->visitor, request, link->number);
     else if (reads && strcmp(path, "/file") == 0)
@@ -222,7 +223,7 @@ static void serve_visitor(struct node_dashboard *dashboard, struct node_http_req
     else if (has_method(request, "POST") && strcmp(path, "/restore") == 0)
         dashboard_restore_serve(link->visitor, request);
     else
-        dashboard_serve_refusal(request, 404, "NOTFOUND", "there is no such thing here");
+        dashboard_serve_refusal(request, 404, "NOTFOUND", "not found");
 }
 
 static void set_headers(struct node_http_request *request, const char *path)
@@ -250,7 +251,7 @@ void dashboard_serve(void *context, struct node_http_request *request)
                                 "this node is not known by that name; use its IP address or localhost, or "
                                 "set --http-url to the URL of your reverse proxy");
     else if (!changes && !has_method(request, "GET") && !has_method(request, "HEAD"))
-        dashboard_serve_refusal(request, 405, "INVALID", "GET and POST are all that is understood here");
+        dashboard_serve_refusal(request, 405, "INVALID", "only GET and POST are supported");
     else if (path[0] == '\0')
         redirect_to_root(dashboard, request);
     else if (!changes && serve_page(request, path)) /* also for who follows a link from elsewhere */

@@ -72,29 +72,31 @@ static void look_at_key(struct doctor_report *report, const struct node_config *
     char *message = NULL;
     uint64_t expires_ms, hours, now_ms = node_wall_ms();
     if (config->key == NULL) {
-        doctor_say(report, "key", DOCTOR_WELL, "", "none: a cluster of this node alone, on loopback");
+        doctor_say(report, "key", DOCTOR_WELL, "",
+                   "no key is set, so this is a single-node cluster on loopback");
         return;
     }
     if (node_keys_read(config, &keyring, &principal, &message) != 0) {
-        doctor_say(report, "key", DOCTOR_WRONG,
-                   "give a file that `remora keygen` made, with mode 0600, by --key", "%s",
-                   message != NULL ? message : "out of memory");
+        doctor_say(report, "key", DOCTOR_WRONG, "set --key to a file from `remora keygen`, with mode 0600",
+                   "%s", message != NULL ? message : "out of memory");
         free(message);
         return;
     }
     expires_ms = node_keyring_expires(keyring);
     hours = expires_ms > now_ms ? (expires_ms - now_ms) / 3600000 : 0;
     if (expires_ms != 0 && expires_ms <= now_ms)
-        doctor_say(report, "key", DOCTOR_WRONG,
-                   "make another by `remora keygen --from`, put it in its place, and send the node SIGHUP",
-                   "the credential in %s has expired: others refuse this node", config->key);
+        doctor_say(
+            report, "key", DOCTOR_WRONG,
+            "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
+            "the credential in %s has expired, so peers refuse this node", config->key);
     else if (expires_ms != 0 && expires_ms - now_ms < NODE_KEY_SOON_MS)
-        doctor_say(report, "key", DOCTOR_WARNING,
-                   "make another by `remora keygen --from`, put it in its place, and send the node SIGHUP",
-                   "the credential in %s expires in %llu %s", config->key, (unsigned long long)hours,
-                   replica_plural(hours, "hour", "hours"));
+        doctor_say(
+            report, "key", DOCTOR_WARNING,
+            "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
+            "the credential in %s expires in %llu %s", config->key, (unsigned long long)hours,
+            replica_plural(hours, "hour", "hours"));
     else
-        doctor_say(report, "key", DOCTOR_WELL, "", "%s is well (%zu %s)", config->key,
+        doctor_say(report, "key", DOCTOR_WELL, "", "%s is valid (%zu %s)", config->key,
                    node_keyring_count(keyring), replica_plural(node_keyring_count(keyring), "key", "keys"));
     node_keyring_destroy(&keyring);
 }
@@ -108,16 +110,15 @@ static void look_at_store(struct doctor_report *report, const struct node_config
     if (rv == REPLICA_E_BUSY && runs)
         rv = 0;
     if (rv == REPLICA_E_NOTFOUND)
-        doctor_say(report, "store", DOCTOR_WELL, "", "%s is not there yet: the first start makes it",
-                   config->data);
+        doctor_say(report, "store", DOCTOR_WELL, "",
+                   "%s does not exist yet; the node creates it at its first start", config->data);
     else if (rv != 0)
         doctor_say(report, "store", DOCTOR_WRONG, "see docs/troubleshooting.md, \"A damaged store\"", "%s",
                    message != NULL ? message : replica_error_text(rv));
     else
-        doctor_say(
-            report, "store", DOCTOR_WELL, "",
-            "%s has a format that this version reads, and its identity is well; its log is read by a start",
-            config->data);
+        doctor_say(report, "store", DOCTOR_WELL, "",
+                   "%s has a supported format and a valid identity; the log is checked when the node starts",
+                   config->data);
     free(message);
 }
 
@@ -127,21 +128,21 @@ static void look_at_file_system(struct doctor_report *report, const char *path)
         unsigned long type;
         const char *name, *why;
     } BAD[] = {
-        {0x01021994, "tmpfs", "it is gone when the machine starts again"},
-        {0x858458f6, "ramfs", "it is gone when the machine starts again"},
-        {0x794c7630, "overlayfs", "it is a container's own layer, and goes with the container"},
-        {0x6969, "NFS", "its locks and syncs are not those of a disk"},
-        {0xff534d42, "CIFS", "its locks and syncs are not those of a disk"},
-        {0xfe534d42, "SMB", "its locks and syncs are not those of a disk"},
-        {0x65735546, "FUSE", "whether it keeps what was synced is up to a program"},
-        {0x01021997, "9p", "its locks and syncs are not those of a disk"},
+        {0x01021994, "tmpfs", "its data is lost at a reboot"},
+        {0x858458f6, "ramfs", "its data is lost at a reboot"},
+        {0x794c7630, "overlayfs", "it is a container's writable layer, which is deleted with the container"},
+        {0x6969, "NFS", "its locks and syncs are less reliable than those of a local disk"},
+        {0xff534d42, "CIFS", "its locks and syncs are less reliable than those of a local disk"},
+        {0xfe534d42, "SMB", "its locks and syncs are less reliable than those of a local disk"},
+        {0x65735546, "FUSE", "the durability of synced data depends on a user-space program"},
+        {0x01021997, "9p", "its locks and syncs are less reliable than those of a local disk"},
     };
     struct statfs disk;
     if (statfs(path, &disk) != 0)
         return;
     for (size_t i = 0; i < sizeof BAD / sizeof BAD[0]; i++)
         if ((unsigned long)disk.f_type == BAD[i].type) {
-            doctor_say(report, "file system", DOCTOR_WARNING, "give a directory on a local disk by --data",
+            doctor_say(report, "file system", DOCTOR_WARNING, "set --data to a directory on a local disk",
                        "%s is on %s: %s", path, BAD[i].name, BAD[i].why);
             return;
         }
@@ -155,21 +156,23 @@ static void look_at_disk(struct doctor_report *report, const struct node_config 
     char path[PATH_MAX];
     node_config_disk(config, path);
     if (statvfs(path, &disk) != 0) {
-        doctor_say(report, "disk", DOCTOR_WRONG, "give another directory by --data", "%s: %s", path,
+        doctor_say(report, "disk", DOCTOR_WRONG, "set --data to another directory", "%s: %s", path,
                    strerror(errno));
         return;
     }
     space = (uint64_t)disk.f_bavail * disk.f_frsize;
     if (space < floor)
-        doctor_say(report, "disk", DOCTOR_WRONG, "make room, or lower --free-space",
-                   "%llu MiB are free at %s, and --free-space keeps %llu MiB: nothing more is taken in",
-                   (unsigned long long)(space / MIB), path, (unsigned long long)(floor / MIB));
+        doctor_say(
+            report, "disk", DOCTOR_WRONG, "free disk space, or lower --free-space",
+            "%llu MiB are free at %s, and --free-space reserves %llu MiB, so the node accepts no more data",
+            (unsigned long long)(space / MIB), path, (unsigned long long)(floor / MIB));
     else if (disk.f_files > 0 && disk.f_favail < INODES_MIN)
         doctor_say(report, "disk", DOCTOR_WARNING, "remove files, or use a file system with more inodes",
                    "%llu %s free at %s", (unsigned long long)disk.f_favail,
                    replica_plural(disk.f_favail, "inode is", "inodes are"), path);
     else
-        doctor_say(report, "disk", DOCTOR_WELL, "", "%llu MiB are free at %s, %llu MiB of them are kept free",
+        doctor_say(report, "disk", DOCTOR_WELL, "",
+                   "%llu MiB are free at %s, of which --free-space reserves %llu MiB",
                    (unsigned long long)(space / MIB), path, (unsigned long long)(floor / MIB));
     look_at_file_system(report, path);
 }
@@ -183,11 +186,11 @@ static void look_at_limits(struct doctor_report *report)
         return;
     if (limit.rlim_max < DESCRIPTORS_WELL)
         doctor_say(report, "descriptors", DOCTOR_WARNING,
-                   "LimitNOFILE=16384 in the unit, or `ulimit -n 16384`",
-                   "a process may open %llu, and fewer than %d mean fewer links to other nodes",
+                   "set LimitNOFILE=16384 in the systemd unit, or run `ulimit -n 16384`",
+                   "the open file limit is %llu; a limit below %d reduces the number of peer connections",
                    (unsigned long long)limit.rlim_max, DESCRIPTORS_WELL);
     else
-        doctor_say(report, "descriptors", DOCTOR_WELL, "", "a process may open %llu",
+        doctor_say(report, "descriptors", DOCTOR_WELL, "", "the open file limit is %llu",
                    (unsigned long long)limit.rlim_max);
 }
 
@@ -199,7 +202,7 @@ static void look_at_kernel(struct doctor_report *report)
         return;
     if (major < 5 || (major == 5 && minor < 10))
         doctor_say(report, "kernel", DOCTOR_WARNING, "use Linux 5.10 or later",
-                   "Linux %s is older than what nodes are tested with", name.release);
+                   "Linux %s is older than the kernels that Remora is tested with", name.release);
     else
         doctor_say(report, "kernel", DOCTOR_WELL, "", "Linux %s on %s", name.release, name.machine);
 }
@@ -213,9 +216,10 @@ static void look_at_clock(struct doctor_report *report)
         return; /* a container that may not ask */
     if (state == TIME_ERROR || (clock.status & STA_UNSYNC) != 0)
         doctor_say(report, "clock", DOCTOR_WARNING, "run an NTP client (systemd-timesyncd, chrony)",
-                   "nobody keeps this machine's clock right, as far as its kernel knows");
+                   "the kernel reports that the clock is not synchronised");
     else
-        doctor_say(report, "clock", DOCTOR_WELL, "", "it is kept right, to %ld ms", clock.maxerror / 1000);
+        doctor_say(report, "clock", DOCTOR_WELL, "", "the clock is synchronised to within %ld ms",
+                   clock.maxerror / 1000);
 }
 
 static void report_hidden(void *report, const char *text)
@@ -229,7 +233,7 @@ static void look_at_mounts(struct doctor_report *report, const struct node_confi
     if (!mountd_client_needs_connection())
         return;
     if (config->mountd != NULL)
-        doctor_say(report, "mountd", DOCTOR_WRONG, "start it, with --user for the node's user",
+        doctor_say(report, "mountd", DOCTOR_WRONG, "start remora-mountd, with --user for the node's user",
                    "the node is not connected to remora-mountd at %s, so it cannot mount, and its mounts "
                    "would not survive a restart",
                    config->mountd);

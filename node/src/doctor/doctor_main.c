@@ -17,9 +17,9 @@ static void look(struct doctor_report *report, const struct node_config *config,
 {
     struct doctor_peer peers[GOSSIP_JOIN_MAX];
     doctor_say(report, "node", DOCTOR_WRONG,
-               "start it, and read what it logs; --socket names another. What follows is seen from here, "
-               "with the settings behind -- or, without any, those of " PACKAGED " if it is there",
-               "it does not answer: %s", why);
+               "start the node and read its log, or select another node with --socket. The remaining checks "
+               "ran locally, with the settings after --, or else with those in " PACKAGED " if it exists",
+               "the node does not answer: %s", why);
     doctor_machine(report, config, false);
     for (size_t i = 0; i < config->join_n; i++) {
         snprintf(peers[i].endpoint, sizeof peers[i].endpoint, "%s", config->join[i]);
@@ -27,7 +27,7 @@ static void look(struct doctor_report *report, const struct node_config *config,
     }
     if (config->join_n > 0)
         doctor_reach(report, "join", peers, config->join_n,
-                     "start that node, or open its three ports in the firewalls between");
+                     "start that node, or open its three ports in all firewalls");
 }
 
 static int write_out(const struct doctor_report *report)

@@ -42,13 +42,13 @@ static void begin_trial(struct trial *trial, const char *endpoint, unsigned port
     struct addrinfo *address;
     *trial = (struct trial){.endpoint = endpoint, .port = port, .fd = -1};
     if (gossip_endpoint_parse(endpoint, &parsed) != 0) { /* a node can say of itself whatever it likes */
-        end(trial, "this is no address");
+        end(trial, "the address is invalid");
         return;
     }
     gossip_endpoint_name(&parsed, name);
     snprintf(service, sizeof service, "%u", trial->port % 65536);
     if (getaddrinfo(name, service, &hints, &address) != 0) {
-        end(trial, "nobody knows that name");
+        end(trial, "the host name cannot be resolved");
         return;
     }
     trial->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -108,9 +108,9 @@ static void add_trial(struct doctor_report *report, const char *check, const str
 {
     if (trial->bulk)
         doctor_say(report, check, DOCTOR_WARNING,
-                   "open it in the firewalls between; until then contents go over the data port, which costs "
-                   "more processor time",
-                   "port %u of %s, for contents: %s", trial->port, trial->endpoint, trial->problem);
+                   "open this port in all firewalls; until then, file data uses the data port, which costs "
+                   "more CPU time",
+                   "port %u of %s, for bulk transfers: %s", trial->port, trial->endpoint, trial->problem);
     else
         doctor_say(report, check, DOCTOR_WRONG, advice, "port %u of %s: %s", trial->port, trial->endpoint,
                    trial->problem);
@@ -131,5 +131,5 @@ void doctor_reach(struct doctor_report *report, const char *check, const struct 
         }
     if (failed == 0 && trials_n > 0)
         doctor_say(report, check, DOCTOR_WELL, "", "all ports answer at %s%s", peers[0].endpoint,
-                   n > 1 ? " and all others" : "");
+                   n > 1 ? " and all other peers" : "");
 }

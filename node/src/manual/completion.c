@@ -43,8 +43,11 @@ void manual_completion(void)
         fputs(i > 0 ? "\n" : "", stdout);
         put_names(&CLI_VERBS[i], "", "\n");
     }
-    fputs("'\n\n# What a verb takes, as its help has it: options, and arguments.\n_remora_takes()\n{\n    "
-          "case $1 in\n",
+    fputs("'\n\n"
+          "# The options and arguments of each command, from its help.\n"
+          "_remora_takes()\n"
+          "{\n"
+          "    case $1 in\n",
           stdout);
     for (size_t i = 0; i < CLI_VERBS_N; i++) {
         const struct cli_verb *verb = &CLI_VERBS[i];

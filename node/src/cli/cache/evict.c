@@ -26,11 +26,10 @@ static void tell_evicted(struct cli *cli, const struct cli_result *result)
     else
         cli_say(cli, "evicted %llu %s and freed %s", (unsigned long long)contents,
                 replica_plural(contents, "file", "files"), size);
-    tell_kept(cli, &map, "voted", "stay: this node votes for their volume, and keeps all of it");
-    tell_kept(cli, &map, "pinned", "stay: they are pinned; `remora unpin` ends that");
-    tell_kept(cli, &map, "used", "stay: they are being read or fetched, or not committed yet");
-    tell_kept(cli, &map, "alone",
-              "stay: most voters of their volumes are away, so this may be the only copy");
+    tell_kept(cli, &map, "voted", "kept: this node is a voter of the volume and stores all of its data");
+    tell_kept(cli, &map, "pinned", "kept: the files are pinned; `remora unpin` releases them");
+    tell_kept(cli, &map, "used", "kept: the files are being read or fetched, or are not committed yet");
+    tell_kept(cli, &map, "alone", "kept: a majority of the voters is offline, so this may be the only copy");
 }
 
 int cli_verb_evict(struct cli *cli)

@@ -21,7 +21,7 @@ static void print_pin(struct cli *cli, const struct replica_pack_reader *pin)
     cli_format_size(bytes, all);
     if (present < bytes)
         cli_format_size(present, here);
-    printf("%10s  %10s here  %8llu %-5s  %s%s%s:/%s\n", all, here, (unsigned long long)files,
+    printf("%10s  %10s local  %8llu %-5s  %s%s%s:/%s\n", all, here, (unsigned long long)files,
            replica_plural(files, "file", "files"), volume, at[0] != '\0' ? "@" : "", at, path);
     if (problem[0] == '\0')
         return;
@@ -63,8 +63,7 @@ int cli_verb_pin(struct cli *cli)
     if (cli->args.words_n > 0)
         return cli_warm_run(cli, "volume.pin", true);
     if (cli_flag(cli, "wait"))
-        return cli_fail(CLI_REFUSED,
-                        "--wait is for a volume that is pinned by this: `remora pin VOL [PATH...] --wait`");
+        return cli_fail(CLI_REFUSED, "--wait needs a volume to pin: `remora pin VOL [PATH...] --wait`");
     return list_pins(cli);
 }
 
@@ -83,7 +82,8 @@ int cli_verb_unpin(struct cli *cli)
     } else if (code == 0) {
         cli_result_reader(&result, &map);
         count = cli_result_number(&map, "count");
-        cli_say(cli, "%llu %s ended: what is here stays until its room is needed, or `remora evict`",
+        cli_say(cli,
+                "%llu %s removed; the data stays cached until its space is needed, or until `remora evict`",
                 (unsigned long long)count, replica_plural(count, "pin", "pins"));
     }
     cli_result_close(&result);

@@ -79,13 +79,14 @@ static void tell_warm(struct cli *cli, const struct cli_result *result, bool pin
                                                              : missing_bytes,
                     fetched);
     if (missing_bytes == 0)
-        cli_say(cli, "%llu %s, %s: all here already%s", (unsigned long long)files,
+        cli_say(cli, "%llu %s, %s: already local%s", (unsigned long long)files,
                 replica_plural(files, "file", "files"), all, pins ? ", and pinned" : "");
     else if (waits)
-        cli_say(cli, "%llu %s, %s: all here%s; %s fetched", (unsigned long long)files,
+        cli_say(cli, "%llu %s, %s: all local%s; %s fetched", (unsigned long long)files,
                 replica_plural(files, "file", "files"), all, pins ? ", and pinned" : "", fetched);
     else
-        cli_say(cli, "%llu %s, %s%s: the node fetches the %s that it lacks; --wait waits for them",
+        cli_say(cli,
+                "%llu %s, %s%s: the node is fetching the missing %s in the background; --wait waits for it",
                 (unsigned long long)files, replica_plural(files, "file", "files"), all,
                 pins ? ", pinned" : "", missing);
 }

@@ -123,7 +123,7 @@ static int find_root(struct checkout *checkout, struct remora_entry *ret_entry)
     if (ret_entry->kind == REMORA_DIRECTORY)
         return 0;
     remora_entry_free(ret_entry);
-    return cli_fail(CLI_REFUSED, "%s is no directory; use `remora get`", checkout->sub.text);
+    return cli_fail(CLI_REFUSED, "%s is not a directory; use `remora get`", checkout->sub.text);
 }
 
 static int make_generation(struct checkout *checkout)
@@ -181,9 +181,9 @@ static bool is_there(struct checkout *checkout)
     if (error != REPLICA_E_NOTFOUND && error != REPLICA_E_NOTDIR && error != REPLICA_E_INVALID)
         return true; /* the next step meets any other error again and reports it */
     if (cli_call_blames_link(checkout->cli))
-        cli_warn("%s stays as it is: %s", checkout->generations.dir, remora_error(checkout->cli->remora));
+        cli_warn("%s was not updated: %s", checkout->generations.dir, remora_error(checkout->cli->remora));
     else
-        cli_warn("%s stays as it is: /%s was removed from the volume", checkout->generations.dir,
+        cli_warn("%s was not updated: /%s was removed from the volume", checkout->generations.dir,
                  checkout->sub.text);
     return false;
 }
@@ -203,7 +203,7 @@ static int follow_view(struct checkout *checkout)
 static void trouble(struct checkout *checkout)
 {
     if (!checkout->troubled)
-        cli_warn("%s stays as it is: %s", checkout->generations.dir, remora_error(checkout->cli->remora));
+        cli_warn("%s was not updated: %s", checkout->generations.dir, remora_error(checkout->cli->remora));
     checkout->troubled = true;
     cli_disconnect(checkout->cli);
 }
@@ -216,7 +216,7 @@ static int reconnect(struct checkout *checkout)
     char *message = NULL;
     int error = remora_connect(cli_text(cli, "socket"), 0, &cli->remora, &message);
     if (error != 0 && !checkout->troubled)
-        cli_warn("%s stays as it is: %s", checkout->generations.dir,
+        cli_warn("%s was not updated: %s", checkout->generations.dir,
                  message != NULL ? message : replica_error_text(error));
     if (error != 0)
         checkout->troubled = true;
@@ -286,7 +286,7 @@ int cli_verb_checkout(struct cli *cli)
     const char *sub;
     int code;
     if (cli_path_split(cli->args.words[0], checkout.volume, sizeof checkout.volume, &sub) != 0)
-        return cli_fail(CLI_REFUSED, "%s: no volume has so long a name", cli->args.words[0]);
+        return cli_fail(CLI_REFUSED, "%s: the volume name is too long", cli->args.words[0]);
     code = cli_path_check_target("checkout", cli->args.words[0], cli->args.words[1]);
     if (code == 0)
         code = cli_path(sub, &checkout.sub);

@@ -51,7 +51,7 @@ static uint64_t number_of(const char *name)
 
 static int refuse(const struct cli_generations *generations)
 {
-    return cli_fail(CLI_REFUSED, "%s exists and is no checkout; choose another DIR, or remove it",
+    return cli_fail(CLI_REFUSED, "%s exists and is not a checkout; choose another DIR, or remove it",
                     generations->dir);
 }
 
@@ -87,7 +87,7 @@ static int take_lock(struct cli_generations *generations)
     generations->held = flock(generations->lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
     if (generations->held) /* file systems without locks are taken as they are */
         return 0;
-    return cli_fail(CLI_BUSY, "%s: another checkout works on it", generations->dir);
+    return cli_fail(CLI_BUSY, "%s: another checkout is updating this directory", generations->dir);
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -162,12 +162,12 @@ int cli_generations_open(const char *dir, struct cli_generations *ret_generation
     while (n > 1 && dir[n - 1] == '/')
         n--;
     if (n >= sizeof path)
-        return cli_fail(CLI_REFUSED, "%s: longer than a path may be", dir);
+        return cli_fail(CLI_REFUSED, "%s: the path is too long", dir);
     memcpy(path, dir, n);
     path[n] = '\0';
     if (cli_path_base(path, ret_generations->name, sizeof ret_generations->name) != 0 ||
         ret_generations->name[0] == '\0' || strlen(ret_generations->name) + strlen("..remora") > NAME_MAX)
-        return cli_fail(CLI_REFUSED, "%s: DIR needs a name of its own, of at most %zu bytes", dir,
+        return cli_fail(CLI_REFUSED, "%s: DIR must end in a directory name of at most %zu bytes", dir,
                         NAME_MAX - strlen("..remora"));
     snprintf(ret_generations->home_name, sizeof ret_generations->home_name, ".%.*s.remora", NAME_MAX - 8,
              ret_generations->name);

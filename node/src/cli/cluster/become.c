@@ -20,6 +20,5 @@ int cli_become_node(char **argv)
         execv(path, argv);
         error = errno;
     }
-    return cli_fail(CLI_FAILED, "the program remora-node cannot be run: %s; install Remora again",
-                    strerror(error));
+    return cli_fail(CLI_FAILED, "cannot run remora-node: %s; reinstall Remora", strerror(error));
 }

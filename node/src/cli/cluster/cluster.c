@@ -55,7 +55,7 @@ int cli_verb_cluster_init(struct cli *cli)
     } else if (code == 0) {
         cli_result_reader(&result, &map);
         get_id(&map, "cluster", cluster);
-        cli_say(cli, "the cluster %s has begun; other nodes with its key come in by --join", cluster);
+        cli_say(cli, "bootstrapped the cluster %s; add nodes with the same key and --join", cluster);
     }
     cli_result_close(&result);
     return code;
@@ -133,7 +133,7 @@ static bool take_refusal(struct replica_pack_reader *refusals, size_t *n, bool s
         snprintf(ret_text, size, "%s %s%s", endpoint,
                  reason[0] != '\0'
                      ? "refuses this node: "
-                     : "has not answered: it does not run, cannot be reached, or has another cluster key",
+                     : "has not answered: it is offline, is unreachable, or has another cluster key",
                  reason);
         return true;
     }
@@ -160,7 +160,7 @@ static bool find_lack(const struct replica_pack_reader *volume, char *ret_lack, 
     }
     if (cli_result_number(volume, "pending") == 0 && applied == committed)
         return false;
-    snprintf(ret_lack, size, "volume %s: commits are on their way", name);
+    snprintf(ret_lack, size, "volume %s: commits are pending", name);
     return true;
 }
 
@@ -175,7 +175,7 @@ static bool is_settled(const struct cli_result *result, char *ret_lack, size_t s
     if (ret_lack[0] != '\0')
         return false;
     if (!cli_result_find(&map, "leader", &volumes)) {
-        snprintf(ret_lack, size, "the cluster's log has no leader");
+        snprintf(ret_lack, size, "the control log has no leader");
         return false;
     }
     n = cli_result_array(&map, "refused_by", &volumes);
@@ -228,7 +228,7 @@ static void print_unpublished(const struct replica_pack_reader *map)
         cli_result_label(&item, "path", path, sizeof path);
         cli_result_label(&item, "volume", volume, sizeof volume);
         cli_result_label(&item, "reason", reason, sizeof reason);
-        printf("nothing of %s is published to volume %s: %s\n", path, volume, reason);
+        printf("the changes in %s cannot be published to volume %s: %s\n", path, volume, reason);
     }
 }
 
@@ -255,7 +255,8 @@ static void print_transfers(const struct replica_pack_reader *map)
     cli_format_size(cli_result_number(map, "received_bytes"), received);
     if (cli_result_find(map, "contents", &contents)) {
         cli_format_size(cli_result_number(&contents, "bytes"), held);
-        printf("contents here: %llu, %s\n", (unsigned long long)cli_result_number(&contents, "count"), held);
+        printf("blobs on this node: %llu, %s\n", (unsigned long long)cli_result_number(&contents, "count"),
+               held);
     }
     print_cache(map);
     if (cli_result_find(map, "fetches", &fetches))
@@ -304,7 +305,8 @@ static void print_status(const struct cli_result *result)
     cli_result_reader(result, &map);
     get_id(&map, "cluster", cluster);
     cli_result_text(&map, "waiting", text, sizeof text);
-    printf("cluster %s%s%s\n", cluster[0] != '\0' ? cluster : "not begun", text[0] != '\0' ? ": " : "", text);
+    printf("cluster %s%s%s\n", cluster[0] != '\0' ? cluster : "not bootstrapped", text[0] != '\0' ? ": " : "",
+           text);
     n = cli_result_array(&map, "refused_by", &volumes);
     while (take_refusal(&volumes, &n, false, text, sizeof text))
         printf("%s\n", text);

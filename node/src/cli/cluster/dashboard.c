@@ -78,7 +78,7 @@ int cli_verb_dashboard(struct cli *cli)
     char url[URL_MAX];
     int code;
     if (hours == 0 || hours > HOURS_MAX)
-        return cli_fail(CLI_REFUSED, "--hours: a link is good for 1 to %d hours", HOURS_MAX);
+        return cli_fail(CLI_REFUSED, "--hours must be from 1 to %d", HOURS_MAX);
     code = cli_connect(cli);
     if (code != 0)
         return code;

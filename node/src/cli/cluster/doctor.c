@@ -52,7 +52,7 @@ static int look_for_it(const struct cli *cli, const char *why, struct replica_bu
         read_all(ends[0], findings);
     close(ends[0]);
     if (child < 0 || waitpid(child, &status, 0) != child || !WIFEXITED(status))
-        return cli_fail(CLI_FAILED, "the node's program cannot be run");
+        return cli_fail(CLI_FAILED, "cannot run remora-node; reinstall Remora");
     return WEXITSTATUS(status);
 }
 
@@ -134,8 +134,7 @@ int cli_verb_doctor(struct cli *cli)
     if (code == 0) {
         replica_pack_reader_init(&reader, findings.data, findings.size);
         replica_pack_read_array(&reader, FINDINGS_MAX, &n);
-        code =
-            reader.failed ? cli_fail(CLI_FAILED, "the node's program said nothing") : print(cli, reader, n);
+        code = reader.failed ? cli_fail(CLI_FAILED, "remora-node returned no report") : print(cli, reader, n);
     }
     replica_buffer_close(&findings);
     free(why);

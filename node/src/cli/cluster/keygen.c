@@ -74,13 +74,12 @@ static int read_options(const struct cli *cli, struct node_keygen_options *optio
         return cli_fail(CLI_REFUSED, "--encryption and --from cannot be combined");
     if (options->from == NULL &&
         (role != NULL || expires != NULL || options->volumes_n > 0 || options->name != NULL))
-        return cli_fail(
-            CLI_REFUSED,
-            "--name, --role, --volume and --expires are for a credential, which is made --from a key");
+        return cli_fail(CLI_REFUSED,
+                        "--name, --role, --volume and --expires apply only to a credential; add --from KEY");
     if (options->from != NULL && role == NULL)
-        return cli_fail(CLI_REFUSED, "a credential has a --role: voter, cache or client");
+        return cli_fail(CLI_REFUSED, "a credential needs a --role: voter, cache or client");
     if (role != NULL && parse_role(role, &options->role) != 0)
-        return cli_fail(CLI_REFUSED, "--role is voter, cache or client, not \"%s\"", role);
+        return cli_fail(CLI_REFUSED, "--role must be voter, cache or client, not \"%s\"", role);
     if (expires != NULL && parse_span(expires, &options->expires_ms) != 0 &&
         parse_date(expires, &options->expires_ms) != 0)
         return cli_fail(CLI_REFUSED, "--expires takes 90d, 12h, 30m or a date like 2027-01-31, not \"%s\"",
@@ -138,7 +137,7 @@ int cli_verb_keygen(struct cli *cli)
     else if (cli->json)
         print_json(cli, options.from != NULL ? "credential" : "key", id_text);
     else
-        cli_say(cli, "%s holds %s with the id %s; whoever can read it belongs to the cluster", options.path,
+        cli_say(cli, "%s holds %s with the id %s; anyone who can read it can join the cluster", options.path,
                 options.from == NULL ? "a new cluster key" : "a new credential", id_text);
     if (error == 0 && options.role == GOSSIP_ROLE_VOTER && options.volumes_n > 0)
         cli_warn("--volume does not isolate a voter from other volumes; use --role cache for a machine that "

@@ -40,7 +40,8 @@ int cli_edit_check_parent(struct cli *cli, const char *path)
         remora_entry_free(&entry);
     if (directory)
         return 0;
-    return cli_fail(
-        CLI_FAILED,
-        exists ? "%s: Not a directory" : "%s: No such file or directory; `remora mkdir -p` makes it", parent);
+    return cli_fail(CLI_FAILED,
+                    exists ? "%s: Not a directory"
+                           : "%s: No such file or directory; `remora mkdir -p` creates it",
+                    parent);
 }

@@ -93,9 +93,8 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
         }
         describe(&meeting.won, commit->commit, won);
         describe(&meeting.lost, commit->commit, lost);
-        cli_warn(
-            "%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s --at %s` "
-            "brings that one back",
-            path, won, lost, state.volume, path, meeting.lost.commit);
+        cli_warn("%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s --at "
+                 "%s` restores that version",
+                 path, won, lost, state.volume, path, meeting.lost.commit);
     }
 }

@@ -24,7 +24,7 @@ static int find_target(struct cli *cli, struct target *target)
         return code;
     target->is_directory = exists && entry.kind == REMORA_DIRECTORY;
     if (exists && entry.kind == REMORA_SYMLINK) /* into what it leads to, or in its place? */
-        code = cli_fail(CLI_REFUSED, "%s is a symbolic link to %s: name that, or remove the link first",
+        code = cli_fail(CLI_REFUSED, "%s is a symbolic link to %s: use that path, or remove the link first",
                         target->path.text, entry.target);
     if (exists)
         remora_entry_free(&entry);
@@ -44,7 +44,7 @@ static int resolve(const struct target *target, const struct cli_path *source,
 {
     const char *name = target->is_directory ? cli_path_last(source->text) : "";
     if (cli_path_join(target->path.text, name, ret_path, REPLICA_PATH_MAX + 1) != 0)
-        return cli_fail(CLI_REFUSED, "%s/%s: longer than a path may be", target->path.text, name);
+        return cli_fail(CLI_REFUSED, "%s/%s: the path is too long", target->path.text, name);
     return 0;
 }
 
@@ -59,11 +59,11 @@ static int check_source(struct cli *cli, const struct cli_path *path, const char
     *ret_directory = entry.kind == REMORA_DIRECTORY;
     remora_entry_free(&entry);
     if (source[0] == '\0')
-        return cli_fail(CLI_REFUSED, "/: the root of a volume stays where it is");
+        return cli_fail(CLI_REFUSED, "/: the root of a volume cannot be moved");
     if (strcmp(source, to) == 0)
         return cli_fail(CLI_FAILED, "%s: source and target are the same", source);
     if (*ret_directory && cli_path_is_within(to, source))
-        return cli_fail(CLI_FAILED, "%s: a directory cannot go into itself (%s)", source, to);
+        return cli_fail(CLI_FAILED, "%s: a directory cannot be moved or copied into itself (%s)", source, to);
     return 0;
 }
 
@@ -105,7 +105,7 @@ int cli_verb_mv(struct cli *cli)
 
 static int refuse_directory(const char *path)
 {
-    return cli_fail(CLI_FAILED, "%s: Is a directory; -r copies it with all in it", cli_path_shown(path));
+    return cli_fail(CLI_FAILED, "%s: Is a directory; -r copies it recursively", cli_path_shown(path));
 }
 
 static int copy(struct cli *cli, const char *from, const char *to, bool directory)

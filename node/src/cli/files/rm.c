@@ -20,7 +20,7 @@ static int remove_path(struct cli *cli, const char *word)
     directory = entry.kind == REMORA_DIRECTORY;
     remora_entry_free(&entry);
     if (directory && !recursive)
-        return cli_fail(CLI_FAILED, "%s: Is a directory; -r removes it with all in it", path.text);
+        return cli_fail(CLI_FAILED, "%s: Is a directory; -r removes it recursively", path.text);
     error = remora_remove(cli->remora, &cli->view, path.text, recursive);
     return error == 0 ? 0 : cli_call_fail(cli, error, path.text);
 }

@@ -14,8 +14,8 @@ static void print_stat(struct cli *cli, const char *path, const struct remora_en
            cli_show_kind(entry), mode, entry->mode, entry->uid, entry->gid, time, entry->links);
     if (entry->kind == REMORA_FILE)
         printf("size      %llu\ncontent   %s\nhere      %s\n", (unsigned long long)entry->size,
-               entry->content[0] != '\0' ? entry->content : "in the entry",
-               entry->complete ? "all of it" : "not all of it yet");
+               entry->content[0] != '\0' ? entry->content : "inline",
+               entry->complete ? "complete" : "incomplete");
     if (entry->target != NULL) {
         fputs("target    ", stdout);
         cli_show_name(cli, entry->target);

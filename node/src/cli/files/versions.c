@@ -70,7 +70,8 @@ int cli_versions_list(struct cli *cli, const char *volume, const char *word)
     cli_result_reader(&result, &map);
     n = code == 0 ? cli_result_array(&map, "versions", &versions) : 0;
     if (code == 0 && word != NULL && n == 0 && limit > 0)
-        code = cli_fail(CLI_FAILED, "%s: No such file or directory, and no version of it is kept", word);
+        code =
+            cli_fail(CLI_FAILED, "%s: No such file or directory, and the history has no version of it", word);
     else if (code == 0 && cli->json) {
         cli_json_init(&json, stdout);
         cli_json_item(&json, &map);
@@ -104,16 +105,14 @@ struct past {
  * will do. */
 static int refuse_past(const struct past *past, const char *volume, const char *path)
 {
-    const char *reason = "no earlier version of it is kept";
+    const char *reason = "the history has no earlier version";
     if (past->has_gap && past->previous[0] != '\0')
         reason = "its previous version has been freed; `remora log VOL PATH` lists older ones, and --at "
                  "restores one";
     else if (past->has_lost)
-        reason =
-            "no earlier version with other bytes is kept, but for those that lost to another writer; --at "
-            "brings one back";
+        reason = "the only earlier versions with different data lost a conflict; --at restores one of them";
     else if (past->has_same)
-        reason = "all earlier versions of it that are kept have the same bytes";
+        reason = "all earlier versions in the history have the same data";
     if (past->is_unknown && replica_tag_name_is_valid((struct replica_path){path, strlen(path)}))
         return cli_fail(CLI_FAILED, "%s: %s; if it is a version and not a path, write %s@%s", path, reason,
                         volume, path);
@@ -186,10 +185,9 @@ static int refuse_tree(struct cli *cli, const char *path)
     if (code != 0)
         return code;
     return cli_fail(CLI_FAILED,
-                    is_replaced
-                        ? "%s: was a directory, and is none now: move away what is there (`remora mv`), "
-                          "then name files that were in it"
-                        : "%s: is a directory that was never removed; name files in it",
+                    is_replaced ? "%s: was a directory, but is not one now; move it away (`remora mv`), then "
+                                  "specify the files that the directory contained"
+                                : "%s: is a directory that was never removed; specify the files to restore",
                     cli_path_shown(path));
 }
 
@@ -217,7 +215,7 @@ static int restore_tree(struct cli *cli, const char *path, const char *removal)
     cli_result_reader(&result, &map);
     kept = code == 0 ? cli_result_number(&map, "kept") : 0;
     if (kept > 0)
-        cli_warn("%s: what is there now stays (%llu); name the files that are to be replaced", path,
+        cli_warn("%s: existing entries were kept (%llu); to replace a file, specify its path", path,
                  (unsigned long long)kept);
     cli_result_close(&result);
     return code;
@@ -232,7 +230,8 @@ static int restore(struct cli *cli, const char *word, const char *given)
     bool tree;
     if (code == 0 && path.size == 0)
         return cli_fail(CLI_REFUSED,
-                        "/: name what was in it, directory by directory; `remora log %s` lists commits",
+                        "/: the root cannot be restored this way; specify its files or directories. `remora "
+                        "log %s` lists commits",
                         cli->args.words[0]);
     if (code == 0 && given[0] == '\0')
         code = find_past(cli, &path, &past);

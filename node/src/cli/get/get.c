@@ -62,11 +62,11 @@ static int choose_target(struct get *get, const char *local)
     else if (!into && n < sizeof get->target)
         snprintf(get->target, sizeof get->target, "%.*s", (int)n, local);
     else
-        return cli_fail(CLI_FAILED, "%s: longer than a path may be", local);
+        return cli_fail(CLI_FAILED, "%s: the path is too long", local);
     if (cli_path_base(get->target, get->name, sizeof get->name) != 0)
-        return cli_fail(CLI_REFUSED, "%s: no file has so long a name", local);
+        return cli_fail(CLI_REFUSED, "%s: the file name is too long", local);
     if (get->name[0] == '\0')
-        return cli_fail(CLI_REFUSED, "%s: a name for what is got is missing", local);
+        return cli_fail(CLI_REFUSED, "%s: the destination needs a file name", local);
     return 0;
 }
 
@@ -101,15 +101,13 @@ static int follow_link(struct get *get)
     char *end;
     struct stat info;
     if (stat(get->target, &info) != 0)
-        return cli_fail(CLI_REFUSED, "%s is a symbolic link that leads nowhere; remove it first",
-                        get->target);
+        return cli_fail(CLI_REFUSED, "%s is a dangling symbolic link; remove it first", get->target);
     if (!S_ISREG(info.st_mode))
         return cli_replace_check(&info, get->entry.kind, get->target);
     end = realpath(get->target, NULL);
     if (end == NULL || strlen(end) >= sizeof get->target) {
         free(end);
-        return cli_fail(CLI_FAILED, "%s: the end of the link cannot be found: %s", get->target,
-                        strerror(errno));
+        return cli_fail(CLI_FAILED, "%s: cannot resolve the symbolic link: %s", get->target, strerror(errno));
     }
     strcpy(get->target, end);
     free(end);
@@ -129,7 +127,8 @@ static int check_place(const struct get *get)
     parent[n] = '\0';
     if (!is_of_the_system(parent))
         return 0;
-    return cli_fail(CLI_REFUSED, "%s: nothing is made or replaced in %s; `-` writes to standard output",
+    return cli_fail(CLI_REFUSED,
+                    "%s: files cannot be created or replaced in %s; `-` writes to standard output",
                     get->target, parent);
 }
 
@@ -280,7 +279,7 @@ static int merge_into(struct get *get, int root)
     get->count = tree.count;
     get->left_out = tree.restore.left_out;
     if (code != 0 && tree.count.files > 0)
-        cli_warn("%s: %llu %s there by now, as in the volume; the others are as they were", get->target,
+        cli_warn("%s: %llu %s already downloaded; the other files are unchanged", get->target,
                  (unsigned long long)tree.count.files,
                  replica_plural(tree.count.files, "file is", "files are"));
     return code;
@@ -379,7 +378,7 @@ static int get_remote(struct get *get, bool stream)
         code =
             cli_fail(CLI_REFUSED, "%s: is a directory; --at gets one file", cli_path_shown(get->remote.text));
     else if (stream && get->entry.kind != REMORA_FILE)
-        code = cli_fail(CLI_REFUSED, "%s is no file: only a file goes to standard output",
+        code = cli_fail(CLI_REFUSED, "%s is not a regular file, so it cannot be written to standard output",
                         cli_path_shown(get->remote.text));
     else if (stream)
         code = cli_cat(cli, get->remote.text, 0, UINT64_MAX);

@@ -30,9 +30,9 @@ void cli_metadata_leave_out(struct cli_restore *restore, const char *shown, cons
                             const char *reason)
 {
     if (restore->left_out < TOLD_MAX)
-        cli_warn("%s: %s is left out: %s", shown, what, reason);
+        cli_warn("%s: %s was skipped: %s", shown, what, reason);
     else if (restore->left_out == TOLD_MAX)
-        cli_warn("%s: %s is left out, too; what follows is only counted", shown, what);
+        cli_warn("%s: %s was skipped too; further omissions are only counted", shown, what);
     restore->left_out++;
 }
 
@@ -77,7 +77,7 @@ static bool is_full(const struct cli_restore *restore, const char *path)
 static const char *reason_without(const struct cli_restore *restore, const char *directory, int error)
 {
     if (error == E2BIG || error == ERANGE || (error == ENOSPC && !is_full(restore, directory)))
-        return "it is larger than this file system holds";
+        return "it is too large for this file system";
     return error == ENOTSUP || error == EINVAL ? strerror(error) : NULL;
 }
 
@@ -109,8 +109,8 @@ static int set_xattrs(struct cli_restore *restore, const char *path, const char 
             *mode = mode_without_acl(*mode, xattr);
         if (error == EPERM || error == EACCES) {
             if (!restore->warned)
-                cli_warn("%s: the attribute %s is not kept: %s (said once)", shown, xattr->name,
-                         strerror(error));
+                cli_warn("%s: the attribute %s was not preserved: %s (reported only once)", shown,
+                         xattr->name, strerror(error));
             restore->warned = true;
             continue;
         }

@@ -45,9 +45,9 @@ int cli_replace_check(const struct stat *there, enum remora_kind kind, const cha
 {
     const char *special = special_name(there->st_mode);
     if (S_ISDIR(there->st_mode) && kind != REMORA_DIRECTORY)
-        return cli_fail(CLI_REFUSED, "%s is a directory here; it is never replaced by something else", shown);
+        return cli_fail(CLI_REFUSED, "%s is a local directory, and cannot be replaced by a file", shown);
     if (!S_ISDIR(there->st_mode) && kind == REMORA_DIRECTORY)
-        return cli_fail(CLI_REFUSED, "%s is no directory here; it is never replaced by one", shown);
+        return cli_fail(CLI_REFUSED, "%s is not a directory, and cannot be replaced by one", shown);
     if (special != NULL && !is_same_kind(there->st_mode, kind))
         return cli_fail(CLI_REFUSED, "%s is %s, which is never replaced; `-` writes to standard output",
                         shown, special);
@@ -110,7 +110,7 @@ int cli_replace_rename(int dir, const char *temporary, const char *target, bool 
     if ((replace ? renameat(dir, temporary, dir, target) : rename_new(dir, temporary, target)) == 0)
         return 0;
     if (errno == EEXIST)
-        return cli_fail(CLI_REFUSED, "%s came up meanwhile; --force replaces it", shown);
+        return cli_fail(CLI_REFUSED, "%s was created during the download; --force replaces it", shown);
     return cli_fail(cli_exit_of_errno(errno), "%s: %s", shown, strerror(errno));
 }
 

@@ -104,8 +104,8 @@ static int fill_file(struct cli_restore *restore, const struct source *from, int
     if (fstat(from->fd, &info) != 0)
         return failed(shown);
     if ((uint64_t)info.st_size != entry->size)
-        return cli_fail(CLI_FAILED, "%s: the node gave %lld bytes, not %llu", shown, (long long)info.st_size,
-                        (unsigned long long)entry->size);
+        return cli_fail(CLI_FAILED, "%s: the node returned %lld bytes, not %llu", shown,
+                        (long long)info.st_size, (unsigned long long)entry->size);
     cloned = cli_copy_clone(from->fd, to);
     if (cloned && !(restore->verify && (sums || hashes)))
         return 0;
@@ -157,7 +157,7 @@ static int write_pieces(struct cli_restore *restore, int to, const char *path,
         if (error != 0)
             code = cli_call_fail(restore->cli, error, path);
         else if (n != wanted)
-            code = cli_fail(CLI_FAILED, "%s: the node gave %llu of its %llu bytes", shown,
+            code = cli_fail(CLI_FAILED, "%s: the node returned %llu of its %llu bytes", shown,
                             (unsigned long long)(at + n), (unsigned long long)entry->size);
         else if (!replica_is_zero(bytes, n) && cli_copy_write(to, bytes, n, at) != 0)
             code = failed(shown);
@@ -199,8 +199,8 @@ static int fill_again(struct cli_restore *restore, struct source *from, int to, 
     code = ftruncate(to, 0) != 0 ? failed(shown) : fill_file(restore, from, to, entry, shown);
     return code != DAMAGED ? code
                            : cli_fail(CLI_FAILED,
-                                      "%s: what was read is not what the volume names, though the node finds "
-                                      "its copy well; check this machine's memory and disk",
+                                      "%s: the downloaded data does not match its hash, although the node's "
+                                      "copy is intact; check this machine's memory and disk",
                                       shown);
 }
 
@@ -271,7 +271,7 @@ static int skip(struct cli_restore *restore, const struct remora_entry *entry, c
     bool device = entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK;
     restore->skipped = true;
     if (device && errno == EPERM)
-        cli_warn("%s: left out: only root may make a device", shown);
+        cli_warn("%s: skipped: only root may create a device", shown);
     else
         cli_metadata_leave_out(restore, shown,
                                entry->kind == REMORA_SYMLINK ? "a symbolic link" : "a special file",

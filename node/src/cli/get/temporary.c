@@ -28,13 +28,13 @@ void cli_temporary_name(const char *target, char ret_name[CLI_TEMPORARY_TEXT])
 static int failed(const char *shown, const char *temporary)
 {
     int error = errno;
-    return cli_fail(cli_exit_of_errno(error), "%s: its temporary %s cannot be made: %s", shown, temporary,
+    return cli_fail(cli_exit_of_errno(error), "%s: cannot create the temporary file %s: %s", shown, temporary,
                     strerror(error));
 }
 
 static int busy(const char *shown, const char *temporary)
 {
-    return cli_fail(CLI_BUSY, "%s: another process is getting it (%s is locked)", shown, temporary);
+    return cli_fail(CLI_BUSY, "%s: another process is downloading it (%s is locked)", shown, temporary);
 }
 
 /* 1: another one holds it. -1: it was renamed or removed before we had it. File systems without locks are

@@ -254,8 +254,7 @@ static bool leave_out_unavailable(struct cli_tree *tree, const char *path, const
         cli_get_try_fetch(tree->cli, path, false) != REPLICA_E_ABSENT)
         return false;
     cli_progress_hide(&tree->cli->progress);
-    cli_warn("%s: left out, because no reachable node has its data; --exclude skips it",
-             cli_path_shown(path));
+    cli_warn("%s: skipped, because no reachable node has its data; --exclude skips it", cli_path_shown(path));
     tree->restore.left_out++;
     return true;
 }

@@ -34,8 +34,9 @@ static int choose_mounted(struct cli *cli, const char *path, char ret_label[CLI_
     size_t n = cli_path_after_volume(path, &rest);
     int code, error;
     if (n > 0 && path[n] == ':' && access(path, F_OK) != 0)
-        return cli_fail(CLI_FAILED, "%s: this is done to all that was written there: remora %s %.*s", path,
-                        cli->args.verb->name, (int)n, path);
+        return cli_fail(CLI_FAILED,
+                        "%s: this command applies to the whole view, not to a path; run: remora %s %.*s",
+                        path, cli->args.verb->name, (int)n, path);
     code = cli_mount_probe(path, cli->timeout_ms, &id, text, sizeof text);
     code = code == 0 ? cli_connect(cli) : cli_fail(code, "%s", text);
     if (code != 0)
@@ -45,11 +46,10 @@ static int choose_mounted(struct cli *cli, const char *path, char ret_label[CLI_
         ret_label[0] = '\0'; /* the path says it all */
     error = remora_stat(cli->remora, &cli->view, "/", &root);
     if (error == REMORA_E_NOTFOUND) /* every view has a root */
-        return cli_fail(
-            CLI_FAILED,
-            "%s: this node has nothing mounted there; if it is another node's, choose that one by "
-            "--socket",
-            path);
+        return cli_fail(CLI_FAILED,
+                        "%s: this node has nothing mounted there; if another node serves the mount, select "
+                        "that node with --socket",
+                        path);
     if (error != 0)
         return cli_call_fail(cli, error, path);
     remora_entry_free(&root);
@@ -169,12 +169,12 @@ static int take(struct cli *cli, const struct choice *choice, const char *volume
     const struct group *group = choice->used.n > 0 ? &choice->used : &choice->unused;
     if (group->n == 0)
         return cli_fail(CLI_FAILED,
-                        "no program on this node works in a view of %s%s%s that others can name; put, mkdir, "
-                        "mv, rm and cp commit by themselves",
+                        "volume %s has no mount or shared view%s%s on this node; put, mkdir, mv, rm and cp "
+                        "commit automatically",
                         volume, choice->label != NULL ? " with the label " : "",
                         choice->label != NULL ? choice->label : "");
     if (group->n > 1)
-        return cli_fail(CLI_REFUSED, "several views of %s fit; choose one: %s", volume, group->commands);
+        return cli_fail(CLI_REFUSED, "several views of %s match; choose one: %s", volume, group->commands);
     cli->view = group->view;
     if (ret_label != NULL)
         memcpy(ret_label, group->label, sizeof group->label);

@@ -99,7 +99,7 @@ int cli_drafts_list(struct cli *cli)
         cli_json_end(&drafts.json, '}');
         cli_json_close(&drafts.json);
     } else if (drafts.shown == 0) {
-        cli_say(cli, "nothing is left on this node that was not committed");
+        cli_say(cli, "this node has no uncommitted changes");
     }
     return 0;
 }

@@ -115,7 +115,7 @@ static int list_commits(struct cli *cli, const char *volume)
         cli_result_close(&result);
     }
     if (code == 0 && listing.cut && listing.left > 0)
-        cli_say(cli, "earlier commits are not listed any more: the log of this node begins here");
+        cli_say(cli, "earlier commits were truncated from this node's log");
     if (cli->json && listing.begun) {
         cli_json_end(&listing.json, ']');
         cli_json_pair_bool(&listing.json, "cut", listing.cut);

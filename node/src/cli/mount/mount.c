@@ -182,7 +182,9 @@ static int make_directory(const struct cli *cli, struct target *target)
     target->is_made = mkdir(directory, 0755) == 0;
     if (!target->is_made && errno != EEXIST && errno != ENOTCONN) {
         const char *advice =
-            errno == EACCES ? "; choose a directory of yours, or `remora run -v`, which needs no right" : "";
+            errno == EACCES
+                ? "; choose a directory that you own, or use `remora run -v`, which needs no privileges"
+                : "";
         return cli_fail(cli_exit_of_errno(errno), "%s: %s%s", directory, strerror(errno), advice);
     }
     error = resolve(directory, target->path);
@@ -244,10 +246,9 @@ static int create(struct cli *cli, const struct target *target, int fd)
     cli_patience_end(cli);
     replica_buffer_close(&params);
     if (error == 0 && cli_mount_warn(&result) && strcmp(target->sub, "ro") == 0 && !is_read_only(cli))
-        cli_warn(
-            "this mount can be written to, and \"ro\" is a directory in the volume; for a read-only one: "
-            "remora mount --read-only %s %s",
-            target->volume, target->path);
+        cli_warn("this mount is writable, and \"ro\" is a directory in the volume; for a read-only mount: "
+                 "remora mount --read-only %s %s",
+                 target->volume, target->path);
     cli_result_close(&result);
     return error;
 }
@@ -367,7 +368,7 @@ static int mount_target(struct cli *cli, const struct target *target)
             error = create_as_root(cli, target);
     }
     if (error == REPLICA_E_DENIED && !is_read_only(cli))
-        return cli_mount_fail_denied(cli, target->volume, "to read only, add --read-only");
+        return cli_mount_fail_denied(cli, target->volume, "for read-only access, add --read-only");
     if (error == REPLICA_E_NOTFOUND)
         return fail_missing(cli);
     return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
@@ -409,8 +410,8 @@ static int unmount_silent(const char *path)
 {
     if (mount_point_detach(path, true) != 0)
         return refuse_unmounting(path);
-    cli_warn("%s: its node does not answer. It is unmounted all the same; what was written there is kept, "
-             "and programs that have files open there wait until the node goes on or ends. A node that was "
+    cli_warn("%s: its node does not answer. The volume was unmounted anyway; its changes are kept, and "
+             "programs that have files open there wait until the node resumes or exits. A node that was "
              "stopped with --keep-mounts mounts it again at its next start",
              path);
     return 0;
@@ -481,8 +482,8 @@ static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
                  "--label \"%s\"` copies the files, and `remora discard %s --label \"%s\"` drops them",
                  state.volume, state.label, state.volume, state.label);
     else if (!failed)
-        cli_warn("%llu %s written there, and not committed. That is kept on this node, and is there again "
-                 "with the next mount of %s at %s; `remora commit %s --label %s` publishes it",
+        cli_warn("%llu %s changed but not committed. The changes are kept on this node, and reappear with "
+                 "the next mount of %s at %s; `remora commit %s --label %s` publishes them",
                  (unsigned long long)state.changes, replica_plural(state.changes, "path was", "paths were"),
                  state.volume, path, state.volume, state.label);
 }

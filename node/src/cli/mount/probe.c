@@ -79,8 +79,8 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
     }
     if (probe.error == ENOTCONN || probe.error == ECONNABORTED ||
         (probe.error == EIO && mount_point_is_dead(path))) {
-        snprintf(ret_text, size, "%s: the node that had mounted this is gone; `remora umount %s` clears it",
-                 path, path);
+        snprintf(ret_text, size,
+                 "%s: the node that served this mount has exited; `remora umount %s` clears it", path, path);
         return CLI_UNAVAILABLE;
     }
     if (probe.error != 0 && probe.error != ENODATA && probe.error != ENOTSUP) {
@@ -89,6 +89,6 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
     }
     if (replica_id_parse(probe.view, ret_view) == 0)
         return 0;
-    snprintf(ret_text, size, "%s: nothing is mounted there by Remora; `remora mount` does it", path);
+    snprintf(ret_text, size, "%s: not a Remora mount; `remora mount` mounts a volume", path);
     return CLI_FAILED;
 }

@@ -80,7 +80,7 @@ static void tell_hold(const struct cli *cli, const char *label, bool hold)
             "resumes them",
             volume, given != NULL ? " --label " : "", given != NULL ? given : "");
     else
-        cli_say(cli, "background commits of %s go on, and so does following if it is on", volume);
+        cli_say(cli, "background commits of %s have resumed, and so has following if it is on", volume);
     if (!cli->json)
         return;
     begin_view(&json, volume, label);
@@ -125,7 +125,7 @@ int cli_views_discard(struct cli *cli)
     if (code != 0)
         return code;
     snprintf(shown, sizeof shown, "%s%s%s", volume, label[0] != '\0' ? ", view " : "", label);
-    code = cli_confirm(cli, "Drop what is not committed in", shown);
+    code = cli_confirm(cli, "Discard the uncommitted changes in", shown);
     if (code != 0)
         return code;
     error = remora_view_close(cli->remora, &cli->view);

@@ -358,10 +358,10 @@ static void draw_head(const struct layout *layout, const struct model *model, st
     else if (model->waiting[0] != '\0')
         snprintf(text, sizeof text, "%s", model->waiting);
     else if (still > 0)
-        snprintf(text, sizeof text, "%zu %s still; `remora cluster transfers` says what to do", still,
-                 replica_plural(still, "transfer stands", "transfers stand"));
+        snprintf(text, sizeof text, "%zu %s stalled; `remora cluster transfers` says what to do", still,
+                 replica_plural(still, "transfer is", "transfers are"));
     else if (silent > 0)
-        snprintf(text, sizeof text, "%zu %s not said yet what goes there", silent,
+        snprintf(text, sizeof text, "%zu %s not reported transfers yet", silent,
                  replica_plural(silent, "node has", "nodes have"));
     else
         return;

@@ -172,18 +172,18 @@ void model_close(struct model *model)
 static const struct {
     const char *stall, *text, *remedy;
 } STALLS[] = {
-    {"credit", "waits for its turn: all that may be under way is asked of nodes that send nothing",
-     "look at the nodes that the other transfers come from; it goes on when they answer or are given up"},
-    {"disk", "its disk is full, or fails",
-     "make room there, or raise --capacity or --cache-size; `remora doctor` on that node says more"},
-    {"hash", "the copies that it was offered are damaged",
-     "`remora volume verify` on each node that has the volume finds and mends them; `remora put` brings it "
-     "anew"},
-    {"no holder", "no node that is here has it",
-     "if its put was interrupted, this ends by itself within ten minutes, or goes on when it is put again; "
-     "else start the nodes that have left (`remora cluster members`)"},
-    {"unreachable", "who has it does not answer",
-     "look whether that node runs, and at the network between: its port, and the next two for contents"},
+    {"credit", "the request window is full of requests to peers that send no data",
+     "check the sources of the other transfers; this transfer resumes when they respond or time out"},
+    {"disk", "the receiver's disk is full or failing",
+     "free disk space, or raise --capacity or --cache-size; run `remora doctor` on that node for details"},
+    {"hash", "the sources sent damaged data",
+     "run `remora volume verify` on each node that has the volume, or upload the file again with `remora "
+     "put`"},
+    {"no holder", "no online node has the data",
+     "after an interrupted put, repeat the put, or the transfer expires within ten minutes; otherwise start "
+     "the offline nodes (`remora cluster members`)"},
+    {"unreachable", "no source responds",
+     "check that the source node is running, and that its three ports are reachable"},
 };
 
 const char *model_stall_text(const char *stall)

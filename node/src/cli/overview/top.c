@@ -244,7 +244,8 @@ static int on_waiting(void *context, uint64_t bytes, uint64_t total)
     if (!top->screen.taken)
         return ended_by != 0 || cli_interrupted();
     if (top->notice[0] == '\0' && clock_ms(CLOCK_MONOTONIC) - top->asked_ms >= PATIENCE_MS) {
-        snprintf(top->notice, sizeof top->notice, "the node has not answered yet; this is what it said last");
+        snprintf(top->notice, sizeof top->notice,
+                 "the node has not answered yet; this is its last known state");
         draw(top);
     }
     heed(top, 0);
@@ -341,8 +342,9 @@ static int run_live(struct top *top)
 {
     const char *terminal = getenv("TERM"), *no_colour = getenv("NO_COLOR");
     if (terminal == NULL || terminal[0] == '\0' || strcmp(terminal, "dumb") == 0)
-        return cli_fail(CLI_REFUSED,
-                        "TERM says that nothing can be drawn on this terminal: --once prints one page");
+        return cli_fail(
+            CLI_REFUSED,
+            "this terminal does not support full-screen output (see TERM); --once prints a single screen");
     top->screen.colours = no_colour == NULL || no_colour[0] == '\0';
     top->layout.keys = true;
     top->no_keys = !isatty(STDIN_FILENO);
@@ -439,7 +441,7 @@ static int choose_sort(const struct cli *cli)
     for (int i = 0; i < 3; i++)
         if (chosen == NULL || strcmp(chosen, NAMES[i]) == 0)
             return i;
-    cli_fail(CLI_REFUSED, "--sort: %s: it is rate, size or name", chosen);
+    cli_fail(CLI_REFUSED, "--sort: %s: expected rate, size or name", chosen);
     return -1;
 }
 
@@ -451,7 +453,7 @@ int cli_verb_top(struct cli *cli)
     if (sort < 0)
         return CLI_REFUSED;
     if (interval_ms < INTERVAL_MS_MIN || interval_ms > 3600000)
-        return cli_fail(CLI_REFUSED, "--interval: from 0.1 to 3600 seconds");
+        return cli_fail(CLI_REFUSED, "--interval must be from 0.1 to 3600 seconds");
     code = cli_connect(cli);
     if (code != 0)
         return code;

@@ -33,9 +33,9 @@ static void print_content(const struct model_transfer *transfer)
     if (transfer->path[0] == '\0')
         printf("  content %.16s", transfer->content);
     if (transfer->copies_known && transfer->copies == 0)
-        printf("  some parts are on no node that has answered");
+        printf("  some chunks are on no node that has answered");
     else if (transfer->copies_known)
-        printf("  at least %llu %s of each part", (unsigned long long)transfer->copies,
+        printf("  at least %llu %s of each chunk", (unsigned long long)transfer->copies,
                replica_plural(transfer->copies, "copy", "copies"));
     printf("\n");
 }
@@ -51,12 +51,13 @@ static void print_transfer(const struct model_transfer *transfer)
     }
     if (transfer->duplicate_bytes > 0) {
         cli_format_size(transfer->duplicate_bytes, twice);
-        printf("  (%s came twice)", twice);
+        printf("  (%s received twice)", twice);
     }
     printf("\n");
     if (transfer->stall[0] != '\0')
-        printf("    stands still, %s: %s\n      %s\n", transfer->stall, model_stall_text(transfer->stall),
-               model_stall_remedy(transfer->stall));
+        printf("    stalled, %s: %s\n"
+               "      %s\n",
+               transfer->stall, model_stall_text(transfer->stall), model_stall_remedy(transfer->stall));
 }
 
 static void print_transfers(struct model *model)
@@ -74,15 +75,13 @@ static void print_transfers(struct model *model)
             silent += !model->nodes[i].answered;
         }
     if (model->transfers_n == 0)
-        printf("nothing is under way\n");
+        printf("no active transfers\n");
     if (silent > 0)
-        cli_warn("%zu of %zu %s %s not answered, or %s not asked: what goes there is not shown", silent,
-                 alive, replica_plural(alive, "node", "nodes"), replica_plural(silent, "has", "have"),
+        cli_warn("%zu of %zu %s %s not answered, or %s not asked: transfers to such nodes are not shown",
+                 silent, alive, replica_plural(alive, "node", "nodes"), replica_plural(silent, "has", "have"),
                  replica_plural(silent, "was", "were"));
     if (model->more_transfers)
-        cli_warn(
-            "there are more transfers than are told at once: the largest are shown, and those that stand "
-            "still");
+        cli_warn("there are too many transfers to list; only the largest and the stalled ones are shown");
 }
 
 int cli_verb_cluster_transfers(struct cli *cli)

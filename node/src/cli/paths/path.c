@@ -13,9 +13,8 @@ int cli_path(const char *written, struct cli_path *ret_path)
     int code = replica_path_canonicalize(written, n, ret_path->text, &ret_path->size);
     ret_path->slash = n > 0 && written[n - 1] == '/';
     if (code == REPLICA_E_TOOBIG)
-        return cli_fail(CLI_REFUSED,
-                        "%.300s%s: too long: a path has at most %d bytes, and each part of it %d", written,
-                        n > 300 ? "..." : "", REPLICA_PATH_MAX, REPLICA_NAME_MAX);
+        return cli_fail(CLI_REFUSED, "%.300s%s: too long: a path has at most %d bytes, and each component %d",
+                        written, n > 300 ? "..." : "", REPLICA_PATH_MAX, REPLICA_NAME_MAX);
     if (code != 0)
         return cli_fail(CLI_REFUSED, "%.300s: not a path inside a volume: \"..\" is not allowed", written);
     return 0;
@@ -108,11 +107,11 @@ int cli_path_check_target(const char *verb, const char *text, const char *direct
     if (memchr(text, '/', strcspn(text, ":")) == NULL) /* the name of a volume has none */
         return 0;
     if (version_word_is_valid(directory, strlen(directory)) && (n == 0 || stat(text, &status) == 0))
-        return cli_fail(CLI_FAILED, "%s is no volume: the volume comes first, `remora %s %s %s`", text, verb,
-                        directory, text);
+        return cli_fail(CLI_FAILED, "%s is not a volume: the volume comes first, `remora %s %s %s`", text,
+                        verb, directory, text);
     if (n == 0)
         return 0;
-    return cli_fail(CLI_FAILED, "%s is no volume: what is in one is written %.*s:%s", text, (int)n, text,
+    return cli_fail(CLI_FAILED, "%s is not a volume: write a path in a volume as %.*s:%s", text, (int)n, text,
                     path);
 }
 

@@ -48,7 +48,7 @@ static int walk_entry(struct walk *walk, size_t size, const struct remora_entry 
 {
     int code;
     if (!enter(walk, size, entry->path))
-        return cli_fail(CLI_FAILED, "the node named an impossible entry in %s", cli_path_shown(walk->path));
+        return cli_fail(CLI_FAILED, "the node returned an invalid entry in %s", cli_path_shown(walk->path));
     code = walk->visit(walk->context, CLI_WALK_ENTRY, walk->path, entry);
     if (code == CLI_WALK_PAST) {
         code = 0;

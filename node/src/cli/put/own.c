@@ -107,5 +107,5 @@ const char *cli_own_what(const struct cli_own *own, const char *path, const stru
         return "a checkout of a volume";
     if (S_ISDIR(info->st_mode) && is_mount(path, info))
         return "a mounted volume";
-    return is_temporary(path) ? "what a get has not finished" : NULL;
+    return is_temporary(path) ? "a temporary file of an unfinished get" : NULL;
 }

@@ -55,7 +55,7 @@ int cli_producer_wait(struct cli_producer *producer)
     if (cli_interrupted()) /* the same signal may have ended it */
         return cli_fail(CLI_INTERRUPTED, "interrupted");
     if (WIFSIGNALED(status))
-        return cli_fail(CLI_FAILED, "%s was ended by signal %d (%s); nothing was put", producer->name,
+        return cli_fail(CLI_FAILED, "%s was killed by signal %d (%s); nothing was put", producer->name,
                         WTERMSIG(status), strsignal(WTERMSIG(status)));
     if (WEXITSTATUS(status) != 0)
         return cli_fail(CLI_FAILED, "%s failed with exit code %d; nothing was put", producer->name,

@@ -59,7 +59,7 @@ static int put_link(struct put *put, const struct cli_source_item *item, bool *s
     int error;
     if (cli_path_join(put->target, item->link, from, sizeof from) != 0 ||
         cli_path_join(put->target, item->path, to, sizeof to) != 0)
-        return cli_fail(CLI_REFUSED, "%s/%s: longer than a path of a volume may be", put->target, item->path);
+        return cli_fail(CLI_REFUSED, "%s/%s: the path is too long for a volume", put->target, item->path);
     error = remora_link(put->cli->remora, &put->cli->view, from, to);
     *separate = error == REPLICA_E_PERM;
     if (error == REPLICA_E_EXISTS)
@@ -111,7 +111,7 @@ static int put_links(struct put *put, struct cli_batch *batch)
         if (code == 0 && separate)
             code = cli_put_batch_add(batch, item);
         if (separate && !warned)
-            cli_warn("a version 1 volume has no hard links: each name becomes a file of its own");
+            cli_warn("a version 1 volume has no hard links: each name becomes a separate file");
         warned = separate;
         if (code == 0 && cli_interrupted())
             code = cli_fail(CLI_INTERRUPTED, "interrupted");
@@ -161,15 +161,15 @@ static int prepare(struct put *put, const struct cli_path *remote, const char *l
     bool directory;
     int code;
     if (cli_path_put_target(remote->text, remote->slash, local, put->target, sizeof put->target) != 0)
-        return cli_fail(CLI_REFUSED, "%s/%s: longer than a path of a volume may be", remote->text, local);
+        return cli_fail(CLI_REFUSED, "%s/%s: the path is too long for a volume", remote->text, local);
     code = scan(put, local);
     if (code != 0)
         return code;
     directory = S_ISDIR(put->source.items[0].mode);
     if (put->target[0] == '\0' && !directory)
-        return cli_fail(CLI_REFUSED, "%s: name the file in the volume", local);
+        return cli_fail(CLI_REFUSED, "%s: specify a file name in the volume", local);
     if (cli_flag(cli, "delete") && !directory)
-        return cli_fail(CLI_REFUSED, "%s is no directory: there is nothing to --delete", local);
+        return cli_fail(CLI_REFUSED, "%s is not a directory, so --delete does not apply", local);
     code = cli_connect_view(cli, cli->args.words[0], 0);
     return code == 0 ? cli_put_plan(cli, &put->source, put->target, &put->plan) : code;
 }
@@ -197,14 +197,14 @@ static int carry_out(struct put *put)
         code = put_entries(put);
     }
     if (code == CLI_INTERRUPTED && put->parts == 0)
-        cli_say(cli, "nothing was put; what was sent stays with the nodes for a minute, so that the same "
-                     "put sends the rest");
+        cli_say(cli, "nothing was put; the nodes keep the uploaded data for a minute, so repeating the "
+                     "command resumes the upload");
     if (code == 0)
         code = commit(put);
     if (code == 0)
         tell(put);
     else if (put->parts > 0)
-        cli_warn("%zu %s made by then; the same put with -f does the rest", put->parts,
+        cli_warn("%zu %s already made; repeat the command with -f to upload the rest", put->parts,
                  replica_plural(put->parts, "commit was", "commits were"));
     return code;
 }
@@ -247,11 +247,10 @@ int cli_verb_put(struct cli *cli)
     if (command)
         return put_output(cli);
     if (cli->args.words_n > 3)
-        return cli_fail(
-            CLI_REFUSED,
-            "\"%.200s\" is too much: one file or directory is put at a time; usage: remora put VOL LOCAL "
-            "[REMOTE]",
-            cli->args.words[3]);
+        return cli_fail(CLI_REFUSED,
+                        "unexpected argument \"%.200s\": put takes one file or directory; usage: remora put "
+                        "VOL LOCAL [REMOTE]",
+                        cli->args.words[3]);
     code = cli_put_check_words(cli);
     if (code == 0)
         code = cli_path(cli_put_remote(cli), &remote);

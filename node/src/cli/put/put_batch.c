@@ -162,8 +162,7 @@ static int fill(struct cli_batch *batch, struct cli_load *load, size_t i, const 
     if (slot->path == NULL)
         return cli_no_memory();
     if (cli_path_join(batch->target, item->path, slot->path, REPLICA_PATH_MAX + 1) != 0)
-        return cli_fail(CLI_REFUSED, "%s/%s: longer than a path of a volume may be", batch->target,
-                        item->path);
+        return cli_fail(CLI_REFUSED, "%s/%s: the path is too long for a volume", batch->target, item->path);
     code = cli_source_entry(batch->source, item, slot->path, &load->entries[i], &slot->info);
     if (code != 0 || load->entries[i].kind != REMORA_FILE)
         return code;
@@ -185,8 +184,9 @@ static int will_not_hold_still(struct cli_batch *batch, const struct cli_source_
     char path[PATH_MAX];
     if (cli_source_path(batch->source, item, path, sizeof path) != 0)
         return CLI_FAILED;
-    return cli_fail(CLI_BUSY, "%s: it changes while it is being read (tried %d times); nothing was put", path,
-                    CLI_BATCH_TRIES);
+    return cli_fail(CLI_BUSY,
+                    "%s: the file kept changing while it was being read (tried %d times); nothing was put",
+                    path, CLI_BATCH_TRIES);
 }
 
 static int fill_patiently(struct cli_batch *batch, struct cli_load *load, size_t i,

@@ -17,10 +17,10 @@ int cli_put_plan_conflict(const struct cli *cli, const char *path, bool director
     if (directory && there->kind == REMORA_DIRECTORY)
         return 0;
     if (there->kind == REMORA_DIRECTORY)
-        return cli_fail(CLI_REFUSED, "%s is a directory in the volume; a file never replaces one",
+        return cli_fail(CLI_REFUSED, "%s is a directory in the volume, and cannot be replaced by a file",
                         cli_path_shown(path));
     if (directory)
-        return cli_fail(CLI_REFUSED, "%s is no directory in the volume; remove it first",
+        return cli_fail(CLI_REFUSED, "%s is not a directory in the volume; remove it first",
                         cli_path_shown(path));
     if (!cli_flag(cli, "force"))
         return cli_fail(CLI_REFUSED, "%s exists; -f replaces it", cli_path_shown(path));
@@ -135,7 +135,7 @@ static int meet(struct cli_put_plan *plan, size_t i, const struct cli_ignore_lis
         return 0;
     code = remove_surplus(plan, ignores, path, there);
     if (code == 0 && plan->kept[0] != '\0' && cli_path_is_within(plan->kept, path))
-        return cli_fail(CLI_REFUSED, "%s is left out, and so is not removed to make room for %s", plan->kept,
+        return cli_fail(CLI_REFUSED, "%s is excluded, so it cannot be removed and replaced by %s", plan->kept,
                         directory ? "a directory" : "a file");
     return code;
 }
@@ -180,8 +180,7 @@ static int compare_directory(struct cli_put_plan *plan, size_t i)
     char path[REPLICA_PATH_MAX + 1];
     int code = 0;
     if (cli_path_join(plan->target, item->path, path, sizeof path) != 0)
-        return cli_fail(CLI_REFUSED, "%s/%s: longer than a path of a volume may be", plan->target,
-                        item->path);
+        return cli_fail(CLI_REFUSED, "%s/%s: the path is too long for a volume", plan->target, item->path);
     if (plan->states[i] == CLI_PUT_MERGED)
         code = cli_walk(plan->cli, path, false, compare_child, &comparison);
     return code == 0 ? check_names(plan, path, item->children_n + comparison.others) : code;
@@ -200,10 +199,11 @@ static int check_changes(const struct cli_put_plan *plan, const struct changes *
         return 0;
     if (changes->least > allowed)
         return cli_fail(CLI_NO_SPACE,
-                        "these are at least %llu MiB of changes, and one commit holds %llu MiB; --in-parts "
-                        "makes several commits",
+                        "the upload has at least %llu MiB of metadata changes, and one commit holds %llu "
+                        "MiB; --in-parts makes several commits",
                         (unsigned long long)changes->least >> 20, (unsigned long long)allowed >> 20);
-    cli_warn("this may be more than one commit holds (%llu MiB of changes); --in-parts makes several",
+    cli_warn("the upload may exceed the limit of one commit (%llu MiB of metadata changes); --in-parts makes "
+             "several commits",
              (unsigned long long)allowed >> 20);
     return 0;
 }
@@ -242,10 +242,10 @@ static int check_limits(const struct cli_put_plan *plan)
     }
     if (inodes > limits->inodes && plan->removed_n == 0)
         return cli_fail(CLI_NO_SPACE,
-                        "%llu files and directories are to come, and the volume has room for %llu",
+                        "the upload adds %llu files and directories, and the volume has room for %llu",
                         (unsigned long long)inodes, (unsigned long long)limits->inodes);
     if (bytes > limits->bytes)
-        cli_warn("this may not fit: the voters had room for %llu MiB",
+        cli_warn("the upload may not fit: the voters had room for %llu MiB",
                  (unsigned long long)(limits->bytes >> 20));
     return check_changes(plan, &changes);
 }

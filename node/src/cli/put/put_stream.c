@@ -97,7 +97,7 @@ static int begin_stream(struct stream *stream, struct cli *cli, const char *name
     *stream = (struct stream){.cli = cli, .name = name, .fd = -1};
     memcpy(stream->path, remote->text, remote->size + 1);
     if (remote->slash || remote->size == 0)
-        return cli_fail(CLI_REFUSED, "%s has no name: name the file in the volume", name);
+        return cli_fail(CLI_REFUSED, "%s has no name: specify a file name in the volume", name);
     code = cli_connect_view(cli, cli->args.words[0], 0);
     if (code == 0)
         code = cli_entry_exists(cli, stream->path, &exists, &there);

@@ -39,7 +39,7 @@ int cli_put_check_words(const struct cli *cli)
         return 0;
     return cli_fail(
         CLI_REFUSED,
-        "\"%s\" is no volume: write `remora put %.*s %s %s`; usage: remora put VOL LOCAL [REMOTE]", first,
+        "\"%s\" is not a volume: write `remora put %.*s %s %s`; usage: remora put VOL LOCAL [REMOTE]", first,
         (int)n, first, second, path);
 }
 
@@ -59,5 +59,5 @@ void cli_put_tell_name(const struct cli *cli)
     if (remote[0] == '/' || remote[strlen(remote) - 1] == '/' || stat(local, &put) != 0 ||
         stat(remote, &other) != 0 || (put.st_dev == other.st_dev && put.st_ino == other.st_ino))
         return;
-    cli_warn("%s is in the volume as %s; the %s that lies here was not put", local, remote, remote);
+    cli_warn("%s was uploaded as %s; the local %s was not uploaded", local, remote, remote);
 }

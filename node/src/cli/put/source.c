@@ -17,8 +17,7 @@ int cli_source_path(const struct cli_source *source, const struct cli_source_ite
     char link[PATH_MAX];
     int n = snprintf(ret_path, size, "%s%s%s", source->root, gap, item->path);
     if (n < 0 || (size_t)n >= size || n >= PATH_MAX)
-        return cli_fail(CLI_FAILED, "%s/%s: longer than a path may be; put it in parts", source->root,
-                        item->path);
+        return cli_fail(CLI_FAILED, "%s/%s: the path is too long; put it in parts", source->root, item->path);
     if (!item->followed)
         return 0;
     memcpy(link, ret_path, (size_t)n + 1);
@@ -122,12 +121,13 @@ static void tell_of_links(const struct cli_source *source)
     if (source->links_n == 0)
         return;
     if (source->follow)
-        cli_warn("%zu symbolic %s could not be followed (%s): %s to no file or directory, or back to where "
-                 "it lies",
+        cli_warn("%zu symbolic %s could not be followed (%s): %s to no file or directory, or to a parent "
+                 "directory",
                  source->links_n, links, source->link, lead);
     else
-        cli_warn("%zu symbolic %s %s out of what is put (%s); -L puts what %s to instead", source->links_n,
-                 links, lead, source->link, replica_plural(source->links_n, "it leads", "they lead"));
+        cli_warn("%zu symbolic %s %s out of the uploaded directory (%s); -L uploads what %s to instead",
+                 source->links_n, links, lead, source->link,
+                 replica_plural(source->links_n, "it leads", "they lead"));
 }
 
 /* True: it is Remora's, and that was said. */
@@ -135,7 +135,7 @@ static bool is_own(const struct cli_source *source, const char *path, const stru
 {
     const char *what = cli_own_what(&source->own, path, info);
     if (what != NULL)
-        cli_warn("%s is left out: it is %s", path, what);
+        cli_warn("%s was skipped: it is %s", path, what);
     return what != NULL;
 }
 
@@ -149,7 +149,7 @@ static int add_child(struct cli_source *source, size_t parent, const char *name)
     int code;
     if (cli_path_join(source->items[parent].path, name, path, sizeof path) != 0 ||
         strlen(path) > REPLICA_PATH_MAX)
-        return cli_fail(CLI_REFUSED, "%s/%s/%s: longer than a path of a volume may be", source->root,
+        return cli_fail(CLI_REFUSED, "%s/%s/%s: the path is too long for a volume", source->root,
                         source->items[parent].path, name);
     item.path = path;
     code = cli_source_path(source, &item, local, sizeof local);
@@ -239,7 +239,7 @@ int cli_source_scan(struct cli_source *source)
     int code;
     if (cli_own_is_in_store(&source->own, source->root))
         return cli_fail(CLI_REFUSED,
-                        "%s lies in this node's own store, of which nothing belongs into a volume",
+                        "%s is inside this node's own store, which cannot be uploaded to a volume",
                         source->root);
     if (lstat(source->root, &info) != 0)
         return cli_source_failed(source->root);

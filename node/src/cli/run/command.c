@@ -152,8 +152,9 @@ static void be_child(const struct command *command, int channel, const char *dir
         code = mount_places(command, channel, is_alone);
     /* The same path may lead elsewhere now: into a volume. */
     if (code == 0 && chdir(directory) != 0)
-        code = cli_fail(CLI_FAILED, "%s: the working directory cannot be entered inside: %s", directory,
-                        strerror(errno));
+        code = cli_fail(CLI_FAILED,
+                        "%s: cannot enter the working directory in the program's mount namespace: %s",
+                        directory, strerror(errno));
     /* If remora ends, so does the program: nobody would publish what it writes. Set only now, because
      * entering the enclosure clears it. */
     if (code == 0)

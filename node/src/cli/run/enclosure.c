@@ -14,7 +14,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define INSTEAD "; `remora checkout` gives any program a read-only copy without that"
+#define INSTEAD "; alternatively, `remora checkout` creates a read-only copy without a mount"
 #define MODE    0755
 
 /* An attribute of the directories that were made for a program: who leaves one last removes it, whoever made it. */
@@ -48,9 +48,9 @@ static int check_directory(const char *written, const char *path)
 {
     struct stat status;
     if (strcmp(path, "") == 0)
-        return cli_fail(CLI_REFUSED, "%s: a volume cannot take the place of the root directory", written);
+        return cli_fail(CLI_REFUSED, "%s: a volume cannot be mounted over the root directory", written);
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode))
-        return cli_fail(CLI_REFUSED, "%s is no directory; a volume takes the place of one", written);
+        return cli_fail(CLI_REFUSED, "%s is not a directory, so a volume cannot be mounted there", written);
     return 0;
 }
 
@@ -190,7 +190,7 @@ static int refuse_namespace(int error)
     else if (error == EPERM)
         why = "a container's security profile may forbid it";
     return cli_fail(CLI_DENIED,
-                    "this system does not let its users mount in a namespace of their own: %s" INSTEAD, why);
+                    "this system does not allow mounts in unprivileged user namespaces: %s" INSTEAD, why);
 }
 
 static int write_text(const char *path, const char *text)
@@ -314,12 +314,11 @@ static int open_fuse(int *ret_fd)
     if (*ret_fd >= 0)
         return 0;
     if (errno == EACCES || errno == EPERM)
-        return cli_fail(
-            CLI_DENIED,
-            "/dev/fuse may not be opened by this user (uid %u): it needs mode 0666, and a container has to "
-            "be allowed to use it" INSTEAD,
-            (unsigned)geteuid());
-    return cli_fail(CLI_FAILED, "there is no FUSE here: /dev/fuse: %s" INSTEAD, strerror(errno));
+        return cli_fail(CLI_DENIED,
+                        "this user (uid %u) may not open /dev/fuse; set its mode to 0666, and in a container "
+                        "allow the device" INSTEAD,
+                        (unsigned)geteuid());
+    return cli_fail(CLI_FAILED, "FUSE is not available: /dev/fuse: %s" INSTEAD, strerror(errno));
 }
 
 int enclosure_mount(const char *path, const char *source, bool read_only, bool is_alone, int *ret_fd)

@@ -55,7 +55,7 @@ static int read_place(const char *text, struct run_place *place)
     n = cli_path_after_volume(place->words.volume, &path);
     if (n > 0)
         return cli_fail(CLI_FAILED,
-                        "%s is no volume: a directory in one is chosen by sub=, -v %.*s:%s:sub=%s",
+                        "%s is not a volume: select a subdirectory with sub=, as in -v %.*s:%s:sub=%s",
                         place->words.volume, (int)n, place->words.volume, place->words.directory, path);
     return enclosure_place_find(place->words.directory, &place->place);
 }
@@ -74,14 +74,13 @@ static int read_places(struct run *run)
     if (code == 0 && run->n == 0 && cli_path_after_volume(args->words[0], &path) > 0 && path[0] == '/')
         return cli_fail(CLI_REFUSED, "-v is missing: remora run -v %s -- COMMAND", args->words[0]);
     if (code == 0 && (run->n == 0 || run->n > PLACES_MAX))
-        return cli_fail(
-            CLI_REFUSED,
-            "say by -v which volumes the program needs, at most %d: remora run -v VOL:DIR -- COMMAND",
-            PLACES_MAX);
+        return cli_fail(CLI_REFUSED, "specify 1 to %d volumes with -v: remora run -v VOL:DIR -- COMMAND",
+                        PLACES_MAX);
     qsort(run->places, run->n, sizeof *run->places, compare_places);
     for (size_t i = 1; i < run->n && code == 0; i++)
         if (compare_places(&run->places[i - 1], &run->places[i]) == 0)
-            code = cli_fail(CLI_REFUSED, "%s: there can be only one volume", run->places[i].place.path);
+            code = cli_fail(CLI_REFUSED, "%s: only one volume can be mounted at a directory",
+                            run->places[i].place.path);
     return code;
 }
 
@@ -91,9 +90,9 @@ static int choose_label(struct run *run)
     const char *given = cli_text(run->cli, "label");
     uint32_t random;
     if (given != NULL && strlen(given) >= sizeof run->label)
-        return cli_fail(CLI_REFUSED, "--label: at most %d bytes", LABEL_TEXT - 1);
+        return cli_fail(CLI_REFUSED, "--label must have at most %d bytes", LABEL_TEXT - 1);
     if (given == NULL && getrandom(&random, sizeof random, 0) != sizeof random)
-        return cli_fail(CLI_FAILED, "no random number");
+        return cli_fail(CLI_FAILED, "cannot generate a random label; pass --label");
     if (given != NULL)
         strcpy(run->label, given);
     else
@@ -133,7 +132,8 @@ static int open_place(struct run *run, size_t at)
     if (error == REMORA_E_NOTFOUND && place->words.sub[0] == '\0')
         return cli_fail(CLI_FAILED, "%s", remora_error(run->cli->remora));
     if (error == REMORA_E_DENIED && !place->words.read_only)
-        return cli_mount_fail_denied(run->cli, place->words.volume, "to read only, write -v VOL:DIR:ro");
+        return cli_mount_fail_denied(run->cli, place->words.volume,
+                                     "for read-only access, write -v VOL:DIR:ro");
     return cli_call_fail(run->cli, error, place->words.volume);
 }
 
@@ -240,10 +240,9 @@ static bool is_to_serve_again(void *context)
     size_t served;
     if (remora_is_lost(run->cli->remora)) {
         if (!run->has_lost)
-            cli_warn(
-                "the node has ended; what was written is kept under the label %s, and the program's volumes "
-                "return with the next node",
-                run->label);
+            cli_warn("the node has exited; the changes are kept under the label %s, and the program's "
+                     "volumes return when the node restarts",
+                     run->label);
         run->has_lost = true;
         if (!reconnect(run))
             return false;
@@ -251,7 +250,7 @@ static bool is_to_serve_again(void *context)
     if (!run->has_lost || count_served(run, &served) != 0)
         return false;
     if (served == run->n && !run->is_remounting) {
-        cli_warn("a node answers again, and has resumed the program's volumes");
+        cli_warn("the node is back, and has resumed the program's volumes");
         run->has_lost = false;
         return false;
     }
@@ -265,9 +264,8 @@ static void has_served_again(void *context)
 {
     struct run *run = context;
     run->has_lost = run->is_remounting = false;
-    cli_warn("a node answers again, and the program's volumes are there again with all that was written; "
-             "files that "
-             "the program had open in them are lost to it");
+    cli_warn("the node is back, and the program's volumes are mounted again with all changes; the program "
+             "must reopen its files");
 }
 
 /* The program may end while the node restarts. Without a node, the next call fails and says so. */
@@ -292,10 +290,10 @@ static int count_changes(struct run *run, const struct run_place *place, uint64_
     error = cli_view_find(run->cli->remora, &place->view, &state);
     cli_patience_end(run->cli);
     if (error == REPLICA_E_NOTFOUND)
-        return cli_fail(CLI_FAILED,
-                        "%s: the node does not tell whether the program has changed anything, so nothing of "
-                        "it is published",
-                        place->words.volume);
+        return cli_fail(
+            CLI_FAILED,
+            "%s: the node did not report whether the program changed anything, so nothing was published",
+            place->words.volume);
     if (error != 0)
         return cli_call_fail(run->cli, error, NULL);
     *ret_changes = state.changes;
@@ -325,13 +323,11 @@ static int check_refusals(struct run *run, const struct run_place *place)
 
 static void tell_kept(const struct run *run, const struct run_place *place)
 {
-    cli_warn(
-        "what was written to %s is kept on this node and not published: `remora run --label %s ...` "
-        "goes on with "
-        "it, `remora commit %s --label %s` publishes it, `remora discard %s --label %s` drops it; `remora "
-        "discard` lists all that is kept so",
-        place->words.volume, run->label, place->words.volume, place->label, place->words.volume,
-        place->label);
+    cli_warn("the changes to %s are kept on this node and not published: `remora run --label %s ...` resumes "
+             "with them, `remora commit %s --label %s` publishes them, `remora discard %s --label %s` drops "
+             "them; `remora discard` lists all uncommitted changes",
+             place->words.volume, run->label, place->words.volume, place->label, place->words.volume,
+             place->label);
 }
 
 /* Publishes what is to be published, and lets go of all that holds nothing more. 0 or the first exit code. */

@@ -29,7 +29,7 @@ static int fail(const struct shadow *shadow, const char *name)
 {
     int error = errno;
     return cli_fail(cli_exit_of_errno(error),
-                    "%s%s%s cannot be shown inside: %s; make the directory that is missing there",
+                    "%s%s%s cannot be made visible to the program: %s; create the missing mount point first",
                     strcmp(shadow->shown, "/") == 0 ? "" : shadow->shown, name[0] != '\0' ? "/" : "", name,
                     strerror(error));
 }
@@ -79,10 +79,10 @@ static int show_entries(const struct shadow *shadow)
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
         if (++n > ENTRIES_MAX)
-            code = cli_fail(CLI_REFUSED,
-                            "%s has more than %d entries, and nothing can be made in it; make the directory "
-                            "that is missing there",
-                            shadow->shown, ENTRIES_MAX);
+            code = cli_fail(
+                CLI_REFUSED,
+                "%s has more than %d entries and is not writable; create the missing mount point first",
+                shadow->shown, ENTRIES_MAX);
         else if (show_entry(shadow, entry->d_name) != 0)
             code = fail(shadow, entry->d_name);
     }

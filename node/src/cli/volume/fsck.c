@@ -47,7 +47,7 @@ static void tell(struct fsck *fsck, const char *path, bool healed, const char *r
     }
     cli_progress_hide(&fsck->cli->progress);
     if (healed)
-        printf("%s: was damaged here, and was fetched from another holder\n", cli_path_shown(path));
+        printf("%s: was damaged on this node, and was repaired from a peer\n", cli_path_shown(path));
     else if (fsck->tag[0] != '\0')
         printf("%s: %s\n", path, reason);
     else
@@ -95,7 +95,7 @@ static int visit(void *context, enum cli_walk_when when, const char *path, const
         return 0;
     for (size_t i = 0; i < sizeof id && entry->content[0] != '\0'; i++)
         if (sscanf(entry->content + 2 * i, "%2hhx", &id[i]) != 1)
-            return cli_fail(CLI_FAILED, "the node named an impossible content of %s", path);
+            return cli_fail(CLI_FAILED, "the node returned an invalid content id for %s", path);
     if (entry->content[0] != '\0')
         code = cli_ids_first(&fsck->seen, id, path, &first);
     /* These bytes were checked under another name; but if something is lost, every path that has it is
@@ -197,9 +197,9 @@ static int check(struct fsck *fsck)
     }
     cli_result_close(&result);
     if (code == 0 && fsck->misfit && !fsck->cli->json)
-        printf("the map of files does not fit the log of this node: stop the node, move the directory `map` "
-               "out of its data, and start it: it makes another one from the log, or from what other voters "
-               "have; remove the old one when the volume is back\n");
+        printf("the map does not match this node's log: stop the node, move `map` out of its data directory, "
+               "and start it again. The node rebuilds the map from its log or from other voters; delete the "
+               "old map when the volume is readable\n");
     return code;
 }
 
@@ -225,11 +225,11 @@ static void sum_up(struct fsck *fsck, bool all)
     }
     cli_format_size(fsck->bytes, size);
     if (all)
-        cli_say(fsck->cli, "%llu %s and %llu %s were looked at", (unsigned long long)fsck->inodes,
+        cli_say(fsck->cli, "%llu %s and %llu %s were checked", (unsigned long long)fsck->inodes,
                 replica_plural(fsck->inodes, "inode", "inodes"), (unsigned long long)fsck->commits,
                 replica_plural(fsck->commits, "commit", "commits"));
-    cli_say(fsck->cli, "%llu %s of files, %s, %s well; %llu mended, %llu lost, %llu not on this node",
-            (unsigned long long)fsck->files, replica_plural(fsck->files, "content", "contents"), size,
+    cli_say(fsck->cli, "%llu %s, %s, %s intact; %llu repaired, %llu lost, %llu not on this node",
+            (unsigned long long)fsck->files, replica_plural(fsck->files, "blob", "blobs"), size,
             replica_plural(fsck->files, "is", "are"), (unsigned long long)fsck->healed,
             (unsigned long long)fsck->lost, (unsigned long long)fsck->absent);
     if (fsck->checks_bucket)

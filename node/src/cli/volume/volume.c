@@ -56,7 +56,7 @@ int cli_verb_volume_create(struct cli *cli)
     struct cli_result result;
     int code;
     if (cli_flag(cli, "version") && version != 1 && version != 2)
-        return cli_fail(CLI_REFUSED, "--version is 1 or 2");
+        return cli_fail(CLI_REFUSED, "--version must be 1 or 2");
     if (cli_flag(cli, "voters") && cli_voters_check("--voters", voters) != 0)
         return CLI_REFUSED;
     code = cli_settings_parse(cli, &settings);
@@ -88,7 +88,7 @@ int cli_verb_volume_create(struct cli *cli)
     code = cli_call(cli, "volume.create", &params, NULL, &result);
     if (code == 0) {
         print_json(cli, &result);
-        cli_say(cli, cli_flag(cli, "if-missing") ? "volume %s is there" : "volume %s is created", name);
+        cli_say(cli, cli_flag(cli, "if-missing") ? "volume %s exists" : "volume %s is created", name);
     }
     cli_result_close(&result);
     return code;
@@ -300,7 +300,7 @@ static void print_info(const struct cli_result *result)
     printf("creator       %s\nvoters        ", text);
     print_names(&map, "voters");
     if (cli_result_array(&map, "next_voters", &reader) > 0) {
-        printf(", to become ");
+        printf(", changing to ");
         print_names(&map, "next_voters");
     }
     printf("\n");
@@ -388,7 +388,7 @@ static void tell_deleted(const struct cli *cli, const char *name, const struct c
 {
     struct replica_pack_reader volume;
     print_json(cli, result);
-    cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` brings it back", name, name);
+    cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` restores it", name, name);
     cli_result_reader(result, &volume);
     cli_bucket_tell_deleted(cli, name, &volume);
 }
@@ -428,7 +428,7 @@ int cli_verb_volume_undelete(struct cli *cli)
     int code = call_named(cli, "volume.undelete", cli->args.words[0], &result);
     if (code == 0) {
         print_json(cli, &result);
-        cli_say(cli, "volume %s is back", cli->args.words[0]);
+        cli_say(cli, "volume %s is restored", cli->args.words[0]);
     }
     cli_result_close(&result);
     return code;
@@ -459,13 +459,13 @@ int cli_verb_volume_gc(struct cli *cli)
         cli_result_reader(&result, &map);
         cli_format_size(cli_result_number(&map, "bytes"), size);
         contents = cli_result_number(&map, "contents");
-        printf("%llu %s, %s, %s\n", (unsigned long long)contents,
-               replica_plural(contents, "content", "contents"), size,
-               cli_flag(cli, "dry-run") ? "could go" : replica_plural(contents, "is gone", "are gone"));
+        printf("%llu %s, %s, %s\n", (unsigned long long)contents, replica_plural(contents, "blob", "blobs"),
+               size,
+               cli_flag(cli, "dry-run") ? "would be deleted"
+                                        : replica_plural(contents, "was deleted", "were deleted"));
         cli_format_size(cli_result_number(&map, "alone"), size);
         if (cli_result_number(&map, "alone") > 0)
-            cli_say(cli, "%s stay: most voters of their volumes are away, so this may be the only copy",
-                    size);
+            cli_say(cli, "%s kept: a majority of the voters is offline, so this may be the only copy", size);
     }
     cli_result_close(&result);
     return code;

@@ -33,9 +33,8 @@ int cli_voters_check(const char *option, uint64_t n)
 {
     if (n % 2 == 1 && n <= VOTERS_MAX)
         return 0;
-    return cli_fail(CLI_REFUSED,
-                    "%s: %llu nodes cannot vote; an odd number can have a majority: 1, 3, 5, 7 or 9", option,
-                    (unsigned long long)n);
+    return cli_fail(CLI_REFUSED, "%s: a volume cannot have %llu voters; use an odd number: 1, 3, 5, 7 or 9",
+                    option, (unsigned long long)n);
 }
 
 static size_t count_names(const char *list)
@@ -84,9 +83,9 @@ static void describe_change(const struct replica_pack_reader *map, char ret_text
     join_names(map, "next_voters", next);
     ret_text[0] = '\0';
     if (strcmp(phase, "learning") == 0)
-        snprintf(ret_text, TEXT, "to become %.900s: they copy the volume", next);
+        snprintf(ret_text, TEXT, "changing to %.900s: the new voters are copying the volume", next);
     else if (next[0] != '\0')
-        snprintf(ret_text, TEXT, "to become %.900s: they take over", next);
+        snprintf(ret_text, TEXT, "changing to %.900s: the new voters are taking over", next);
 }
 
 static void print_json(const struct cli_result *result)
@@ -120,9 +119,10 @@ static int judge(const char *voters, const char *before, const char *wanted)
     if (strcmp(voters, wanted) == 0)
         return 0;
     if (strcmp(voters, before) == 0)
-        return cli_fail(CLI_FAILED,
-                        "given up: the next voters did not come along; the voters are who they were");
-    return cli_fail(CLI_FAILED, "the voters have changed again since: they are %s", voters);
+        return cli_fail(
+            CLI_FAILED,
+            "the change was aborted, because the new voters did not catch up; the voters are unchanged");
+    return cli_fail(CLI_FAILED, "the voters were changed again in the meantime, and are now %s", voters);
 }
 
 /* Waits until the change that has begun ends; *result is the last state. If this is interrupted, the cluster goes on with the
@@ -147,7 +147,7 @@ static int follow(struct cli *cli, struct cli_result *result)
         join_names(&map, "next_voters", wanted);
         tell(cli, told, change);
         if (!pause_a_little())
-            return cli_fail(CLI_INTERRUPTED, "interrupted; the change goes on");
+            return cli_fail(CLI_INTERRUPTED, "interrupted; the change continues in the background");
         cli_result_close(result);
     }
 }
@@ -200,16 +200,17 @@ int cli_verb_cluster_leave(struct cli *cli)
     int code = cli_connect(cli);
     while (code == 0 && (code = ask_to_leave(cli, waiting, &stuck)) == 0) {
         if (waiting[0] == '\0') {
-            cli_say(cli, "this node has left the cluster, and stops");
+            cli_say(cli, "this node has left the cluster and is stopping");
             return 0;
         }
         tell(cli, told, waiting);
         stuck_ms = stuck ? stuck_ms + POLL_MS : 0;
         if (stuck_ms > cli->timeout_ms)
-            return cli_fail(CLI_UNAVAILABLE, "given up, this node stays: %s", waiting);
+            return cli_fail(CLI_UNAVAILABLE, "this node cannot leave, and stays in the cluster: %s", waiting);
         if (!pause_a_little())
-            return cli_fail(CLI_INTERRUPTED,
-                            "interrupted; this node stays, without the seats that others have taken over");
+            return cli_fail(
+                CLI_INTERRUPTED,
+                "interrupted; this node stays in the cluster, without the replicas that have already moved");
     }
     return code;
 }

@@ -89,7 +89,7 @@ endif()
 
 # remora-sim with the switches of replica/mutant.h, and with those tests to catch what they remove. Never installed. Only in plain builds: what a
 # sanitizer adds is for the code as it is.
-list(REMOVE_ITEM SCHEDULES test_kv test_contents_draft_small test_kv_leveldb test_contents_lives test_contents_backlog test_contents_writeback test_contents_write) # each replaces a system call
+list(REMOVE_ITEM SCHEDULES test_kv test_contents_draft_small test_kv_leveldb test_kv_wipe test_contents_lives test_contents_backlog test_contents_writeback test_contents_write) # each replaces a system call
 if(SCHEDULES AND SLOW EQUAL 1)
   set(declarations)
   set(rows)

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <fts.h>
 #include <ftw.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -84,4 +85,27 @@ pid_t scratch_fork(void)
             _exit(1);
     }
     return child;
+}
+
+static bool file_contains(const FTSENT *entry, const void *bytes, size_t n)
+{
+    const size_t size = (size_t)entry->fts_statp->st_size;
+    FILE *file = fopen(entry->fts_path, "rbe");
+    char *data = malloc(size + 1);
+    const bool contains = file != NULL && memmem(data, fread(data, 1, size, file), bytes, n) != NULL;
+    if (file != NULL)
+        fclose(file);
+    free(data);
+    return contains;
+}
+
+bool scratch_contains(const char *path, const void *bytes, size_t n)
+{
+    FTS *tree = fts_open((char *[]){(char *)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    const FTSENT *entry;
+    bool contains = false;
+    while (!contains && (entry = fts_read(tree)) != NULL)
+        contains = entry->fts_info == FTS_F && file_contains(entry, bytes, n);
+    fts_close(tree);
+    return contains;
 }

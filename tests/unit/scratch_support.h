@@ -6,6 +6,9 @@
 
 #include <sys/types.h>
 
+#include <stdbool.h>
+#include <stddef.h>
+
 #define SCRATCH_PATH_SIZE 64 /* short, so that a socket's path fits below it */
 
 /* A new directory, for this user only, below TMPDIR (/tmp if there is none). */
@@ -17,5 +20,8 @@ void scratch_remove_below(const char *path);
 
 /* As fork; the child is killed when the test program ends before it. */
 pid_t scratch_fork(void);
+
+/* Whether any file at or below the path has these bytes. */
+bool scratch_contains(const char *path, const void *bytes, size_t n);
 
 #endif

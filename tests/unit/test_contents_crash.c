@@ -3,6 +3,8 @@
  *
  * REMORA_CRASH_SEEDS=FIRST..LAST runs other seeds, and a single seed prints its steps. */
 #include "crash_fixture.h"
+
+#include "replica/contents_wipe.h"
 #include "trials.h"
 
 #define SEEDS            150
@@ -407,6 +409,58 @@ static void lose_power_and_restart(struct model *model, struct item *unused)
     restart(model, true);
 }
 
+/* Wiping */
+
+#define MARK_SIZE 32 /* The first bytes of a chunk stand for it. */
+
+static bool is_in_use(const struct model *model, int letter)
+{
+    for (const struct item *item = model->items; item < model->items + model->item_count; item++)
+        if (state_of(model, item) != REPLICA_CONTENTS_ABSENT &&
+            strchr(item->sample->shape->chunks, letter) != NULL)
+            return true;
+    return false;
+}
+
+static int check_for_remains(void *context, const char *name)
+{
+    struct model *model = context;
+    const struct replica_disk_ops *ops = model->disk->ops;
+    struct replica_disk_status status;
+    char path[64];
+    int file;
+    snprintf(path, sizeof path, "data/0/%s", name);
+    assert_int_equal(ops->open(model->disk, path, REPLICA_DISK_READ, &file), 0);
+    assert_int_equal(ops->status(model->disk, file, &status), 0);
+    for (uint64_t at = 0; at < status.size; at += CHUNK) {
+        const size_t n = status.size - at < CHUNK ? status.size - at : CHUNK;
+        if (!ops->has_data(model->disk, file, at, n))
+            continue;
+        assert_int_equal(ops->read(model->disk, file, scratch, n, at), 0);
+        for (int i = 0; i < POOL_CHUNKS; i++)
+            expect(model, is_in_use(model, 'a' + i) || memmem(scratch, n, pool[i], MARK_SIZE) == NULL);
+    }
+    ops->close(model->disk, file);
+    return 0;
+}
+
+/* Neither the disk nor what a loss of power would leave of it has a chunk that only absent contents have. */
+static void erase_and_wipe(struct model *model, struct item *item)
+{
+    if (!succeeded(model, replica_contents_erase(model->contents, &item->sample->id), REPLICA_E_BUSY))
+        return;
+    item->complete = PROMISED_NOTHING;
+    memset(item->chunks, 0, sizeof item->chunks);
+    if (!succeeded(model, replica_contents_wipe(model->contents, NULL, NULL), 0))
+        return;
+    struct model copy = *model;
+    assert_int_equal(replica_disk_memory_copy(model->disk, &copy.disk), 0);
+    if (draw(model, 2) == 0)
+        replica_disk_memory_crash(copy.disk, REPLICA_DISK_MEMORY_LOSE_ALL, 0);
+    (void)copy.disk->ops->list(copy.disk, "data/0", check_for_remains, &copy);
+    copy.disk->ops->destroy(copy.disk);
+}
+
 /* Space */
 
 static void settle(struct model *model)
@@ -489,6 +543,7 @@ static const struct operation {
     OPERATION(gather, 2),
     OPERATION(evict, 8),
     OPERATION(remove_item, 4),
+    OPERATION(erase_and_wipe, 2),
     OPERATION(toggle_hold, 2),
     OPERATION(read_part, 2),
     OPERATION(use_reader, 5),

@@ -10,6 +10,7 @@
 #include "replica/kv_leveldb.h"
 #include "revocation/revoker.h"
 #include "shell/node_orders.h"
+#include "shell/node_wipe.h"
 #include "store/identity.h"
 
 #include <assert.h>
@@ -378,6 +379,7 @@ static void end_threads(struct node *node)
 {
     assert(node->ending); /* so that what they still post steps the peer no more */
     node_orders_close(node);
+    node_wipe_stop(node);
     if (node->transport != NULL)
         node_transport_destroy(&node->transport);
     if (node->movers != NULL)

@@ -16,6 +16,7 @@
 #include "replica/contents_draft.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "shell/node_wipe.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -192,6 +193,9 @@ static int forget(struct node *node, const struct named *item, enum loss loss)
     size_t n;
     int rv;
     replica_kv_batch_init(&batch);
+    if (loss != LOSS_MISSING && item->path[0] != '\0')
+        node_wipe_label_draft(&batch, item->draft, &replica_view_info(item->view)->options.volume,
+                              (struct replica_path){item->path, strlen(item->path)});
     rv = replica_view_lost_forget_draft(item->view, item->draft, &batch, &n);
     if (rv == 0)
         rv = replica_kv_write(node->store->log, &batch);

@@ -22,6 +22,7 @@
  *   node_voters.c    … and about changes of voters
  *   node_blame.c     who did what no sound node does
  *   node_page.c      the page for browsers
+ *   node_wipe.c      the remains of purged data are destroyed
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
  *   node_make_space.c  operations that wait while cached data is evicted for them
@@ -316,6 +317,7 @@ struct node {
     bool healing;
 
     struct node_gather *gather;
+    struct node_wipe *wipe;          /* NULL: none is running */
     struct node_scrub *scrub;        /* NULL: not wanted */
     uint64_t scrubbed_bytes, scrubs; /* since the start */
     uint64_t control_messages_sent;

@@ -93,6 +93,7 @@ struct replica_contents_ops {
     int (*read)(struct replica_contents *contents, const struct replica_content_id *id, uint64_t offset,
                 void *data, size_t n, size_t *ret_n);
     int (*remove)(struct replica_contents *contents, const struct replica_content_id *id);
+    int (*erase)(struct replica_contents *contents, const struct replica_content_id *id);
     int (*evict)(struct replica_contents *contents, const struct replica_content_id *id,
                  struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
     int (*next)(struct replica_contents *contents, const struct replica_content_id *after,

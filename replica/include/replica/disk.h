@@ -54,6 +54,8 @@ struct replica_disk_ops {
     int (*status)(struct replica_disk *disk, int file, struct replica_disk_status *ret_status);
     /* Errors: NOTFOUND (`from`, or the directory of `to`), EXISTS. */
     int (*link)(struct replica_disk *disk, const char *from, const char *to);
+    /* Atomically replaces the file `to`, which must exist, by the file `from`. Errors: NOTFOUND. */
+    int (*rename)(struct replica_disk *disk, const char *from, const char *to);
     /* Removes the name of a file, or an empty directory. Open files stay usable. Errors: NOTFOUND, NOTEMPTY. */
     int (*remove)(struct replica_disk *disk, const char *path);
     /* Errors: EXISTS, NOTFOUND (its parent). */

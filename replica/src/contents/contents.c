@@ -2,6 +2,7 @@
 #include "replica/contents.h"
 
 #include "contents/contents_tree.h"
+#include "replica/contents_wipe.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -144,6 +145,11 @@ int replica_contents_read(struct replica_contents *contents, const struct replic
 int replica_contents_remove(struct replica_contents *contents, const struct replica_content_id *id)
 {
     return contents->ops->remove(contents, id);
+}
+
+int replica_contents_erase(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    return contents->ops->erase(contents, id);
 }
 
 int replica_contents_evict(struct replica_contents *contents, const struct replica_content_id *id,

@@ -170,6 +170,8 @@ int draft_base_written(struct replica_draft *draft, uint64_t offset, uint64_t n)
 int draft_base_cut(struct replica_draft *draft, uint64_t size);
 
 /* draft_record.c */
+/* The draft below one whose record has that name in the quarantine; 0: there is none, or the record is unreadable. */
+uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *name);
 /* Its name in draft/. end: "", or ".new" of one that is to take its place. */
 void draft_record_name(uint64_t number, const char *end, char ret_name[FILES_NAME_MAX]);
 struct draft_record {

@@ -2,6 +2,7 @@
  * swept if not. */
 #include "contents/draft.h"
 
+#include "replica/contents_wipe.h"
 #include "replica/error.h"
 
 #include <errno.h>
@@ -79,6 +80,30 @@ int replica_draft_files_set_aside(struct replica_contents *contents, uint64_t nu
     if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
         return rv;
     return fsync(files->quarantine) == 0 ? 0 : files_errno();
+}
+
+/* Removes one kind of file of a draft, and of the drafts below it. */
+static int unlink_aside(const struct files *files, uint64_t number, const char *suffix)
+{
+    while (number != 0) {
+        char name[FILES_NAME_MAX], record[FILES_NAME_MAX];
+        snprintf(name, sizeof name, "draft-%llu%s", (unsigned long long)number, suffix);
+        snprintf(record, sizeof record, "draft-%llu.base", (unsigned long long)number);
+        number = draft_record_below_aside(files, number, record);
+        if (unlinkat(files->quarantine, name, 0) != 0 && errno != ENOENT)
+            return files_errno();
+    }
+    return fsync(files->quarantine) == 0 ? 0 : files_errno();
+}
+
+/* The records go last, so that a repetition still finds the data of the lower drafts. */
+int replica_draft_files_remove_aside(struct replica_contents *contents, uint64_t number)
+{
+    const struct files *files = files_of(contents);
+    int rv = unlink_aside(files, number, "");
+    if (rv == 0)
+        rv = unlink_aside(files, number, ".ids");
+    return rv != 0 ? rv : unlink_aside(files, number, ".base");
 }
 
 /* Earlier lives */

@@ -163,6 +163,16 @@ static int read_head(struct files *files, uint64_t number, int *ret_fd, uint8_t 
     return 0;
 }
 
+uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *name)
+{
+    uint8_t head[RECORD_HEAD];
+    const int fd = openat(files->quarantine, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    const bool is_read = fd >= 0 && replica_file_read_all(fd, head, RECORD_HEAD, 0) == 0;
+    if (fd >= 0)
+        close(fd);
+    return is_read && is_possible(number, head) && head[1] == KIND_DRAFT ? replica_u64_decode(head + 8) : 0;
+}
+
 int replica_draft_record_below(struct replica_contents *contents, uint64_t number, uint64_t *ret_below)
 {
     uint8_t head[RECORD_HEAD];

@@ -196,11 +196,22 @@ int draft_slab_take(struct files *files, uint64_t number, struct draft_slab_slot
     return rv;
 }
 
-/* A header that cannot be cleared is harmless: at the next start, its draft has its own file or is unreferenced. */
+/* No data stays in a vacant slot, because its file may be purged later. After an error, the next start clears the slot: its
+ * draft has its own file then, or is unreferenced. */
+static void clear_slot(struct draft_slab_slot slot)
+{
+    uint8_t bytes[DRAFT_SLOT_SIZE];
+    ssize_t n = punch_from(slot, 0) ? 0 : pread(slot.slab->fd, bytes, sizeof bytes, (off_t)offset_of(slot));
+    while (n > 0 && bytes[n - 1] == 0)
+        n--;
+    if (n > 0)
+        (void)replica_file_write_all(slot.slab->fd, memset(bytes, 0, (size_t)n), (size_t)n, offset_of(slot));
+}
+
 void draft_slab_release(struct draft_slab_slot slot, bool vacates)
 {
-    if (vacates && !punch_from(slot, 0))
-        (void)draft_slab_write_header(slot, &(struct draft_slab_header){.number = 0});
+    if (vacates)
+        clear_slot(slot);
     release_slab(slot.slab, !vacates);
 }
 
@@ -236,6 +247,7 @@ int draft_slab_load(struct files *files, const char *name,
             slot.slab->users++;
             rv = take(files, slot, &header);
         } else if (rv == REPLICA_E_NOTFOUND) {
+            clear_slot(slot);
             rv = 0;
         }
     }

@@ -251,6 +251,7 @@ const struct replica_contents_ops store_ops = {
     .read_piece = store_read_piece,
     .read = store_read,
     .remove = store_evict_remove,
+    .erase = store_evict_erase,
     .evict = store_evict,
     .next = get_next,
     .totals = get_totals,

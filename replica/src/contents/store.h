@@ -13,6 +13,7 @@
  *   store_read.c     reading; reader.c adds a fast path for whole contents
  *   store_gather.c   reading through, and making whole
  *   store_damage.c   what happens to damaged contents
+ *   store_wipe.c     destroying the bytes that no map refers to
  *   store_sync.c     durability
  *   store_recover.c  the start
  *
@@ -288,6 +289,10 @@ int store_record_each(struct store *store, const struct store_key *prefix, size_
 /* The first content after `after` (NULL: of all) that has a record of that tag. No lock is needed. Errors: NOTFOUND. */
 int store_record_next(struct store *store, enum store_tag tag, const struct replica_content_id *after,
                       struct replica_content_id *ret_id);
+/* Visits each stored chunk, and each own file with STORE_WHOLE_FILE for its bytes, in one snapshot of the records. No lock is
+ * needed. */
+typedef int store_record_use_visit(void *context, uint64_t file, uint64_t offset, uint64_t bytes);
+int store_record_each_use(struct store *store, store_record_use_visit *visit, void *context);
 /* The head is zero for an ABSENT content. It uses `value`, and no lock if that is not the store's. */
 int store_record_read_head(struct store *store, const struct replica_content_id *id,
                            struct replica_buffer *value, struct store_head *ret_head);
@@ -445,6 +450,7 @@ void store_space_end_write(struct store *store, uint64_t bytes); /* The caller c
 int store_evict(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
 int store_evict_remove(struct replica_contents *contents, const struct replica_content_id *id);
+int store_evict_erase(struct replica_contents *contents, const struct replica_content_id *id);
 /* Makes a PARTIAL or COMPLETE item ABSENT, whoever uses it. */
 int store_evict_item(struct store *store, struct store_item *item);
 
@@ -479,6 +485,8 @@ int store_damage_glance(struct store *store, struct store_item *item, struct sto
 /* Removes a content and records the damage. */
 int store_damage_remove(struct store *store, struct store_item *item);
 bool store_damage_is_known(struct store *store, const struct replica_content_id *id);
+/* Durably deletes the quarantined copies of contents that no longer count as damaged. No lock is held. */
+int store_damage_prune_quarantine(struct store *store);
 
 /* store_sync.c. No lock is held. */
 int store_sync(struct replica_contents *contents);

@@ -69,6 +69,42 @@ int store_damage_set_aside(struct store *store, struct store_item *item, struct 
     return REPLICA_E_CORRUPT;
 }
 
+/* Pruning */
+
+static bool parse_quarantined(const char *name, struct replica_content_id *ret_id)
+{
+    const size_t digits = 2 * (size_t)REPLICA_HASH_SIZE;
+    char *end;
+    if (strspn(name, "0123456789abcdef") != digits || name[digits] != '-')
+        return false;
+    for (size_t i = 0; i < REPLICA_HASH_SIZE; i++)
+        ret_id->root[i] = (uint8_t)strtoul((char[]){name[2 * i], name[2 * i + 1], '\0'}, NULL, 16);
+    ret_id->length = strtoull(name + digits + 1, &end, 10);
+    return *end == '\0';
+}
+
+static int prune_quarantined(void *context, const char *name)
+{
+    struct store *store = context;
+    struct replica_content_id id;
+    char path[STORE_PATH_MAX];
+    int rv;
+    if (!parse_quarantined(name, &id) || replica_contents_is_damaged(&store->base, &id))
+        return 0;
+    snprintf(path, sizeof path, "quarantine/%s", name);
+    rv = store->disk->ops->remove(store->disk, path);
+    pthread_mutex_lock(&store->lock);
+    store->quarantined -= rv == 0 && store->quarantined > 0;
+    pthread_mutex_unlock(&store->lock);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int store_damage_prune_quarantine(struct store *store)
+{
+    const int rv = store->disk->ops->list(store->disk, "quarantine", prune_quarantined, store);
+    return rv != 0 ? rv : store_file_sync_path(store, "quarantine");
+}
+
 /* Glancing */
 
 static int glance_at_file(struct store *store, struct store_place place, uint64_t size, bool is_exact,

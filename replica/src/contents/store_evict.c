@@ -100,6 +100,25 @@ int store_evict_remove(struct replica_contents *contents, const struct replica_c
     return rv;
 }
 
+int store_evict_erase(struct replica_contents *contents, const struct replica_content_id *id)
+{
+    const struct store_key damaged = store_key(STORE_TAG_DAMAGED, id);
+    struct store *store = store_of(contents);
+    struct store_item *item;
+    int rv = store_item_enter(store, id, &item);
+    if (rv != 0)
+        return rv == REPLICA_E_TOOBIG ? 0 : rv;
+    if (store_damage_is_known(store, id))
+        store_record_set(store, &damaged, false);
+    if (item->bases > 0 || item->writing > 0 || item->head.state == REPLICA_CONTENTS_FILLED)
+        rv = REPLICA_E_BUSY;
+    else if (item->head.state != REPLICA_CONTENTS_ABSENT)
+        rv = store_evict_item(store, item);
+    rv = store_record_commit(store, rv);
+    store_item_leave(store, item);
+    return rv;
+}
+
 /* Eviction */
 
 struct eviction {

@@ -324,6 +324,53 @@ int store_record_read_places(struct store *store, const struct replica_content_i
     return unpack_runs(&reader, id->length, replica_merkle_page_chunks(id->length, page), ret_places);
 }
 
+/* key: a content, followed by the number of the page unless that is 0. */
+static int visit_uses(const uint8_t *key, size_t key_n, struct replica_pack_reader *value,
+                      store_record_use_visit *visit, void *context)
+{
+    struct store_place places[REPLICA_PAGE_CHUNKS];
+    struct store_head head = {.own = 0};
+    struct replica_content_id id;
+    uint32_t page = 0, chunks;
+    int rv;
+    replica_content_id_decode(key, &id);
+    for (size_t i = REPLICA_CONTENT_ID_SIZE; i < key_n; i++)
+        page = page << 8 | key[i];
+    if (id.length > REPLICA_CONTENT_SIZE_MAX || page >= replica_merkle_pages(id.length) ||
+        (page == 0 && unpack_head(value, id.length, &head) != 0))
+        return REPLICA_E_CORRUPT;
+    chunks = replica_pack_peek(value) == REPLICA_PACK_END ? 0 : replica_merkle_page_chunks(id.length, page);
+    rv = unpack_runs(value, id.length, chunks, places);
+    if (rv == 0 && head.own != 0)
+        rv = visit(context, head.own, 0, STORE_WHOLE_FILE);
+    for (uint32_t i = 0, chunk = page * REPLICA_PAGE_CHUNKS; rv == 0 && i < chunks; i++, chunk++)
+        if (places[i].file != 0)
+            rv = visit(context, places[i].file, places[i].offset + chunk * REPLICA_CHUNK_SIZE,
+                       replica_merkle_chunk_size(id.length, chunk));
+    return rv;
+}
+
+int store_record_each_use(struct store *store, store_record_use_visit *visit, void *context)
+{
+    const struct store_key prefixes[] = {store_key(STORE_TAG_MAP, NULL), store_key(STORE_TAG_HEAD, NULL)};
+    struct replica_kv_cursor *cursor;
+    const uint8_t *key;
+    size_t n;
+    int rv = replica_kv_cursor_open(store->options.log, &cursor);
+    if (rv != 0)
+        return rv;
+    for (const struct store_key *prefix = prefixes; prefix < prefixes + 2; prefix++)
+        for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->n);
+             rv == 0 &&
+             replica_kv_cursor_within(cursor, prefix->bytes, prefix->n, REPLICA_CONTENT_ID_SIZE, &key, &n);
+             replica_kv_cursor_next(cursor)) {
+            struct replica_pack_reader value = {.offset = 0};
+            replica_kv_cursor_value(cursor, &value.data, &value.size);
+            rv = visit_uses(key + prefix->n, n - prefix->n, &value, visit, context);
+        }
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
 int store_record_read_ids(struct store *store, const struct replica_content_id *id,
                           struct replica_piece piece)
 {

@@ -251,6 +251,19 @@ static int memory_link(struct replica_disk *disk, const char *from, const char *
     return 0;
 }
 
+static int memory_rename(struct replica_disk *disk, const char *from, const char *to)
+{
+    struct disk_memory *m = disk_memory_of(disk);
+    struct disk_inode *inode = disk_memory_inode_lookup(m, from);
+    int rv = begin(m);
+    if (rv == 0)
+        rv = inode == NULL ? REPLICA_E_NOTFOUND : disk_memory_inode_remove_name(m, to);
+    if (rv != 0)
+        return rv;
+    disk_memory_inode_add_name(m, to, inode);
+    return disk_memory_inode_remove_name(m, from);
+}
+
 static int memory_remove(struct replica_disk *disk, const char *path)
 {
     struct disk_memory *m = disk_memory_of(disk);
@@ -316,6 +329,7 @@ static const struct replica_disk_ops memory_ops = {
     .protect = memory_protect,
     .status = memory_status,
     .link = memory_link,
+    .rename = memory_rename,
     .remove = memory_remove,
     .make_directory = memory_make_directory,
     .list = memory_list,

@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -140,6 +141,11 @@ static int link_file(struct replica_disk *disk, const char *from, const char *to
     return check(linkat(replica_disk_posix_root(disk), from, replica_disk_posix_root(disk), to, 0));
 }
 
+static int rename_file(struct replica_disk *disk, const char *from, const char *to)
+{
+    return check(renameat(replica_disk_posix_root(disk), from, replica_disk_posix_root(disk), to));
+}
+
 static int remove_name(struct replica_disk *disk, const char *path)
 {
     const int result = unlinkat(replica_disk_posix_root(disk), path, 0);
@@ -208,6 +214,7 @@ static const struct replica_disk_ops posix_ops = {
     .protect = protect,
     .status = get_status,
     .link = link_file,
+    .rename = rename_file,
     .remove = remove_name,
     .make_directory = make_directory,
     .list = list,

@@ -6,6 +6,7 @@
 #include "kv/leveldb_manifest.h"
 #include "kv/leveldb_sync.h"
 #include "kv/leveldb_tail.h"
+#include "kv/leveldb_wipe.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -36,6 +37,7 @@ struct level {
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
     struct leveldb_sync sync;
+    struct leveldb_wipe wipe;
     struct replica_kv_leveldb_dropped dropped;
     atomic_ulong deleted; /* since the last compaction */
     /* The code of the first write or sync that failed; 0: none did. */
@@ -53,6 +55,7 @@ struct snapshot {
     struct replica_kv base;
     struct level *level;
     const leveldb_snapshot_t *snapshot;
+    uint64_t generation; /* of leveldb_wipe.h */
     leveldb_readoptions_t *read_options;
 };
 
@@ -272,6 +275,7 @@ static void snapshot_destroy(struct replica_kv *kv)
     struct snapshot *snapshot = (struct snapshot *)kv;
     leveldb_readoptions_destroy(snapshot->read_options);
     leveldb_release_snapshot(snapshot->level->db, snapshot->snapshot);
+    leveldb_wipe_remove_snapshot(&snapshot->level->wipe, snapshot->generation);
     free(snapshot);
 }
 
@@ -296,6 +300,7 @@ static int level_snapshot(struct replica_kv *kv, struct replica_kv **ret_snapsho
         return REPLICA_E_NOMEM;
     snapshot->base.ops = &snapshot_ops;
     snapshot->level = (struct level *)kv;
+    snapshot->generation = leveldb_wipe_add_snapshot(&snapshot->level->wipe);
     snapshot->snapshot = leveldb_create_snapshot(snapshot->level->db);
     snapshot->read_options = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(snapshot->read_options, 1);
@@ -310,6 +315,7 @@ static void level_destroy(struct replica_kv *kv)
     if (level->db != NULL)
         leveldb_close(level->db);
     leveldb_sync_close(&level->sync);
+    leveldb_wipe_close(&level->wipe);
     if (level->options != NULL)
         leveldb_options_destroy(level->options);
     if (level->read_options != NULL)
@@ -412,6 +418,7 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
         return REPLICA_E_NOMEM;
     level->base.ops = &level_ops;
     leveldb_sync_init(&level->sync);
+    leveldb_wipe_init(&level->wipe);
     set_options(level, options);
     rv = open_database(level, options->path);
     if (rv != 0) {
@@ -424,10 +431,10 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
 }
 
 /* The kv must be of this back end, and no snapshot. */
-static const struct level *level_of(const struct replica_kv *kv)
+static struct level *level_of(const struct replica_kv *kv)
 {
     assert(kv->ops == &level_ops);
-    return (const struct level *)kv;
+    return (struct level *)kv;
 }
 
 uint64_t replica_kv_leveldb_memory(const struct replica_kv *kv)
@@ -446,4 +453,15 @@ bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv)
 const struct replica_kv_leveldb_dropped *replica_kv_leveldb_dropped(const struct replica_kv *kv)
 {
     return &level_of(kv)->dropped;
+}
+
+void replica_kv_leveldb_begin_wipe(struct replica_kv *kv)
+{
+    leveldb_wipe_begin(&level_of(kv)->wipe);
+}
+
+int replica_kv_leveldb_continue_wipe(struct replica_kv *kv)
+{
+    struct level *level = level_of(kv);
+    return leveldb_wipe_continue(&level->wipe, kv, level->db, level->sync.directory);
 }

@@ -1,0 +1,14 @@
+/* wipe: destroys the remains of deleted data in all files of a store. docs/storage-format.md, "Wiping", lists them. */
+#ifndef NODE_STORE_WIPE_H
+#define NODE_STORE_WIPE_H
+
+#include "store/store.h"
+
+#include <stdatomic.h>
+
+/* Blocks while it rewrites both databases; other threads may use the store. One wipe runs at a time. *ret_quarantined: the
+ * files that stay in the quarantine. Errors: BUSY (a reader keeps an old state of a database), NOSPACE, CANCELLED, CORRUPT,
+ * IO, NOMEM. */
+int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled, size_t *ret_quarantined);
+
+#endif

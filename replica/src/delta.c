@@ -1,5 +1,5 @@
 /* Delta: array [volume, commit, deps, node, time_ms, op count, byte count, ops (bin) or content, carried
- * (array id, bin …), hlc, dot, proof, message, tag]. A record ends before the last items that it lacks, so that every version
+ * (array id, bin …), hlc, dot, proof, message, tag, user]. A record ends before the last items that it lacks, so that every version
  * packs it to the same bytes: a proposal then has no proof either, nor has a delta of earlier versions. */
 #include "replica/delta.h"
 
@@ -16,6 +16,10 @@
 static void pack_tag_change(struct replica_buffer *out, const struct replica_tag_change *tag)
 {
     const bool is_catalog = tag->action == REPLICA_TAG_CATALOG;
+    if (tag->action == REPLICA_TAG_NONE) {
+        replica_pack_nil(out);
+        return;
+    }
     replica_pack_array(out, (size_t)TAG_ITEMS + is_catalog);
     replica_pack_uint(out, is_catalog ? REPLICA_TAG_PART : tag->action);
     replica_pack_cstr(out, tag->name);
@@ -26,13 +30,14 @@ static void pack_tag_change(struct replica_buffer *out, const struct replica_tag
 
 void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
 {
-    const bool has_tag = delta->tag.action != REPLICA_TAG_NONE,
+    static const struct replica_proof NO_PROOF; /* A delta without its dot must equal its proposal. */
+    const bool has_user = delta->user.is_known, has_tag = has_user || delta->tag.action != REPLICA_TAG_NONE,
                has_message = has_tag || delta->message_size > 0,
                has_proof = has_message || delta->dot.seq > 0;
     assert(delta->carried_n <= REPLICA_CARRIED_MAX);
     assert(delta->message_size <= REPLICA_MESSAGE_MAX);
 
-    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message + has_tag));
+    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message + has_tag + has_user));
     replica_pack_id(out, &delta->volume);
     replica_pack_id(out, &delta->commit);
     replica_vector_pack(out, &delta->deps);
@@ -54,11 +59,13 @@ void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *
     replica_pack_uint(out, delta->stamp_hlc);
     replica_pack_dot(out, &delta->dot);
     if (has_proof)
-        replica_proof_pack(out, &delta->proof);
+        replica_proof_pack(out, delta->dot.seq > 0 ? &delta->proof : &NO_PROOF);
     if (has_message)
         replica_pack_str(out, delta->message, delta->message_size);
     if (has_tag)
         pack_tag_change(out, &delta->tag);
+    if (has_user)
+        replica_user_pack(out, &delta->user);
 }
 
 static void read_ops(struct replica_pack_reader *reader, struct replica_delta *delta)
@@ -157,7 +164,9 @@ int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_d
         read_message(&reader, ret_delta);
     if (items > DELTA_ITEMS + 2)
         read_tag_change(&reader, &ret_delta->tag);
-    for (size_t i = DELTA_ITEMS + 3; i < items && !reader.failed; i++)
+    if (items > DELTA_ITEMS + 3)
+        ret_delta->user = replica_user_read(&reader);
+    for (size_t i = DELTA_ITEMS + 4; i < items && !reader.failed; i++)
         replica_pack_skip(&reader);
     if (items < DELTA_ITEMS || replica_pack_reader_finish(&reader) != 0 ||
         replica_id_is_zero(&ret_delta->commit))
@@ -168,6 +177,20 @@ int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_d
 struct replica_stamp replica_delta_stamp(const struct replica_delta *delta)
 {
     return (struct replica_stamp){.hlc = delta->stamp_hlc, .commit = delta->commit};
+}
+
+struct replica_message replica_delta_message(const struct replica_delta *delta)
+{
+    struct replica_message message = {.user = delta->user};
+    if (delta->message_size > 0)
+        memcpy(message.text, delta->message, delta->message_size);
+    return message;
+}
+
+void replica_delta_merge_message(struct replica_message *message, const struct replica_message *added)
+{
+    if (added != NULL && message->text[0] == '\0' && (added->text[0] != '\0' || !message->user.is_known))
+        *message = *added;
 }
 
 #define OPS_READ_MAX ((size_t)4 << 20) /* bytes of an op list read in one step: a few milliseconds */

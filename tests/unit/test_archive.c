@@ -39,6 +39,7 @@ static void apply(struct store *store, uint64_t i, const struct replica_op_list 
                                    .node = support_id(2, i),
                                    .time_ms = i,
                                    .op_count = list->op_count,
+                                   .user = {true, 1000, "ada"},
                                    .message = "why",
                                    .message_size = 3,
                                    .tag = list->tag,
@@ -278,6 +279,7 @@ static int describe_commit(void *context, uint64_t seq, bool committed, const st
     replica_pack_uint(context, delta->time_ms);
     replica_pack_uint(context, delta->op_count);
     replica_pack_str(context, delta->message, delta->message_size);
+    replica_user_pack(context, &delta->user);
     return 0;
 }
 

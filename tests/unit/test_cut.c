@@ -28,6 +28,7 @@ static void apply(struct store *store, const struct commit *commit)
                                    .commit = commit->stamp.commit,
                                    .stamp_hlc = commit->stamp.hlc,
                                    .dot = {support_actor(1, 1), ++store->seq},
+                                   .user = {true, 1000, "ada"},
                                    .message = "why",
                                    .message_size = 3,
                                    .ops = commit->ops.size > 0 ? commit->ops.data : (const uint8_t *)"",
@@ -357,6 +358,7 @@ static size_t count_changes(struct store *store, const struct commit *commit)
     replica_buffer_init(&parts);
     assert_int_equal(place(store, commit, REPLICA_CUT_CHANGES, &cut), 0);
     assert_string_equal(cut.newest.message.text, "why");
+    assert_string_equal(cut.newest.message.user.name, "ada");
     while (cut.phase != REPLICA_CUT_DONE)
         assert_int_equal(step(store, &cut, &parts), 0);
     assert_int_equal(replica_cut_part_each(parts.data, parts.size, count_version, &n), 0);

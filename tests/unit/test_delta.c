@@ -296,6 +296,42 @@ static void messages_round_trip(void **state)
     replica_buffer_close(&out);
 }
 
+/* A voter recognizes a proposal in its delta by the bytes. */
+static void a_delta_with_a_user_packs_to_its_proposal_again(void **state)
+{
+    static struct replica_delta delta, read;
+    struct replica_buffer proposal = {0}, minted = {0}, again = {0};
+    (void)state;
+    delta = (struct replica_delta){
+        .commit = support_id(1, 1), .ops = (const uint8_t *)"", .user = replica_user_make(7, "ada", 3)};
+    replica_delta_pack(&proposal, &delta);
+    delta.dot.seq = delta.proof.bytes[0] = 1;
+    replica_delta_pack(&minted, &delta);
+    assert_int_equal(replica_delta_decode(minted.data, minted.size, &read), 0);
+    assert_int_equal(read.user.uid, 7);
+    assert_string_equal(read.user.name, "ada");
+    assert_int_equal(read.tag.action, REPLICA_TAG_NONE);
+    read.dot.seq = 0;
+    replica_delta_pack(&again, &read);
+    assert_int_equal(replica_bytes_compare(again.data, again.size, proposal.data, proposal.size), 0);
+    replica_buffer_close(&proposal);
+    replica_buffer_close(&minted);
+    replica_buffer_close(&again);
+}
+
+static void an_invalid_user_name_is_left_out(void **state)
+{
+    char name[REPLICA_USER_NAME_MAX + 1];
+    (void)state;
+    memset(name, 'n', sizeof name);
+    assert_int_equal(strlen(replica_user_make(0, name, sizeof name - 1).name), REPLICA_USER_NAME_MAX);
+    assert_string_equal(replica_user_make(0, name, sizeof name).name, "");
+    for (int byte = 0; byte < 256; byte++) {
+        name[1] = (char)byte;
+        assert_int_equal(strlen(replica_user_make(0, name, 3).name), byte > ' ' && byte < 127 ? 3 : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +342,8 @@ int main(void)
         cmocka_unit_test(lists_are_walked_in_order),
         cmocka_unit_test(deltas_round_trip),
         cmocka_unit_test(messages_round_trip),
+        cmocka_unit_test(a_delta_with_a_user_packs_to_its_proposal_again),
+        cmocka_unit_test(an_invalid_user_name_is_left_out),
         cmocka_unit_test(an_op_list_elsewhere_has_a_possible_length),
         cmocka_unit_test(deltas_that_nobody_may_send),
     };

@@ -39,6 +39,11 @@ enum gossip_module {
 
 enum gossip_role { GOSSIP_ROLE_CLIENT = 1, GOSSIP_ROLE_CACHE = 2, GOSSIP_ROLE_VOTER = 3 };
 
+struct gossip_grant {
+    struct replica_id volume_name_hash; /* first 16 bytes of SHA-256 of the volume's name */
+    bool read_only;
+};
+
 /* Who sent a message, as proved by its transport: filled in by the shell from the hello's credential
  * chain. */
 struct gossip_principal {
@@ -47,10 +52,10 @@ struct gossip_principal {
     bool every_volume; /* else only the named ones */
     bool is_encrypted; /* The node states in its hello that its data directory is encrypted. */
     size_t volumes_n;
-    struct {
-        struct replica_id volume_name_hash; /* first 16 bytes of SHA-256 of the volume's name */
-        bool read_only;
-    } volumes[GOSSIP_CREDENTIAL_VOLUMES_MAX];
+    struct gossip_grant volumes[GOSSIP_CREDENTIAL_VOLUMES_MAX];
+    /* The id of the chain's first scoped credential, or zero. Quotas are charged to it, because its holder can make any
+     * number of stores and derived credentials. */
+    struct replica_id tenant;
 };
 
 /* Whether this principal may read (write: also commit to) the volume of that name. */

@@ -1,6 +1,7 @@
 #include "quorum/quorum_admission.h"
 
 #include "replica/merkle.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -141,7 +142,7 @@ static int is_entitled(const struct gossip_quorum *quorum, const struct admissio
     int rv;
     *ret_is = true;
     update->reads += 2;
-    if (carries_content(&admission->proposal, content) ||
+    if (REPLICA_MUTANT(ADMIT_WITHOUT_PROOF) || carries_content(&admission->proposal, content) ||
         quorum_offer_refers(quorum, &admission->proposal.volume, content))
         return 0;
     rv = replica_map_reference_volumes(quorum->table->map, content, is_readable_volume, &reading);

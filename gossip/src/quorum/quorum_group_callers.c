@@ -67,9 +67,8 @@ bool quorum_group_callers_add(const struct gossip_quorum *quorum, struct group_v
         return false;
     }
     if (member->callers_n == 0)
-        member->message.text[0] = '\0';
-    if (member->message.text[0] == '\0' && event->commit_message != NULL)
-        member->message = *event->commit_message;
+        member->message = (struct replica_message){.text = ""};
+    replica_delta_merge_message(&member->message, event->commit_message);
     snprintf(member->callers_name, sizeof member->callers_name, "%s", call->name);
     member->size = call->size;
     member->callers[member->callers_n++] = (struct group_caller){

@@ -122,6 +122,7 @@ static int add_part(struct gossip_quorum *quorum, struct group_merge *merge, str
     const uint64_t size = delta->ops != NULL ? delta->ops_size : delta->ops_content.length;
     const uint8_t *list;
     size_t n;
+    const struct replica_message message = replica_delta_message(delta);
     int rv;
     if (!replica_id_equal(&delta->node, &cursor->entry->store))
         return REPLICA_E_MALFORMED;
@@ -134,8 +135,7 @@ static int add_part(struct gossip_quorum *quorum, struct group_merge *merge, str
         rv = replica_vector_join(&merge->deps, &delta->deps);
     if (rv != 0)
         return rv;
-    if (merge->message.text[0] == '\0' && delta->message_size > 0)
-        memcpy(merge->message.text, delta->message, delta->message_size);
+    replica_delta_merge_message(&merge->message, &message);
     merge->loaded_bytes += size;
     replica_pack_reader_init(&cursor->reader, cursor->list.data, n);
     return push(merge, cursor);

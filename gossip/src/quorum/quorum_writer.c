@@ -488,12 +488,6 @@ static struct commit_caller caller_of(const struct gossip_quorum *quorum,
                                                                       : quorum->options.deadline_ms};
 }
 
-static void keep_message(struct replica_message *message, const struct gossip_quorum_event *event)
-{
-    if (message->text[0] == '\0' && event->commit_message != NULL)
-        *message = *event->commit_message;
-}
-
 /* A commit begins when its drafts are frozen: who comes while one is under way gets the next. */
 static void wait_for_next(struct gossip_quorum *quorum, struct commit *commit,
                           const struct gossip_quorum_event *event, struct gossip_update *update)
@@ -508,8 +502,8 @@ static void wait_for_next(struct gossip_quorum *quorum, struct commit *commit,
                            "too many callers wait for this view's commit", false);
     else {
         if (commit->later_n == 0)
-            commit->later_message.text[0] = '\0';
-        keep_message(&commit->later_message, event);
+            commit->later_message = (struct replica_message){.text = ""};
+        replica_delta_merge_message(&commit->later_message, event->commit_message);
         commit->later[commit->later_n++] = caller_of(quorum, event);
     }
 }
@@ -553,7 +547,7 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         quorum_answer_code(update, event->token, REPLICA_E_BUSY, "too many commits at once", false);
         return 0;
     }
-    keep_message(&commit->message, event);
+    replica_delta_merge_message(&commit->message, event->commit_message);
     commit->callers[commit->callers_n++] = caller_of(quorum, event);
     return begin_commit(quorum, commit, event, update);
 }

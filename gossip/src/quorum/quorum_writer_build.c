@@ -164,6 +164,19 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
     return commit->proposal.failed ? REPLICA_E_NOMEM : 0;
 }
 
+/* An older voter drops the user when it mints, and then does not recognize the proposal in the delta. */
+static bool has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume)
+{
+    struct gossip_member_record record;
+    struct gossip_seats seats;
+    gossip_configuration_seats(&volume->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (gossip_member_find(quorum->member, &seats.stores[i], &record) &&
+            (record.features & GOSSIP_FEATURE_SAFEGUARDS) == 0)
+            return true;
+    return false;
+}
+
 static int propose(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                    struct gossip_update *update)
 {
@@ -182,6 +195,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;
     delta->message_size = strlen(commit->message.text);
+    if (entry != NULL && !has_older_voter(quorum, entry))
+        delta->user = commit->message.user;
     if (commit->is_given)
         delta->tag = commit->tag;
     delta->op_count = commit->op_count;

@@ -3,6 +3,7 @@
 #include "api/feature.h"
 #include "client/json.h"
 
+#include <stdio.h>
 #include <string.h>
 
 int api_message_read(struct api_call *call, struct replica_message *ret_message)
@@ -34,4 +35,17 @@ void api_message_require(struct api_call *call, const struct replica_id *volume,
         api_call_fail(call, REPLICA_E_DELETED, "the view's volume no longer exists");
     else
         api_feature_require(call, found, GOSSIP_FEATURE_VERSIONS, then);
+}
+
+void api_message_pack_user(struct replica_buffer *out, const struct replica_user *user)
+{
+    char number[sizeof "4294967295"] = "";
+    api_pack_key(out, "uid");
+    if (user->is_known) {
+        replica_pack_uint(out, user->uid);
+        snprintf(number, sizeof number, "%u", (unsigned)user->uid);
+    } else {
+        replica_pack_nil(out);
+    }
+    api_pack_cstr(out, "user", user->name[0] != '\0' ? user->name : number);
 }

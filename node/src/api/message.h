@@ -11,4 +11,7 @@ int api_message_read(struct api_call *call, struct replica_message *ret_message)
 void api_message_require(struct api_call *call, const struct replica_id *volume,
                          const struct replica_message *message, void (*then)(struct api_call *call));
 
+/* Appends the two pairs "user" and "uid". */
+void api_message_pack_user(struct replica_buffer *out, const struct replica_user *user);
+
 #endif

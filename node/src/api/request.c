@@ -2,6 +2,7 @@
  * goes on in `done`, unless it was answered or its client has gone meanwhile. */
 #include "api/api_internal.h"
 #include "gossip/bucket.h"
+#include "process/user.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -112,6 +113,8 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
                        request->kind == GOSSIP_PEER_FETCH || item->is_flush ||
                        (request->kind == GOSSIP_PEER_PIN && request->held);
     item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
+    if (request->kind == GOSSIP_PEER_COMMIT)
+        timed.message.user = node_user_find(call->uid);
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
 }

@@ -1,6 +1,7 @@
 /* What happened to a volume: its commits, and the versions of its paths. */
 #include "api/methods.h"
 
+#include "api/message.h"
 #include "replica/history.h"
 #include "replica/horizon.h"
 
@@ -55,7 +56,7 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     }
     log->n++;
     gossip_token_format(&token, text);
-    replica_pack_map(&log->items, 11);
+    replica_pack_map(&log->items, 13);
     api_pack_uint(&log->items, "seq", apply_seq);
     api_pack_cstr(&log->items, "token", text);
     api_pack_key(&log->items, "commit");
@@ -63,6 +64,7 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
     api_pack_uint(&log->items, "time_ms", delta->time_ms);
     api_pack_key(&log->items, "node");
     api_pack_store_name(&log->items, gossip_peer_member(api_peer(log->call)), &delta->node);
+    api_message_pack_user(&log->items, &delta->user);
     api_pack_key(&log->items, "message");
     replica_pack_str(&log->items, delta->message_size > 0 ? delta->message : "", delta->message_size);
     api_pack_uint(&log->items, "paths", delta->op_count);

@@ -2,6 +2,7 @@
  * need the commit in this node's log: the peer finds it in the history, here or on a voter (gossip/src/quorum/quorum_cut.h). */
 #include "api/methods.h"
 
+#include "api/message.h"
 #include "replica/cut.h"
 #include "replica/hlc.h"
 
@@ -45,12 +46,13 @@ static void reply_page(struct api_call *call, const struct replica_cut *cut, con
     char id[33];
     replica_id_format(&commit->stamp.commit, id);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 9);
+    replica_pack_map(&reply, 11);
     api_pack_cstr(&reply, "commit", id);
     api_pack_uint(&reply, "time_ms", commit->time_ms);
     api_pack_uint(&reply, "stamp_ms", replica_hlc_to_ms(commit->stamp.hlc));
     api_pack_key(&reply, "node");
     api_pack_store_name(&reply, gossip_peer_member(api_peer(call)), &commit->node);
+    api_message_pack_user(&reply, &commit->message.user);
     api_pack_cstr(&reply, "message", commit->message.text);
     api_pack_uint(&reply, "paths", commit->op_count);
     api_pack_uint(&reply, "bytes", commit->byte_count);

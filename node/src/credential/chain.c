@@ -66,9 +66,13 @@ void node_chain_add_key(struct node_rights *rights, const uint8_t public[NODE_PU
     struct node_key_info key = {.id = node_chain_id(public),
                                 .role = rights->principal.role,
                                 .is_scoped = !rights->principal.every_volume,
-                                .expires_ms = rights->expires_ms};
+                                .expires_ms = rights->expires_ms,
+                                .volumes_n = rights->principal.volumes_n};
     assert(rights->lineage.n < NODE_LINEAGE_MAX);
     snprintf(key.name, sizeof key.name, "%s", name);
+    memcpy(key.volumes, rights->principal.volumes, sizeof key.volumes);
+    if (key.is_scoped && replica_id_is_zero(&rights->principal.tenant))
+        rights->principal.tenant = key.id;
     rights->lineage.keys[rights->lineage.n++] = key;
 }
 

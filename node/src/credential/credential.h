@@ -29,6 +29,8 @@ struct node_key_info {
     enum gossip_role role;
     bool is_scoped;      /* to certain volumes */
     uint64_t expires_ms; /* 0: never */
+    size_t volumes_n;
+    struct gossip_grant volumes[GOSSIP_CREDENTIAL_VOLUMES_MAX];
 };
 /* The keys of a chain: first the cluster key, then each credential after its issuer. */
 struct node_lineage {

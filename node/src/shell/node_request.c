@@ -10,6 +10,7 @@
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
 #include "shell/node_internal.h"
 
+#include "process/user.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -171,6 +172,15 @@ static void refuse_later(struct node *node, node_answer_fn answer, void *context
     node_loop_post(node->loop, &refusal->post);
 }
 
+/* A commit that no client has asked for belongs to the user who opened the view. */
+static void attribute_commit(struct node *node, struct gossip_peer_request *request)
+{
+    struct replica_views *views = gossip_peer_views(node->peer);
+    const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &request->view);
+    if (view != NULL && !request->message.user.is_known)
+        request->message.user = node_user_find(replica_view_info(view)->options.uid);
+}
+
 uint64_t node_request(struct node *node, const struct gossip_peer_request *request, node_answer_fn answer,
                       void *context)
 {
@@ -203,6 +213,8 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     queued->request = *request;
     queued->request.token = token;
     queued->request.control.token = token;
+    if (request->kind == GOSSIP_PEER_COMMIT)
+        attribute_commit(node, &queued->request);
     if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && node->mounts != NULL &&
         node_mounts_reload(node->mounts, &queued->request))
         free(queued);

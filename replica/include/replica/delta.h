@@ -10,6 +10,7 @@
 #include "replica/entry.h"
 #include "replica/path.h"
 #include "replica/proof.h"
+#include "replica/user.h"
 #include "replica/vector.h"
 
 #define REPLICA_DELTA_SIZE_MAX (256 * 1024) /* one bounded message: what a probe may have to wait behind */
@@ -20,9 +21,10 @@
 #define REPLICA_OPS_SIZE_MAX ((size_t)64 << 20)
 #define REPLICA_MESSAGE_MAX  1024 /* Bytes of a commit message, so that a page of the log stays small. */
 
-/* A commit message by value: NUL-terminated, and empty if there is none. */
+/* A commit's message and user, by value. */
 struct replica_message {
-    char text[REPLICA_MESSAGE_MAX + 1];
+    char text[REPLICA_MESSAGE_MAX + 1]; /* NUL-terminated, and empty if there is none */
+    struct replica_user user;
 };
 
 #define REPLICA_TAG_NAME_MAX 128
@@ -88,6 +90,7 @@ struct replica_delta {
     const char *message; /* The writer's message: untrusted text without a NUL, not terminated. */
     size_t message_size; /* 0: there is none. */
     struct replica_tag_change tag;
+    struct replica_user user;
     size_t carried_n;
     struct replica_carried carried[REPLICA_CARRIED_MAX];
     /* of a delta, zero in a proposal */
@@ -104,6 +107,9 @@ void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *
 int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_delta);
 
 struct replica_stamp replica_delta_stamp(const struct replica_delta *delta);
+struct replica_message replica_delta_message(const struct replica_delta *delta);
+/* For callers that share a commit: keeps the first text with its user, or else the first user. added may be NULL. */
+void replica_delta_merge_message(struct replica_message *message, const struct replica_message *added);
 
 /* Walks an op list, checking each op and the order (no target twice). visit's non-zero result stops the walk
  * and is returned. Errors: MALFORMED. */

@@ -185,6 +185,7 @@
     X(ANNOUNCE_WITHOUT_CHECK, "the claims are listed between an announcement and its deletion")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
+    X(ADMIT_WITHOUT_PROOF, "a scoped writer references only data that it has or may read")                   \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \

@@ -86,7 +86,8 @@ void archive_pack_commit(struct replica_buffer *out, enum archive_kind kind,
                          const struct replica_delta *commit)
 {
     const struct replica_stamp stamp = replica_delta_stamp(commit);
-    begin_item(out, kind);
+    replica_pack_array(out, FIELDS[kind] + commit->user.is_known);
+    replica_pack_uint(out, kind);
     replica_pack_stamp(out, &stamp);
     replica_pack_id(out, &commit->node);
     replica_pack_uint(out, commit->time_ms);
@@ -96,6 +97,8 @@ void archive_pack_commit(struct replica_buffer *out, enum archive_kind kind,
     replica_pack_uint(out, commit->tag.action);
     replica_pack_cstr(out, commit->tag.name);
     replica_pack_stamp(out, &commit->tag.base);
+    if (commit->user.is_known)
+        replica_user_pack(out, &commit->user);
 }
 
 void archive_pack_version(struct replica_buffer *out, enum archive_kind kind, uint64_t place,
@@ -170,10 +173,12 @@ static int read_version(struct replica_pack_reader *reader, struct archive_item 
 int archive_read_item(struct replica_pack_reader *reader, struct archive_item *ret_item)
 {
     uint64_t kind;
+    bool has_user;
     size_t n;
     replica_pack_read_array(reader, SIZE_MAX, &n);
     replica_pack_read_uint(reader, ARCHIVE_COMMIT, &kind);
-    if (reader->failed || n != FIELDS[kind])
+    has_user = !reader->failed && (kind == ARCHIVE_PLACE || kind == ARCHIVE_COMMIT) && n > FIELDS[kind];
+    if (reader->failed || n != FIELDS[kind] + has_user)
         return REPLICA_E_MALFORMED;
     ret_item->kind = (enum archive_kind)kind;
     switch (ret_item->kind) {
@@ -183,6 +188,8 @@ int archive_read_item(struct replica_pack_reader *reader, struct archive_item *r
     case ARCHIVE_PLACE:
     case ARCHIVE_COMMIT:
         read_commit(reader, &ret_item->commit);
+        if (has_user)
+            ret_item->commit.user = replica_user_read(reader);
         break;
     case ARCHIVE_WINNER:
     case ARCHIVE_LOSER:

@@ -118,9 +118,8 @@ static void add_place(struct replica_cut *cut, const struct replica_delta *delta
                                               .node = delta->node,
                                               .time_ms = delta->time_ms,
                                               .op_count = delta->op_count,
-                                              .byte_count = delta->byte_count};
-    if (delta->message_size > 0)
-        memcpy(cut->newest.message.text, delta->message, delta->message_size);
+                                              .byte_count = delta->byte_count,
+                                              .message = replica_delta_message(delta)};
 }
 
 static int walk_places(const struct replica_volume *volume, const struct replica_kv_batch *pending,

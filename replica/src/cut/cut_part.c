@@ -5,12 +5,12 @@
 
 #include <string.h>
 
-#define CUT_ITEMS     17
+#define CUT_ITEMS     17 /* Without the user, which older versions lack. */
 #define CUT_ITEMS_MAX 64 /* Of a newer version. */
 
 void replica_cut_pack(struct replica_buffer *out, const struct replica_cut *cut)
 {
-    replica_pack_array(out, CUT_ITEMS);
+    replica_pack_array(out, CUT_ITEMS + 1);
     replica_pack_uint(out, cut->goal);
     replica_pack_uint(out, cut->phase);
     replica_pack_stamp(out, &cut->stamp);
@@ -30,6 +30,7 @@ void replica_cut_pack(struct replica_buffer *out, const struct replica_cut *cut)
     replica_pack_array(out, cut->candidates_n);
     for (size_t i = 0; i < cut->candidates_n; i++)
         replica_pack_id(out, &cut->candidates[i]);
+    replica_user_pack(out, &cut->newest.message.user);
 }
 
 static void read_commit(struct replica_pack_reader *reader, struct replica_cut_commit *commit)
@@ -67,7 +68,9 @@ int replica_cut_read(struct replica_pack_reader *reader, struct replica_cut *ret
     replica_pack_read_array(reader, REPLICA_CUT_CANDIDATES_MAX, &cut.candidates_n);
     for (size_t i = 0; i < cut.candidates_n; i++)
         replica_pack_read_id(reader, &cut.candidates[i]);
-    for (size_t i = CUT_ITEMS; i < items; i++)
+    if (items > CUT_ITEMS)
+        cut.newest.message.user = replica_user_read(reader);
+    for (size_t i = CUT_ITEMS + 1; i < items; i++)
         replica_pack_skip(reader);
     if (reader->failed || items < CUT_ITEMS) {
         reader->failed = true;

@@ -14,6 +14,8 @@ static bool is_signed_anew(const struct replica_buffer *old, const struct replic
     if (replica_delta_decode(old->data, old->size, &before) != 0)
         return false;
     before.node = delta->node;
+    if (!before.user.is_known) /* An older coordinator has minted it without the user. */
+        before.user = delta->user;
     replica_buffer_init(&again);
     replica_delta_pack(&again, &before);
     same = !again.failed && again.size == n && memcmp(again.data, record, n) == 0;

@@ -99,6 +99,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_RETURN_WITHOUT_OTHERS] = "test_world_change/what_nobody_remembers_is_waited_for",
     [REPLICA_MUTANT_SEAT_WITHOUT_MEMORY] = "test_world_change/who_forgot_its_seat_votes_no_more",
     [REPLICA_MUTANT_VOTE_WITHOUT_MEMORY] = "test_world_change/who_forgot_votes_no_more",
+    [REPLICA_MUTANT_ADMIT_WITHOUT_PROOF] = "test_world_isolation/a_content_id_gives_no_access",
     [REPLICA_MUTANT_BELIEVE_ANY_MEMORY] = "test_world_liar/who_is_told_that_it_forgot_knows_better",
     [REPLICA_MUTANT_KEEP_BEYOND_CUT] = "test_world_cut/what_missed_the_cut_never_was",
     [REPLICA_MUTANT_KNOW_WHAT_NEVER_WAS] = "test_volume_end/beyond_the_cut_nothing_was",

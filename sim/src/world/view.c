@@ -70,7 +70,8 @@ static struct world_call *start_on_view(struct world *world, size_t node, enum c
 
 struct world_call *world_view_commit_start(struct world *world, size_t node, const struct replica_id *view)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = *view};
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = *view, .message.user = {true, 1000, "user"}};
     return start_on_view(world, node, CALL_COMMIT, &request);
 }
 

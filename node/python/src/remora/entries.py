@@ -156,6 +156,8 @@ class LogEntry:
     message: str = ""
     tag: str = ""  # the tag that the commit changes
     tag_action: str = ""  # "create", "move", "delete", or "part" for a further commit of a large tag
+    user: str = ""  # the name on the writer's machine, or else the uid; empty if the commit has no user
+    uid: int | None = None
 
     @classmethod
     def of(cls, commit: dict[str, Any]) -> LogEntry:
@@ -169,4 +171,6 @@ class LogEntry:
             message=commit.get("message", ""),
             tag=commit.get("tag", ""),
             tag_action=commit.get("tag_action", ""),
+            user=commit.get("user", ""),
+            uid=commit.get("uid"),
         )

@@ -50,13 +50,15 @@ static void print_subject(const struct replica_pack_reader *commit)
 
 static void print_commit(const struct replica_pack_reader *commit)
 {
-    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], state[TEXT], what[3 * TEXT];
+    char id[TEXT], time[CLI_TIME_TEXT], node[TEXT], user[TEXT], state[TEXT], what[3 * TEXT];
     cli_result_text(commit, "commit", id, sizeof id);
     cli_result_text(commit, "node", node, sizeof node);
+    cli_result_label(commit, "user", user, sizeof user);
     cli_result_text(commit, "state", state, sizeof state);
     cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
     describe_commit(commit, what, sizeof what);
-    printf("%s  %-16s  %26s%s  %s", time, node, what, strcmp(state, "pending") == 0 ? "  (pending)" : "", id);
+    printf("%s  %-16s  %-10s  %26s%s  %s", time, node, user[0] != '\0' ? user : "-", what,
+           strcmp(state, "pending") == 0 ? "  (pending)" : "", id);
     print_subject(commit);
 }
 
@@ -74,7 +76,8 @@ static void print_page(struct listing *listing, const struct cli_result *result)
         cli_json_begin(&listing->json, '[');
     }
     if (!listing->cli->json && !listing->begun && listing->cli->terminal && n > 0)
-        printf("%-19s  %-16s  %26s  %-32s  %s\n", "TIME", "NODE", "CHANGES", "COMMIT", "MESSAGE");
+        printf("%-19s  %-16s  %-10s  %26s  %-32s  %s\n", "TIME", "NODE", "USER", "CHANGES", "COMMIT",
+               "MESSAGE");
     listing->begun = true;
     for (size_t i = 0; i < n && listing->left > 0; i++, listing->left--) {
         struct replica_pack_reader item = reader;

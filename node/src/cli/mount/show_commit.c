@@ -51,20 +51,24 @@ static void print_times(const char *name, const struct replica_pack_reader *comm
 static void print_head(const char *name, const struct replica_pack_reader *commit)
 {
     const uint64_t paths = cli_result_number(commit, "paths");
-    char id[TEXT], node[TEXT], bytes[CLI_SIZE_TEXT];
+    char id[TEXT], node[TEXT], user[TEXT], bytes[CLI_SIZE_TEXT];
     cli_result_label(commit, "commit", id, sizeof id);
     cli_result_label(commit, "node", node, sizeof node);
+    cli_result_label(commit, "user", user, sizeof user);
     cli_format_size(cli_result_number(commit, "bytes"), bytes);
     printf("commit  %s\n", id);
     print_times(name, commit);
-    printf("node    %s\nsize    %llu %s, %s\n", node, (unsigned long long)paths,
-           replica_plural(paths, "path", "paths"), bytes);
+    printf("node    %s\n", node);
+    if (user[0] != '\0')
+        printf("user    %s\n", user);
+    printf("size    %llu %s, %s\n", (unsigned long long)paths, replica_plural(paths, "path", "paths"), bytes);
     print_message(commit);
 }
 
 static void print_json_head(struct cli_json *json, const struct replica_pack_reader *commit)
 {
-    static const char *const KEYS[] = {"commit", "time_ms", "stamp_ms", "node", "message", "paths", "bytes"};
+    static const char *const KEYS[] = {"commit", "time_ms", "stamp_ms", "node", "uid",
+                                       "user",   "message", "paths",    "bytes"};
     cli_json_begin(json, '{');
     for (size_t i = 0; i < sizeof KEYS / sizeof KEYS[0]; i++) {
         struct replica_pack_reader value;

@@ -73,7 +73,7 @@ export function commits(store, name) {
   /** @param {any} commit */
   function item(commit) {
     const changes = h("div.changes", null, h("p.quiet", null, "Reading …"));
-    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.node)), h("span", null, commit.tag_action ? `${TAG_ACTIONS[commit.tag_action]} tag ${shown(commit.tag)}` : plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), h("span.subject", null, commit.state === "pending" && h("em", null, "pending "), h("bdi", null, shown(commit.message.split("\n")[0]))));
+    const summary = h("summary", null, h("time", null, time(commit.time_ms)), h("span", null, shown(commit.user ? `${commit.user}@${commit.node}` : commit.node)), h("span", null, commit.tag_action ? `${TAG_ACTIONS[commit.tag_action]} tag ${shown(commit.tag)}` : plural(commit.paths, "path")), h("span", null, commit.bytes > 0 ? bytes(commit.bytes) : ""), h("span.subject", null, commit.state === "pending" && h("em", null, "pending "), h("bdi", null, shown(commit.message.split("\n")[0]))));
     const about = h("div.about", null, h("p.quiet", null, "Version ", h("code", null, `${name}@${commit.commit}`)), ...commit.message.split("\n").slice(1).map((/** @type {string} */ line) => h("p", null, h("bdi", null, shown(line)))));
     return h("li", null, h("details", { ontoggle: (/** @type {Event} */ event) => /** @type {HTMLDetailsElement} */ (event.target).open && showChanges(commit, changes, 0) }, summary, about, changes));
   }

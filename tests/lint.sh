@@ -7,7 +7,7 @@
 #   JavaScript  browser/lint.sh
 #   names       names.py: does the name of a function lead to its file?
 #   pages       references.py: is what names a page, a heading or a source right?
-#   terms       terms.py: do the user docs and the help use the field's standard terms?
+#   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
 #
 # usage: lint.sh [FILE.c …]   without files: all C sources
 set -eu

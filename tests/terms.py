@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Checks that the user docs and the help texts use the field's standard terms.
+"""Checks that the user docs and everything that the programs print use the field's standard terms.
 
 Only prose is checked. Names that programs depend on (API methods, flags, JSON keys, log events, metrics) and quoted program output may
 contain any word: in Markdown, write them as code.
 
-usage: terms.py          checks all user docs and help texts
+usage: terms.py          checks all user docs, help texts and messages
        terms.py FILE.md… checks these pages
 """
+import ast
 import pathlib
 import re
 import sys
@@ -41,13 +42,17 @@ RETIRED = {
 
 # These pages are for contributors and use the vocabulary of the source code, which docs/architecture.md defines.
 INTERNAL_PAGES = re.compile(r"architecture|decisions|protocol.*|simulation|storage-format")
-# All strings in these files are help.
-HELP_FILES = ["node/src/cli/verbs.c", "node/src/cli/help.c", "node/src/manual/page.c"]
-# These arrays are help; the other strings in their files are not.
-HELP_ARRAYS = ["CLI_GLOBAL_OPTIONS", "SETTINGS", "NODE_ABOUT", "NODE_EXITS"]
+# Users read the strings in these files: help, errors, log lines, metric descriptions, the dashboard, docstrings and alerts.
+MESSAGE_FILES = ["node/src/**/*.[ch]", "gossip/**/*.[ch]", "replica/src/**/*.[ch]", "replica/include/replica/error.h",
+                 "sim/src/program/*.[ch]", "sim/src/mutant/mutants.c", "node/src/dashboard/page/*.js", "node/python/src/remora/*.py",
+                 "docs/examples/alerts/remora.yml", "docs/examples/grafana/remora.json"]
+# A string without a space is a name, such as a JSON key. So are these enumerated values.
+NAMES_WITH_SPACES = {"no holder"}
 
 C_STRING = r'"(?:[^"\\\n]|\\.)*"'
-C_TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|#include[^\n]*|'(?:[^'\\]|\\.)'|(?P<text>{C_STRING}(?:[\s\\]*{C_STRING})*)", re.S)
+C_TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|#include[^\n]*|_Static_assert\(.*?\);|'(?:[^'\\]|\\.)'"
+                     rf"|(?P<text>{C_STRING}(?:[\s\\]*{C_STRING})*)", re.S)
+SCRIPT_TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|(?P<text>{C_STRING}|`(?:[^`\\]|\\.)*`)", re.S)
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```|(?<=\n\n)(?:(?: {4}[^\n]*)?\n)+", re.M | re.S)
 NOT_PROSE = re.compile(r"`[^`]*`|\]\([^)]*\)|<!--.*?-->", re.S)
 
@@ -66,12 +71,26 @@ def markdown_prose(page: str) -> str:
     return CODE_BLOCK.sub(comments, page)
 
 
-def c_strings(source: str, start: int = 0, end: int = sys.maxsize) -> Iterator[tuple[int, str]]:
-    """The line and the text of each string in source[start:end]. Adjacent literals are joined, as the compiler joins them."""
-    for token in C_TOKEN.finditer(source, start, end):
+def c_strings(source: str) -> Iterator[tuple[int, str]]:
+    """The line and the text of each string in C source. Adjacent literals are joined, as the compiler joins them."""
+    for token in C_TOKEN.finditer(source):
         if token["text"]:
             text = "".join(literal[1:-1] for literal in re.findall(C_STRING, token["text"]))
             yield source.count("\n", 0, token.start()) + 1, re.sub(r"\\\\f[BIR]|\\.", " ", text)
+
+
+def script_strings(source: str) -> Iterator[tuple[int, str]]:
+    """The line and the text of each quoted string in JavaScript, JSON or YAML, without the expressions in templates."""
+    for token in SCRIPT_TOKEN.finditer(source):
+        if token["text"]:
+            yield source.count("\n", 0, token.start()) + 1, re.sub(r"\$\{[^}]*\}", "~", token["text"][1:-1])
+
+
+def python_strings(source: str) -> Iterator[tuple[int, str]]:
+    """The line and the text of each string and docstring in Python source."""
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            yield node.lineno, node.value
 
 
 def retired_terms(text: str) -> list[tuple[int, str, str]]:
@@ -91,20 +110,17 @@ def user_pages() -> list[pathlib.Path]:
     return [page for page in pages if not INTERNAL_PAGES.fullmatch(page.stem)]
 
 
-def help_texts() -> Iterator[tuple[pathlib.Path, int, str]]:
-    """The file, the line and the text of each string that --help and the man page print."""
-    for name in HELP_FILES:
-        for line, text in c_strings((ROOT / name).read_text(encoding="utf-8")):
-            yield ROOT / name, line, text
-    sources = {path: path.read_text(encoding="utf-8") for path in sorted((ROOT / "node/src").rglob("*.c"))}
-    for array in HELP_ARRAYS:
-        definition = re.compile(rf"\b{array}\[\] =.*?;$", re.M | re.S)
-        places = [(path, match) for path, source in sources.items() if (match := definition.search(source))]
-        if not places:
-            sys.exit(f"terms.py: no file in node/src defines {array}; update HELP_ARRAYS")
-        for path, match in places:
-            for line, text in c_strings(sources[path], *match.span()):
-                yield path, line, text
+def messages() -> Iterator[tuple[pathlib.Path, int, str]]:
+    """The file, the line and the text of each string in MESSAGE_FILES that is not a name."""
+    for pattern in MESSAGE_FILES:
+        paths = sorted(ROOT.glob(pattern))
+        if not paths:
+            sys.exit(f"terms.py: no file matches {pattern}; update MESSAGE_FILES")
+        for path in paths:
+            strings = {".c": c_strings, ".h": c_strings, ".py": python_strings}.get(path.suffix, script_strings)
+            for line, text in strings(path.read_text(encoding="utf-8")):
+                if " " in text and text not in NAMES_WITH_SPACES:
+                    yield path, line, text
 
 
 def main(arguments: list[str]) -> int:
@@ -112,7 +128,7 @@ def main(arguments: list[str]) -> int:
     pages = [pathlib.Path(name) for name in arguments] or user_pages()
     texts = [(page, 1, markdown_prose(page.read_text(encoding="utf-8"))) for page in pages]
     if not arguments:
-        texts += help_texts()
+        texts += messages()
     status = 0
     for path, first_line, text in texts:
         for line, wording, replacement in retired_terms(text):

@@ -59,7 +59,7 @@ class Creation(unittest.TestCase):
                 outputs = pool.map(lambda node, name=name, options=options: node.cli("volume", "create", name, "--if-missing", "--json", *options).stdout, nodes)
                 self.assertEqual(len({json.loads(output)["bucket"]["url"] for output in outputs}), 1)
         self.assertIn("another bucket", refusal(self.sidecar, "create", "shared", "--if-missing", "--bucket", "s3://bucket/other", code=2))
-        self.assertIn("exists already", refusal(self.sidecar, "create", "shared", "--bucket", "s3://bucket/shared", code=2))
+        self.assertIn("already exists", refusal(self.sidecar, "create", "shared", "--bucket", "s3://bucket/shared", code=2))
         self.assertIn("version", refusal(self.sidecar, "create", "shared", "--if-missing", "--version", "1", code=2))
 
     def test_the_default_bucket(self):

@@ -40,7 +40,7 @@ class Verify(unittest.TestCase):
             lines = result.stdout.decode().splitlines()
             self.assertEqual(len(lines), 2)
             for line, path in zip(lines, ("/t/whole", "/u")):
-                self.assertIn(f"the content of {path} is damaged on this node and no other holder has it", line)
+                self.assertIn(f"the data of {path} is damaged on this node and no peer has a copy", line)
             self.assertIn(b"2 lost", result.stderr)
             node.cli("volume", "verify", "v", "/t/packed")
             self.assertEqual(json.loads(node.cli("volume", "verify", "v", "--json", check=1).stdout)["damaged"][0], {"path": "t/whole", "healed": False})

@@ -274,16 +274,16 @@ class Verbs(Errors):
         self.node.cli("volume", "create", "weights")
         for arguments in (("ls", "wieghts"), ("volume", "delete", "weight", "-y"), ("run", "-v", f"wights:{self.path('place')}", "--", "true")):
             self.cli_fails(1, 'did you mean "weights"?', *arguments)
-        self.cli_fails(2, 'a volume "v" exists already', "volume", "create", "v")
+        self.cli_fails(2, 'a volume "v" already exists', "volume", "create", "v")
         self.cli_fails(2, "`remora volume delete v` deletes the volume", "volume", "rm", "v")
         self.node.cli("volume", "create", "gone")
         self.node.cli("volume", "delete", "gone", "-y")
         for arguments in (("ls", "gone"), ("put", "gone", self.path("file")), ("run", "-v", f"gone:{self.path('place')}", "--", "true")):
-            self.cli_fails(1, "`remora volume undelete gone` brings it back", *arguments)
+            self.cli_fails(1, "`remora volume undelete gone` restores it", *arguments)
         for name in "a/b", ".", "..":
-            self.cli_fails(2, f'"{name}" cannot be the name of a volume: 1 to 64 letters', "volume", "create", name)
-            self.cli_fails(2, f'"{name}" cannot be the name of a volume: 1 to 64 letters', "volume", "rename", "v", name, "-y")
-        self.cli_fails(2, 'a volume "v" exists already, and its version is not 1', "volume", "create", "v", "--if-missing", "--version", "1")
+            self.cli_fails(2, f'"{name}" is not a valid volume name: use 1 to 64 letters', "volume", "create", name)
+            self.cli_fails(2, f'"{name}" is not a valid volume name: use 1 to 64 letters', "volume", "rename", "v", name, "-y")
+        self.cli_fails(2, 'a volume "v" already exists, and its version is not 1', "volume", "create", "v", "--if-missing", "--version", "1")
 
     def test_a_directory_that_became_a_file(self):
         os.makedirs(self.path("new"))
@@ -311,14 +311,14 @@ class Verbs(Errors):
                 (1, "none: No such file", "get", "v", "d/file", self.path("none/x")), (1, "not a Remora mount", "commit", "/mnt"),
                 (1, "volume v has no mount or shared view on this node", "commit", "v"), (1, "d/?[31mred?: No such file", "rm", "v", "d/\x1b[31mred\n"),
                 (1, "none: No such file or directory, and the history has no version", "log", "v", "none"), (1, "the history has no earlier version", "restore", "v", "d/file"),
-                (1, "is a directory, or was one then", "restore", "v", "d", "--at", wrote), (2, "specify its files or directories", "restore", "v", "/"),
-                (1, "no version of it by commit", "restore", "v", "d/file", "--at", "0" * 32)):
+                (1, "is a directory, or was one at that commit", "restore", "v", "d", "--at", wrote), (2, "specify its files or directories", "restore", "v", "/"),
+                (1, "the history has no version from commit", "restore", "v", "d/file", "--at", "0" * 32)):
             self.cli_fails(code, said, *arguments, stdin=subprocess.DEVNULL)
         self.assertEqual(self.node.cli("ls", "-r", "v").stdout, b"d\nd/file\n")  # nothing was changed
 
     def test_a_name_that_no_volume_can_have(self):
         """Nobody is told to create it."""
-        self.cli_fails(1, 'there is no volume "a/b", nor can one be called so', "volume", "info", "a/b")
+        self.cli_fails(1, 'there is no volume "a/b", and the name is not valid', "volume", "info", "a/b")
 
     def test_restore_says_what_the_versions_are_that_log_lists(self):
         file = self.path("file")

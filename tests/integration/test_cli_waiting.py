@@ -46,7 +46,7 @@ class Timeout(unittest.TestCase):
             for arguments in (("ls", "v"), ("log", "v"), ("log", "v", "--lost"), ("mkdir", "v", "d"), ("wait", "--volume", "v")):
                 self.assertIn("no majority", self.within(node, 2, *arguments), arguments)
             for arguments in (("volume", "create", "w"), ("volume", "rename", "v", "w", "-y"), ("ls", "unknown")):
-                self.assertIn("the cluster's log has no leader", self.within(node, 2, *arguments), arguments)
+                self.assertIn("the control log has no leader", self.within(node, 2, *arguments), arguments)
             self.assertRegex(self.within(node, 2, "cluster", "status", "--wait"), "volume v: its voter n[23] is (suspect|dead)|no leader")
             self.assertIn("--local", node.cli("ls", "v", "--timeout", "1", check=3).stderr.decode())
             # What this node knows is said where it is asked for, and only there.
@@ -173,7 +173,7 @@ class Waiting(unittest.TestCase):
             put = api.send("fs.put", [file.fileno()], view=api.view("v"), entries=[{"path": "big", "kind": "file", "fd": 0}])
             self.assertIn(b"progress", api.socket.recv(1 << 16, socket.MSG_PEEK))
             node.process.terminate()
-            with self.assertRaisesRegex(remora.ApiError, "UNAVAILABLE: fs.put: the node stops"):
+            with self.assertRaisesRegex(remora.ApiError, "UNAVAILABLE: fs.put: the node is stopping"):
                 api.wait(put)
 
     def test_interrupted_means_130(self):

@@ -154,7 +154,7 @@ class Keys(unittest.TestCase):
         os.rename(path + ".new", path)
 
     def read_again(self, node):
-        said = "read again, and used from now on"
+        said = "the key file was reloaded"
         before = node.tail(1 << 20).count(said)
         node.process.send_signal(signal.SIGHUP)
         remora.wait_for(node.tail, lambda: node.tail(1 << 20).count(said) > before)
@@ -192,7 +192,7 @@ class Keys(unittest.TestCase):
         with open(files[0], "w") as f:
             f.write("nonsense\n")
         cluster[1].process.send_signal(signal.SIGHUP)
-        remora.wait_for(cluster[1].tail, lambda: "the old ones are used on" in cluster[1].tail())
+        remora.wait_for(cluster[1].tail, lambda: "the node keeps its previous keys" in cluster[1].tail())
         cluster[1].cli("put", "v", "-", "/g", input=b"y")
         # Whoever has the old key only is a stranger now.
         before = refused_keys(cluster[1])
@@ -313,7 +313,7 @@ class Strangers(unittest.TestCase):
             cache.wait_cluster()
             refused = cache.cli("put", "v", "-", "/large", input=os.urandom(20 << 20), check=None)
             self.assertEqual(refused.returncode, 5, refused.stderr)
-            self.assertIn(b"has room for it; nothing was committed", refused.stderr)
+            self.assertIn(b"has space for the commit; nothing was committed", refused.stderr)
             cache.cli("put", "v", "-", "/small", input=os.urandom(2 << 20))
             self.assertEqual(cluster[2].cli("ls", "v").stdout, b"small\n")
 

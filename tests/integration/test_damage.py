@@ -137,10 +137,10 @@ class Damage(unittest.TestCase):
             node = cluster[1]
             source = put_source(cluster)
             out = os.path.join(cluster.directory, "out")
-            said = b"is damaged on this node and no other holder has it"
+            said = b"is damaged on this node and no peer has a copy"
             rot(node, content(source, "whole"), MIB)
             result = node.cli("get", "v", "/t/whole", out, check=1)
-            self.assertIn(b"the content of /t/whole " + said, result.stderr)
+            self.assertIn(b"the data of /t/whole " + said, result.stderr)
             self.assertFalse(os.path.exists(out))
             self.assertEqual([n for n in os.listdir(cluster.directory) if n.startswith(".remora-")], [])
             self.assertIn(said, node.cli("cat", "v", "/t/whole", check=1).stderr)
@@ -150,7 +150,7 @@ class Damage(unittest.TestCase):
             self.assertEqual(node.cli("cat", "v", "/t/packed").stdout, content(source, "packed"))
             rot(node, content(source, "packed"))
             result = node.cli("cat", "v", "/t/packed", check=1)
-            self.assertIn(b"the content of /t/packed " + said, result.stderr)
+            self.assertIn(b"the data of /t/packed " + said, result.stderr)
             self.assertEqual(result.stdout, b"")
             self.assertEqual(node.cli("cat", "v", "/t/tiny").stdout, content(source, "tiny"))
             node.process.send_signal(signal.SIGKILL)
@@ -189,9 +189,9 @@ class Damage(unittest.TestCase):
                 self.assertEqual(api.call("fs.read", view=view, path="t/whole", offset=0, length=1)["data"], b"x")
                 with self.assertRaises(remora.ApiError) as refused:
                     api.call("fs.read", view=view, path="t/whole", offset=2 * MIB, length=10)
-                self.assertIn("damaged on this node and no other holder has it", refused.exception.message)
+                self.assertIn("damaged on this node and no peer has a copy", refused.exception.message)
                 result = node.cli("cat", "v", "/t/whole", check=1)
-                self.assertIn(b"is damaged on this node and no other holder has it", result.stderr)
+                self.assertIn(b"is damaged on this node and no peer has a copy", result.stderr)
                 api.call("fs.remove", view=view, path="t/whole")
                 api.commit(view)
 
@@ -231,7 +231,7 @@ class Damage(unittest.TestCase):
             for _ in range(2):
                 node.start(wait=False)
                 self.assertEqual(node.process.wait(remora.READY_S), 1)
-                self.assertIn(f"{node.data} has contents but no log", node.tail())
+                self.assertIn(f"{node.data} has file data but no log", node.tail())
                 self.assertFalse(os.path.exists(os.path.join(node.data, "log")))
 
 

@@ -30,7 +30,7 @@ class Capacity(unittest.TestCase):
         return path
 
     def refused(self, node, *arguments, **options):
-        self.assertRegex(node.cli(*arguments, check=5, **options).stderr, b"no (space|room)|no majority .* has room")
+        self.assertRegex(node.cli(*arguments, check=5, **options).stderr, b"no (space|room)|no majority .* has space")
 
     def stored(self, node):
         with node.api() as api:

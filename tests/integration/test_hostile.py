@@ -14,12 +14,12 @@ SLOWEST_S = 15 * remora.SLOW  # one put and its commit, whatever goes on
 SIZE = 3 << 19  # more than a chunk, so that holders are asked what they have
 
 # What it does → what is said of it; None: nothing can be said, or it may all be late and lost.
-AS_A_CACHE = {"forge": "makes no sense", "slander": None, "echo": "", "dots": "does not allow", "vectors": "does not allow", "stamps": None, "twins": None, "misfits": None,
+AS_A_CACHE = {"forge": "sent an invalid message", "slander": None, "echo": "", "dots": "does not allow", "vectors": "does not allow", "stamps": None, "twins": None, "misfits": None,
               "promises": None, "bytes": None, "pour": None, "flood": None, "asks": None,
               "deaf": None, "wishes": None, "turns": None, "lures": None, "bulk": None, "forgotten": "does not allow",
               "groups": "does not allow"}
-AS_A_VOTER = {"image": "not what it promised", "echo": None, "promises": None, "bytes": "do not match their hash", "flood": None, "vectors": None,
-              "forgotten": "never said"}
+AS_A_VOTER = {"image": "does not match its announcement", "echo": None, "promises": None, "bytes": "do not match their hash", "flood": None, "vectors": None,
+              "forgotten": "never made"}
 
 
 def store_of(node):

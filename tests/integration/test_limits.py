@@ -81,7 +81,7 @@ class Limits(unittest.TestCase):
             node = remora.Node(directory, "n", remora.free_ports(1)[0], [])
             node.start(wait=False, prefix=["prlimit", "--nofile=255"])
             self.assertEqual(node.process.wait(remora.READY_S), 5)
-            self.assertIn("the process may have 255 files open, and a node needs 256", node.tail())
+            self.assertIn("the open file limit is 255, and a node needs 256", node.tail())
             self.assertFalse(os.path.exists(node.data))
             node.start(prefix=["prlimit", "--nofile=64:256"])  # what it may have, it takes
             node.wait_cluster()
@@ -157,7 +157,7 @@ class Limits(unittest.TestCase):
             stack.callback(lambda: close_many(strangers))
             for port in (cluster[1].port, cluster[1].port + 1):
                 strangers += connect_many(3 * limit // 2, port)
-            remora.wait_for("it lets nobody in", lambda: "too many connections: nobody new" in cluster[1].tail(1 << 20))
+            remora.wait_for("it lets nobody in", lambda: "too many connections: new ones are refused" in cluster[1].tail(1 << 20))
             most, end = 0, time.monotonic() + remora.scale(5, 45)  # two rounds: whoever says nothing for 20 s is thrown out
             while time.monotonic() < end:
                 self.served(cluster[1])

@@ -525,7 +525,7 @@ class Mounting(unittest.TestCase):
         with cluster:
             node = cluster[1]
             wait_for("the node looks for the volume", lambda: "there is no volume v yet" in node.tail())
-            wait_for("what lies in it waits", lambda: f"waits for the mount at {path}" in node.tail())
+            wait_for("what lies in it waits", lambda: f"waiting for the enclosing mount at {path}" in node.tail())
             self.assertFalse(os.path.exists(path))  # its name may be mistyped
             node.cli("volume", "create", "v")
             node.cli("mkdir", "v", "/a/b", "-p")

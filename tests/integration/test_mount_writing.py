@@ -570,7 +570,7 @@ class Committing(unittest.TestCase):
                     shutil.copy(source, key + ".new")
                     os.replace(key + ".new", key)
                     node.process.send_signal(signal.SIGHUP)
-                    wait_for("it begins anew", lambda: node.tail(1 << 20).count("begins anew") == turn)
+                    wait_for("it begins anew", lambda: node.tail(1 << 20).count("restarts with the new keys") == turn)
                     if KERNEL < (6, 9):  # Open files are cut off, and the volume is mounted again with all that was written.
                         self.assertRaises(OSError, os.write, log, b"after ")
                         wait_for("it is mounted again", lambda: read(os.path.join(top, "log")) == b"before ")
@@ -625,7 +625,7 @@ class Committing(unittest.TestCase):
                         shutil.copy(source, key + ".new")
                         os.replace(key + ".new", key)
                         node.process.send_signal(signal.SIGHUP)
-                        wait_for("it begins anew", lambda: node.tail(1 << 20).count("begins anew") == turn)
+                        wait_for("it begins anew", lambda: node.tail(1 << 20).count("restarts with the new keys") == turn)
                         node.cli("ls", "v", "--local")
                 node.cli("umount", place)
             node.wait_descriptors(before, "descriptors are left of the mount")

@@ -216,7 +216,7 @@ class RemoteFile(unittest.TestCase):
             for name in names:
                 os.unlink(os.path.join(directory, name))
         self.voter.cli("cat", "v", "/big", check=1)  # The voter now knows that it has lost the data.
-        with self.cache.api() as api, self.assertRaisesRegex(ApiError, "nobody has the bytes of /big"):
+        with self.cache.api() as api, self.assertRaisesRegex(ApiError, "no node has the data of /big"):
             view = api.call("mount.list")["mounts"][0]["view"]
             for _ in range(20):
                 try:

@@ -34,9 +34,18 @@ class Terms(unittest.TestCase):
         source = '#include "cli/verbs.h"\n/* "a verb" */\nf(\'"\', "let "\n  "go\\nof it", cli_verb);\n'
         self.assertEqual(list(terms.c_strings(source)), [(3, "let go of it")])
 
-    def test_the_help_of_commands_and_of_the_node_is_read(self):
-        texts = {text for _, _, text in terms.help_texts()}
-        self.assertLessEqual({"checkout", "quiet", "cache-size", "log-level"}, texts)
+    def test_static_assertions_and_expressions_are_not_messages(self):
+        self.assertEqual(list(terms.c_strings('_Static_assert(f(1), "all holders");\nf("a b");')), [(2, "a b")])
+        self.assertEqual(list(terms.script_strings('// "a verb"\nf(`${contents} seats`, "a b");')), [(2, "~ seats"), (2, "a b")])
+        self.assertEqual(list(terms.python_strings('# "a verb"\nf(f"{contents} seats")')), [(2, " seats")])
+
+    def test_messages_of_all_programs_are_read_and_names_are_not(self):
+        messages = list(terms.messages())
+        self.assertLessEqual({"verbs.c", "config.c", "doctor.c", "quorum_writer.c", "error.h", "shrink.c", "health.js", "volume.py"},
+                             {path.name for path, _, _ in messages})
+        texts = {text for _, _, text in messages}
+        self.assertLessEqual({"show this help", "write the log as JSON lines"}, texts)
+        self.assertFalse({"contents", "no holder"} & texts)
 
     def test_a_finding_fails_the_check_and_names_the_replacement(self):
         with tempfile.NamedTemporaryFile("w", suffix=".md") as page:

@@ -161,14 +161,14 @@ class Voters(unittest.TestCase):
     def test_leaving(self):
         with remora.Cluster(3) as cluster:
             cluster[1].cli("volume", "create", "v")
-            self.assertIn(b"this node cannot leave, and stays in the cluster: no other node can take", cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr)
+            self.assertIn(b"this node cannot leave, and stays in the cluster: no other node can replace this voter", cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr)
             writer, left = remora.Writer(cluster[3]), []
             with remora.Threads(writer, lambda stop: left.append(cluster[1].cli("cluster", "leave", "--timeout", "300"))):
                 time.sleep(3)
                 self.assertEqual(left, [])  # nobody can take its seat …
                 cluster.add("n4", "--vote").start().wait_cluster()
                 remora.wait_for("n1 leaves", lambda: left != [], PATIENCE_S)  # … but now
-            self.assertIn(b"no other node can take", left[0].stderr)
+            self.assertIn(b"no other node can replace this voter", left[0].stderr)
             self.assertEqual(cluster[1].process.wait(40 * remora.SLOW), 0)
             self.assertTrue(is_settled(cluster[2], ["n2", "n3", "n4"]))
             writer.check(self, cluster[2])
@@ -176,7 +176,7 @@ class Voters(unittest.TestCase):
     def test_a_node_that_is_alone_has_nobody_to_leave_to(self):
         with remora.Alone() as node:
             node.cli("volume", "create", "v")
-            self.assertIn(b"nobody can take over what it keeps", node.cli("cluster", "leave", check=2).stderr)
+            self.assertIn(b"no other node can take over its data", node.cli("cluster", "leave", check=2).stderr)
             node.cli("put", "v", "-", "/f", input=b"it goes on")
 
 

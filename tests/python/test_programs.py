@@ -169,7 +169,7 @@ def test_a_node_that_is_restarted(tmp_path):
         node.signal(signal.SIGKILL)
         node.process.wait()
         node.start()
-        with pytest.raises(remora.Unavailable, match="not committed is gone"):
+        with pytest.raises(remora.Unavailable, match="uncommitted changes were lost"):
             volume.commit()
         assert volume.open("kept").read() == "kept"
         assert volume.commit().paths == 0

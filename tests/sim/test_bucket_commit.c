@@ -378,7 +378,7 @@ static void a_withdrawn_commit_resumes_by_object(void **state)
                                                  .view = test.three.views[WRITER]};
     assert_int_equal(
         world_call_wait(test.three.world, world_call_request(test.three.world, WRITER, &withdraw)), 0);
-    expect_failure(&test, call, REPLICA_E_REFUSED, "nothing happened");
+    expect_failure(&test, call, REPLICA_E_REFUSED, "cancelled the commit; nothing was committed");
     world_run_for(test.three.world, 500);
     assert_int_equal(world_bucket_pending(test.three.world, WRITER), 0);
     passes = 1;

@@ -106,7 +106,7 @@ static void its_port_is_left_to_who_is_told_to_listen_there(void **state)
     wait_received(&b, CONTROL, 1); /* so a has read b's hello */
     assert_int_equal(bulk_port(&b), 7412);
     start_at(&later, "tcp://" ADDRESS ":7412");
-    wait_log(&b, "port 7412 is left");
+    wait_log(&b, "port 7412 was released");
     port = bulk_port(&b);
     assert_true(port != 0 && port != 7412);
     while (received(&b, DATA) == 0 && node_now_ms() < deadline)

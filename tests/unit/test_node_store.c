@@ -196,7 +196,7 @@ static void test_damage_is_named(void **state)
     assert_refused(place, REPLICA_E_CORRUPT, "IDENTITY",
                    "missing"); /* never a second identity over a state */
     write_file(place, "FORMAT", "something", 9);
-    assert_refused(place, REPLICA_E_CORRUPT, "FORMAT", "not what a node writes");
+    assert_refused(place, REPLICA_E_CORRUPT, "FORMAT", "FORMAT is malformed");
 }
 
 /* A first start that was cut off before its identity was written is simply done again. */
@@ -332,7 +332,7 @@ static void test_a_log_that_is_gone(void **state)
     make_store(place);
     snprintf(path, sizeof path, "%s/log", place->data);
     scratch_remove_below(path);
-    assert_refused(place, REPLICA_E_CORRUPT, "has contents but no log", "empty --data");
+    assert_refused(place, REPLICA_E_CORRUPT, "has file data but no log", "empty --data");
     assert_int_not_equal(access(path, F_OK), 0);
     snprintf(path, sizeof path, "%s/map", place->data);
     scratch_remove_below(path);

@@ -175,7 +175,7 @@ static void a_name_of_this_machine_is_listened_at(void **state)
     node_transport_destroy(&b.transport);
     b.options.listen = "tcp://no-such-host.invalid:7700";
     assert_int_equal(node_transport_listen(&b.options, &b.transport, &message), REPLICA_E_INVALID);
-    assert_non_null(strstr(message, "nobody knows the name in \"tcp://no-such-host.invalid:7700\""));
+    assert_non_null(strstr(message, "cannot resolve the host name in \"tcp://no-such-host.invalid:7700\""));
     free(message);
     close_end(&a);
     close_end(&b);

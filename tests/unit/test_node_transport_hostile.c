@@ -123,7 +123,7 @@ static void nobody_takes_anothers_store(void **state)
     tell(&impostor, &a, CONTROL, 1, 100);
     wait_log(&impostor, "store id");
     assert_int_equal(send_number(&a, impostor.listen, CONTROL, &store, 1, 100), 0); /* nor as who listens */
-    wait_log(&a, "refused who answers");
+    wait_log(&a, "refused the peer");
     they_still_talk(&b, &a);
     assert_int_equal(received(&impostor, CONTROL), 0);
     close_end(&a);
@@ -234,9 +234,9 @@ static void the_expired_are_refused(void **state)
     ahead_ms = HOUR_MS;
     tell(&b, &a, CONTROL, 2, 100); /* over the link that was accepted */
     wait_log(&b, "expired");
-    wait_logged(&a, "who answers at", 2 /* channels */); /* who listens is judged alike: links to b end */
+    wait_logged(&a, "the peer at", 2 /* channels */); /* who listens is judged alike: links to b end */
     tell(&a, &b, CONTROL, 1, 100);
-    wait_log(&a, "refused who answers");
+    wait_log(&a, "refused the peer");
     assert_int_equal(received(&a, CONTROL), 1);
     assert_int_equal(received(&b, CONTROL), 1);
     ahead_ms = 0;

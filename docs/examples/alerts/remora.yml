@@ -14,41 +14,41 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: no figures come from this node"
-          description: "It does not run, or its --metrics port cannot be reached. Look at its log, and start it again; one that never comes back gives its seats away by `remora volume voters --set`."
+          summary: "{{ $labels.instance }}: the node's metrics cannot be scraped"
+          description: "The node is down, or its --metrics port is unreachable. Check its log and restart it. If it is permanently lost, replace it with `remora volume voters --set`."
       - alert: RemoraNodeWaits
         expr: remora_ready == 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: not in a cluster yet"
-          description: "Nothing can be read or written through it. `remora doctor` on that node names what it waits for, and who has refused it."
+          description: "Nothing can be read or written through this node. `remora doctor` on it shows what it is waiting for, and which peers refused it."
       - alert: RemoraStoreFailed
         expr: remora_store_failed == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: a write to its disk failed"
-          description: "The node votes no more, and takes no commits. Look at the disk (dmesg, SMART) and at the node's log for store_failed; then start it again, on another disk if need be."
+          description: "The node no longer votes or accepts commits. Check the disk (dmesg, SMART) and the log event store_failed; then restart the node, on another disk if necessary."
       - alert: RemoraDiskFull
         expr: remora_disk_full == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: its disk is full"
-          description: "Writes end with NOSPACE. Make room on the disk of --data; `remora volume gc` lets go of what the node need not hold."
+          description: "Writes fail with NOSPACE. Free space on the disk of --data; `remora volume gc` deletes unreferenced and cached data."
       - alert: RemoraDiskFillsUp
         expr: remora_disk_free_bytes < 2 * remora_disk_floor_bytes and remora_disk_full == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanize1024 }}B are free on its disk"
-          description: "It is full once only --free-space is left. Make room, or give the volumes other voters by `remora volume voters`."
+          description: "Writes fail once only --free-space is left. Free disk space, or move volumes to other voters with `remora volume voters`."
       - alert: RemoraDamagedContents
         expr: increase(remora_damaged_contents_total[1d]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: its disk has damaged {{ $value | humanize }} files"
-          description: "They are fetched again from other nodes. Look at the disk, and run `remora volume verify` on that node for each volume that it keeps."
+          description: "The files are fetched again from peers. Check the disk, and run `remora volume verify` on that node for each volume that it keeps."
       - alert: RemoraDescriptorsRunOut
         expr: process_open_fds{job="remora"} / process_max_fds{job="remora"} > 0.8
         for: 5m
@@ -65,40 +65,40 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "volume {{ $labels.volume }}: no majority of its voters is alive, as {{ $labels.instance }} sees it"
-          description: "Nobody can commit or reload. `remora cluster status` names the voters that are missing: start them."
+          description: "Commits and reloads fail. Start the offline voters, which `remora cluster status` lists."
       - alert: RemoraVoterMissing
         expr: remora_volume_voters_alive < remora_volume_voters
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "volume {{ $labels.volume }}: {{ $value | humanize }} voters are alive, which is not all"
-          description: "One more that fails may stop it. Start the node that `remora cluster status` names, or replace it by `remora volume voters --set`."
+          summary: "volume {{ $labels.volume }}: only {{ $value | humanize }} voters are alive"
+          description: "Another failure may make the volume unavailable. Start the node that `remora cluster status` names, or replace it with `remora volume voters --set`."
       - alert: RemoraVolumeBehind
         expr: remora_volume_behind_commits > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "volume {{ $labels.volume }}: {{ $labels.instance }} has {{ $value | humanize }} commits to apply"
-          description: "Programs there read an old state. `remora cluster transfers` shows what the node still fetches; if that is nothing, look at the load of its disk."
+          description: "Programs there read an old state. `remora cluster transfers` shows what the node still fetches; if it shows nothing, check the load of its disk."
       - alert: RemoraCommitsPending
         expr: remora_volume_pending_commits > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "volume {{ $labels.volume }}: {{ $value | humanize }} commits on {{ $labels.instance }} are not known to be at a majority"
-          description: "Their writers may still wait. `remora cluster status` says which voters do not answer: start them, or mend the network between."
+          description: "Their writers may still wait. `remora cluster status` says which voters do not answer: start them, or repair the network."
       - alert: RemoraCommitsFail
         expr: sum by (instance, reason) (increase(remora_commit_failures_total[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanize }} commits failed in ten minutes: {{ $labels.reason }}"
-          description: "unavailable: too few voters answer; no_space: a voter's disk is full; indeterminate: the node goes on with them by itself. `remora doctor` on that node says which voter it is."
+          description: "unavailable: too few voters answer; no_space: a voter's disk is full; indeterminate: the node keeps retrying. `remora doctor` on that node says which voter it is."
       - alert: RemoraLogWithoutLeader
         expr: remora_control_leader == 0 and remora_ready == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the cluster's log has no leader that it knows"
+          summary: "{{ $labels.instance }}: the control log has no known leader"
           description: "Volumes can be read and written, but none can be created, deleted or given other voters. Start the members of the log that `remora cluster status` names."
 
   - name: remora-buckets
@@ -124,11 +124,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize }} contents do not get there: {{ $labels.cause }}"
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} transfers are stalled: {{ $labels.cause }}"
           description: "`remora cluster transfers` names the files, and for each cause what to do."
       - alert: RemoraBadPieces
         expr: increase(remora_bad_pieces_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: was sent {{ $value | humanize }} pieces that did not match their hash"
-          description: "They were thrown away and fetched elsewhere. The log of that node names the sender (sends bytes that do not match their hash): look at its memory and disk."
+          description: "The data was discarded and fetched from other peers. The log of that node names the sender (sends bytes that do not match their hash): check its memory and disk."

@@ -14,8 +14,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, volume: weights}
             exp_annotations:
-              summary: "volume weights: 2 voters are alive, which is not all"
-              description: "One more that fails may stop it. Start the node that `remora cluster status` names, or replace it by `remora volume voters --set`."
+              summary: "volume weights: only 2 voters are alive"
+              description: "Another failure may make the volume unavailable. Start the node that `remora cluster status` names, or replace it with `remora volume voters --set`."
       - {eval_time: 22m, alertname: RemoraVolumeStopped, exp_alerts: []}
       - eval_time: 30m
         alertname: RemoraVolumeStopped
@@ -23,14 +23,14 @@ tests:
           - exp_labels: {severity: critical, instance: a, volume: weights}
             exp_annotations:
               summary: "volume weights: no majority of its voters is alive, as a sees it"
-              description: "Nobody can commit or reload. `remora cluster status` names the voters that are missing: start them."
+              description: "Commits and reloads fail. Start the offline voters, which `remora cluster status` lists."
       - {eval_time: 10m, alertname: RemoraTransferStandsStill, exp_alerts: []}
       - eval_time: 20m
         alertname: RemoraTransferStandsStill
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, cause: disk}
             exp_annotations:
-              summary: "a: 2 contents do not get there: disk"
+              summary: "a: 2 transfers are stalled: disk"
               description: "`remora cluster transfers` names the files, and for each cause what to do."
   - interval: 1m
     input_series:

@@ -139,7 +139,7 @@ bool control_begin_adopt(struct gossip_control *control, const struct replica_id
         return false;
     control->cluster = *cluster;
     set_members(control, members, update);
-    control_init_refuse(control, "this node has just joined a cluster that was there already", update);
+    control_init_refuse(control, "this node has just joined an existing cluster", update);
     begin_cluster(control, update);
     return true;
 }
@@ -456,10 +456,11 @@ static void describe_expect(struct gossip_control *control)
         }
     if (n > expect)
         snprintf(control->waiting, sizeof control->waiting,
-                 "waiting: %zu nodes wait to begin a cluster of %u; stop those that are too many", n, expect);
+                 "waiting: %zu nodes are trying to bootstrap a cluster of %u; stop the extra nodes", n,
+                 expect);
     else
         snprintf(control->waiting, sizeof control->waiting,
-                 "waiting for all %u nodes of --expect: %zu %s here", expect, n,
+                 "waiting for all %u nodes of --expect: %zu %s online", expect, n,
                  replica_plural(n, "is", "are"));
 }
 
@@ -471,27 +472,27 @@ void control_begin_describe(struct gossip_control *control)
     if (control->visible)
         text = "";
     else if (!is_fresh(control) || control->init_token != 0)
-        text = "beginning a cluster";
+        text = "bootstrapping a cluster";
     else if (control_told_describe(control, told))
         text = told;
     else if (!replica_id_is_zero(&control->promised) &&
              !replica_id_equal(&control->promised, &control->self)) {
         gossip_member_name(control->member, &control->promised, name);
         snprintf(control->waiting, sizeof control->waiting,
-                 "waiting for %s to begin the cluster, which this node has promised to join; if that store "
-                 "is gone for good, start with an empty data directory",
+                 "waiting for %s to bootstrap the cluster, which this node has promised to join; if that "
+                 "store is permanently lost, start with an empty data directory",
                  name);
         return;
     } else if (expects(control)) {
         describe_expect(control);
         return;
     } else if (control->options.begin == GOSSIP_BEGIN_ALONE)
-        text = "beginning a cluster of its own";
+        text = "bootstrapping a single-node cluster";
     else if (control->options.begin == GOSSIP_BEGIN_WAIT)
         text = "waiting for `remora cluster init` on this node, or for a restart with --join";
     else if (others)
-        text = "waiting: the nodes that were found have told of no cluster yet; if there is none, run "
-               "`remora cluster init` on one of them";
+        text = "waiting: no discovered node has reported a cluster yet; if there is none, run `remora "
+               "cluster init` on one of them";
     else
         text = "waiting for an answer from the addresses in --join (nodes with another key do not answer)";
     snprintf(control->waiting, sizeof control->waiting, "%s", text);

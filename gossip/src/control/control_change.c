@@ -95,7 +95,8 @@ int control_change_request(const struct gossip_control *control, const struct go
     if (request->voters_n > GOSSIP_VOTERS_MAX || request->voters_n % 2 == 0)
         return REPLICA_E_INVALID;
     if (volume->configuration.phase != GOSSIP_PHASE_FINAL) {
-        snprintf(ret_reason, CONTROL_REASON_MAX, "the voters of this volume are changing already");
+        snprintf(ret_reason, CONTROL_REASON_MAX,
+                 "the voters of this volume are already changing; wait until that change is complete");
         return REPLICA_E_REFUSED;
     }
     for (size_t i = 0; i < request->voters_n; i++) {
@@ -106,7 +107,7 @@ int control_change_request(const struct gossip_control *control, const struct go
             continue;
         gossip_member_name(control->member, &request->voters[i], name);
         snprintf(ret_reason, CONTROL_REASON_MAX,
-                 "%s cannot vote: it is not here, or was not started with --vote", name);
+                 "%s cannot vote: it is offline, or was not started with --vote", name);
         return REPLICA_E_REFUSED;
     }
     proposal->volume = volume->id;

@@ -60,7 +60,7 @@ static void give_way(struct gossip_control *control, const struct replica_id *ri
     char name[GOSSIP_NAME_MAX + 1], reason[CONTROL_WAITING_MAX];
     assert(!replica_id_equal(rival, &control->self));
     gossip_member_name(control->member, rival, name);
-    snprintf(reason, sizeof reason, "%s is about to begin a cluster, which this node will join", name);
+    snprintf(reason, sizeof reason, "%s is about to bootstrap a cluster, which this node will join", name);
     control_init_refuse(control, reason, update);
 }
 
@@ -68,13 +68,14 @@ void control_init_request(struct gossip_control *control, uint64_t token, struct
 {
     const char *reason = NULL;
     if (control->visible)
-        reason = "this node belongs to a cluster already";
+        reason = "this node already belongs to a cluster";
     else if (!replica_id_is_zero(&control->cluster) || control->init_token != 0)
-        reason = "this node is about to begin a cluster already";
+        reason = "this node is already bootstrapping a cluster";
     else if (!replica_id_is_zero(&control->promised))
-        reason = "this node has promised another to begin a cluster together with it";
+        reason = "this node has already agreed to bootstrap a cluster with another node";
     else if (control->options.begin == GOSSIP_BEGIN_EXPECT)
-        reason = "this node was started with --expect, and begins its cluster together with the others";
+        reason =
+            "this node was started with --expect, and bootstraps its cluster together with the other nodes";
     if (reason != NULL) {
         control_request_reason(update, token, REPLICA_E_REFUSED, reason);
         return;
@@ -153,8 +154,9 @@ void control_init_timer(struct gossip_control *control, struct gossip_update *up
         return;
     }
     if (control->now_ms - control->init.began_ms >= control->options.request_ms) {
-        control_init_refuse(control, "another node is about to begin a cluster, and does not come to an end",
-                            update);
+        control_init_refuse(
+            control, "another node has started to bootstrap a cluster and has not finished; check its log",
+            update);
         return;
     }
     if (control->now_ms >= control->init.next_ms) {

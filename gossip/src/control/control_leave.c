@@ -67,8 +67,8 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
     volumes = count_volumes(control, &first, ret_stuck);
     if (*ret_stuck)
         snprintf(ret_text, CONTROL_WAITING_MAX,
-                 "no other node can take this one's seat in volume %s: start one with --vote, or say who "
-                 "votes by `remora volume voters`%s",
+                 "no other node can replace this voter of volume %s: start one with --vote, or use `remora "
+                 "volume voters --set`%s",
                  first->name, first->features != 0 ? "; older versions of Remora cannot vote for it" : "");
     else if (volumes > 0)
         snprintf(ret_text, CONTROL_WAITING_MAX, "%zu %s to hand over, now %s", volumes,
@@ -76,10 +76,10 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
     else if (control->seats.n == 1 && control->self_index >= 0 &&
              !has_successor(control, &control->seats, control_feature_of_log(control))) {
         snprintf(ret_text, CONTROL_WAITING_MAX,
-                 "no other node can keep the cluster's log: start one with --vote");
+                 "no other node can take over the control log: start one with --vote");
         *ret_stuck = true;
     } else if (control->self_index >= 0)
-        snprintf(ret_text, CONTROL_WAITING_MAX, "the cluster's log to hand over");
+        snprintf(ret_text, CONTROL_WAITING_MAX, "the control log to hand over");
     return volumes > 0 || control->self_index >= 0;
 }
 
@@ -89,13 +89,13 @@ void control_leave_request(struct gossip_control *control, uint64_t token, struc
     struct replica_buffer payload;
     bool stuck;
     if (!control->visible) {
-        control_request_reason(update, token, REPLICA_E_REFUSED, "this node belongs to no cluster yet");
+        control_request_reason(update, token, REPLICA_E_REFUSED, "this node is not in a cluster yet");
         return;
     }
     if (is_alone(control)) {
         control_request_reason(update, token, REPLICA_E_REFUSED,
-                               "this node is all there is of its cluster, so nobody can take over what it "
-                               "keeps: let another one join with --vote first, or just stop this one");
+                               "this is the cluster's only node, so no other node can take over its data: "
+                               "add a node with --vote first, or just stop this one");
         return;
     }
     if (control->leave_until_ms <= control->now_ms)

@@ -373,10 +373,10 @@ static void expire(struct gossip_control *control, const struct control_pending 
         return;
     if (pending->sent)
         control_request_reason(update, pending->token, REPLICA_E_INDETERMINATE,
-                               "the cluster's log did not answer in time; the change may still happen");
+                               "the control log did not answer in time; the change may still happen");
     else if (control->visible)
         control_request_reason(update, pending->token, REPLICA_E_UNAVAILABLE,
-                               "the cluster's log has no leader; nothing was changed");
+                               "the control log has no leader; nothing was changed");
     else
         control_request_reason(update, pending->token, REPLICA_E_UNAVAILABLE, control->waiting);
 }

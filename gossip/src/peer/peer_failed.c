@@ -13,9 +13,9 @@ static const char *reason(int code)
 {
     if (code == REPLICA_E_NOSPACE)
         return "no space left on the disk of this node's store, and its log could not be written; until "
-               "there is room, only `local` reads of what is here go on";
-    return "this node's store could not be written; until its disk is mended and the node restarted, only "
-           "`local` reads of what is here go on";
+               "space is freed, only `local` reads of cached data work";
+    return "this node's store could not be written; until its disk is repaired and the node restarted, only "
+           "`local` reads of cached data work";
 }
 
 static void refuse_request(const struct gossip_peer *peer, uint64_t token, struct gossip_update *update)

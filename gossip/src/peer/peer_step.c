@@ -449,11 +449,12 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
 static void blame_sender(const struct gossip_principal *from, int code, struct gossip_update *update)
 {
     if (code == REPLICA_E_DENIED && from->role == GOSSIP_ROLE_VOTER)
-        gossip_update_blame(update, &from->store, REPLICA_E_STALE, "says what its seats do not allow");
+        gossip_update_blame(update, &from->store, REPLICA_E_STALE,
+                            "sent a message that it may not send under the current voter configuration");
     else
         gossip_update_blame(update, &from->store, code,
-                            code == REPLICA_E_DENIED ? "says what its credential does not allow"
-                                                     : "says what makes no sense");
+                            code == REPLICA_E_DENIED ? "sent a message that its credential does not allow"
+                                                     : "sent an invalid message");
 }
 
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,

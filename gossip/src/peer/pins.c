@@ -244,13 +244,12 @@ int peer_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *re
     if (pin == NULL && !request->updates)
         rv = add(&peer->pins, &request->volume, request->path, request->held ? request->token : 0, &pin);
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
-        quorum_answer_code(
-            update, request->token, rv,
-            rv == REPLICA_E_BUSY
-                ? "as many paths are being warmed as may be at once; name directories instead of single "
-                  "files, or try again later"
-                : "this node has as many pins as it may; pin directories instead of single files",
-            false);
+        quorum_answer_code(update, request->token, rv,
+                           rv == REPLICA_E_BUSY
+                               ? "too many paths are being warmed at once; specify directories instead of "
+                                 "single files, or try again later"
+                               : "this node has too many pins; pin directories instead of single files",
+                           false);
         return 0;
     }
     if (rv == 0 && pin != NULL)

@@ -101,8 +101,8 @@ int peer_release_begin(struct gossip_peer *peer, const struct gossip_peer_reques
     bool busy = peer->release.token != 0 && request->offered_n == 0;
     if (busy || !peer_kept_is_known(peer)) {
         quorum_answer_code(update, request->token, REPLICA_E_BUSY,
-                           busy ? "another one is under way"
-                                : "the node still catches up with its log; try again in a while",
+                           busy ? "another garbage collection or eviction is in progress; try again later"
+                                : "the node is still catching up with its log; try again later",
                            false);
         return 0;
     }

@@ -464,7 +464,7 @@ int quorum_amnesia_receive_heard(struct gossip_quorum *quorum, const struct goss
     if (heard.contradicted || !replica_vector_covers(&stored, &heard.known)) {
         if (!voting->is_checking)
             gossip_update_blame(update, from, REPLICA_E_MISMATCH,
-                                "has words of this store that it never said");
+                                "reports statements that this store never made");
         return 0;
     }
     /* The seat acts under a later configuration than is known here. This store may have voted under that,

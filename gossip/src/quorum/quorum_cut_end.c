@@ -80,9 +80,9 @@ static int describe(const struct gossip_quorum *quorum, const struct reload *rel
         snprintf(ret_text, size,
                  "is older than the history on this node; without `local` (--local) the voters are asked");
     else if (code == REPLICA_E_EXPIRED)
-        snprintf(
-            ret_text, size,
-            "is older than the history that the volume keeps; a tag keeps a version for good (`remora tag`)");
+        snprintf(ret_text, size,
+                 "is older than the history that the volume keeps; a tag keeps a version permanently "
+                 "(`remora tag`)");
     else if (reload->options.version.kind == REPLICA_VIEW_TIME)
         snprintf(ret_text, size, "is before the first commit; `remora log %s` lists the commits", volume);
     else

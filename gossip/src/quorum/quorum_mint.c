@@ -273,8 +273,8 @@ static int not_stored(struct attached_volume *attached, const struct gossip_conf
     if (code == REPLICA_E_EXISTS &&
         quorum_amnesia_contradicts(attached, &delta->dot, &delta->commit, update, &other)) {
         gossip_update_blame(update, &delta->dot.actor.store, REPLICA_E_MISMATCH,
-                            "gives two commits one number: it has lost some, runs twice, or another voter "
-                            "has spoken for it");
+                            "gave two commits the same number: it has lost data, is running twice, or "
+                            "another voter has impersonated it");
         quorum_amnesia_send_heard(attached, configuration, &delta->dot.actor.store, &nobody_asked, &other,
                                   update);
     } else if (code == REPLICA_E_EXISTS) { /* it may have missed our ack */

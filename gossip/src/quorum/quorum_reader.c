@@ -374,7 +374,7 @@ static void count_refusal(struct gossip_quorum *quorum, struct reload *reload,
         return;
     snprintf(reason, sizeof reason,
              code == REPLICA_E_DENIED
-                 ? "this node's credential may not read the volume \"%s\", its voters say"
+                 ? "this node's credential may not read the volume \"%s\", according to its voters"
                  : "no space left on the disks of the voters of \"%s\": no majority of them can answer",
              volume->name);
     quorum_reader_end_fail(quorum, reload, code, reason, update);
@@ -466,7 +466,7 @@ static int request(struct gossip_quorum *quorum, const struct gossip_quorum_even
     if (entry == NULL || (entry->deleted && event->mode != GOSSIP_RELOAD_LOCAL)) {
         quorum_answer_code(update, event->token, entry == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_DELETED,
                            entry == NULL ? "no such volume"
-                                         : "the volume was deleted; what the view shows stays readable",
+                                         : "the volume was deleted; the view's snapshot stays readable",
                            false);
         return 0;
     }
@@ -521,19 +521,18 @@ static void expire(struct gossip_quorum *quorum, struct reload *reload, struct g
 {
     if (awaits_audit(quorum, reload))
         quorum_reader_end_fail(quorum, reload, REPLICA_E_UNAVAILABLE,
-                               "this node has another history of the volume than its voters, and has not "
-                               "followed them yet; `remora doctor` says what to do",
+                               "this node's history of the volume has diverged from that of its voters; "
+                               "`remora doctor` says what to do",
                                update);
     else if (is_unheard_of(quorum, reload))
-        quorum_reader_end_fail(
-            quorum, reload, REPLICA_E_NOTFOUND,
-            "no voter that answers holds the commit that the token names; the old snapshot stays", update);
+        quorum_reader_end_fail(quorum, reload, REPLICA_E_NOTFOUND,
+                               "no reachable voter has the token's commit; the view keeps its snapshot",
+                               update);
     else
-        quorum_reader_end_fail(
-            quorum, reload, REPLICA_E_UNAVAILABLE,
-            "no majority of the volume's voters answered in time; `remora cluster status` says who "
-            "is away, or refuses this node",
-            update);
+        quorum_reader_end_fail(quorum, reload, REPLICA_E_UNAVAILABLE,
+                               "no majority of the volume's voters answered in time; `remora cluster status` "
+                               "shows which voters are offline or refuse this node",
+                               update);
 }
 
 static int check_time(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,

@@ -32,7 +32,7 @@
 
 #define MINT_OPS_PER_MS 50   /* The coordinator of a large commit gets 2 s more for each 100,000 ops. */
 #define RETRY_MS_MAX    4000 /* how far the pause between retries grows */
-#define WITHDRAWN       "given up by its caller; nothing happened"
+#define WITHDRAWN       "the caller cancelled the commit; nothing was committed"
 #define REST_MAX        700 /* of a reason */
 
 struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view)
@@ -357,9 +357,9 @@ static void expire_later(struct commit *commit, struct gossip_time time, struct 
             gossip_update_wake(update, since_ms + caller.timeout_ms);
             commit->later[left++] = caller;
         } else {
-            quorum_answer_code(
-                update, caller.token, REPLICA_E_UNAVAILABLE,
-                "an earlier commit of this view is not decided yet; what came after it is kept", false);
+            quorum_answer_code(update, caller.token, REPLICA_E_UNAVAILABLE,
+                               "an earlier commit of this view is not decided yet; later changes are kept",
+                               false);
         }
     }
     commit->later_n = left;
@@ -646,7 +646,7 @@ static int withdraw(struct gossip_quorum *quorum, const struct gossip_quorum_eve
         return 0;
     }
     if (commit == NULL || (commit->again && commit->callers_n == 0)) {
-        quorum_answer_code(update, event->token, REPLICA_E_NOTFOUND, "no commit of this view is under way",
+        quorum_answer_code(update, event->token, REPLICA_E_NOTFOUND, "no commit of this view is in progress",
                            false);
         return 0;
     }

@@ -43,8 +43,8 @@ static const char *why_unsettled(int code)
 {
     switch (code) {
     case REPLICA_E_NOSPACE:
-        return "there is no room on this node for this changed file; nothing was committed: free disk space, "
-               "release pinned data (`remora pin` lists it), or on a voter raise --capacity";
+        return "there is no space on this node for this changed file; nothing was committed: free disk "
+               "space, release pinned data (`remora pin` lists it), or on a voter raise --capacity";
     case REPLICA_E_ABSENT:
         return "no node has the unchanged part of this changed file any more, because it is damaged or its "
                "version was deleted; nothing was committed: write the whole file again, or remove it, and "
@@ -60,7 +60,7 @@ static const char *why_unsettled(int code)
 static void describe_unsettled(struct replica_view *view, const struct gossip_quorum_event *event, int code,
                                const char *advice, char ret_text[REASON_MAX])
 {
-    char text[REPLICA_PATH_MAX + 1], name[REPLICA_PATH_MAX + 2] = "a file with several names";
+    char text[REPLICA_PATH_MAX + 1], name[REPLICA_PATH_MAX + 2] = "a file with several hard links";
     struct replica_path path;
     if (replica_view_draft_path(view, event->draft, text, &path) == 0 && path.size > 0)
         snprintf(name, sizeof name, "/%s", path.text);
@@ -78,11 +78,10 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
         return 0;
     if (event->code == REPLICA_E_NOTFOUND) { /* lost with the power before it was synced */
         size_t lost;
-        rv = quorum_writer_end_fail(
-            quorum, commit, REPLICA_E_IO,
-            "what was written to a file since the last commit was lost with the power; it is "
-            "as it was before, the other changes are kept: commit again",
-            update);
+        rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_IO,
+                                    "uncommitted writes to a file were lost in a power failure; the file was "
+                                    "reverted, and the other changes are kept: commit again",
+                                    update);
         return rv != 0 ? rv : replica_view_lost_forget_draft(view, event->draft, &update->log, &lost);
     }
     if (event->code != 0) {
@@ -221,7 +220,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
         rv = pack_proposal(quorum, commit, delta);
     free(delta);
     if (rv == REPLICA_E_TOOBIG)
-        return quorum_writer_end_fail(quorum, commit, rv, "the commit builds on too many others", update);
+        return quorum_writer_end_fail(quorum, commit, rv, "the commit depends on too many other commits",
+                                      update);
     if (rv == 0 && commit->role == COMMIT_PLAIN && view != NULL)
         rv = replica_view_commit_journal(view, commit->proposal.data, commit->proposal.size, &update->log);
     if (!commit->is_given || !commit->upload.may_insist)

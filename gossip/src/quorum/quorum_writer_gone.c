@@ -78,9 +78,9 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
     if (rv != 0 || n == 0)
         return rv;
     snprintf(reason, sizeof reason,
-             "nobody has the bytes of /%s any more%s: they are damaged, or were replaced or removed "
-             "elsewhere too long ago; "
-             "what was done with them here is undone, the other changes are kept: reload, then commit again",
-             name, n > 1 ? ", nor those of other files" : "");
+             "no node has the data of /%s any more%s: it is damaged, or was replaced or removed elsewhere "
+             "too long ago; the changes that need it were reverted, and the other changes are kept: reload, "
+             "then commit again",
+             name, n > 1 ? ", nor that of other files" : "");
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_STALE, reason, update);
 }

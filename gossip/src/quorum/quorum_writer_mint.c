@@ -152,11 +152,10 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
     if (code == REPLICA_E_STALE)
         return quorum_writer_prepare_start(quorum, commit, event, update);
     if (code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
-        return quorum_writer_end_fail(
-            quorum, commit, REPLICA_E_EXPIRED,
-            "the commit was under way for so long that the volume's voters take it no more; "
-            "nothing was committed: try again",
-            update);
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
+                                      "the commit took so long that the volume's voters no longer accept it; "
+                                      "nothing was committed: try again",
+                                      update);
     return 0; /* not able yet: the retry asks again */
 }
 

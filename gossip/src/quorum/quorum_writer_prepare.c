@@ -158,8 +158,8 @@ static void describe_full_voters(const struct gossip_quorum *quorum, const struc
             most = &commit->answers[i];
     gossip_space_advise(quorum->member, most->history_bytes, &most->holders, "a voter", advice);
     snprintf(ret_text, REASON_MAX,
-             "no majority of the voters of \"%s\" has room for it; %s: raise --capacity or free disk space "
-             "on the voters%s",
+             "no majority of the voters of \"%s\" has space for the commit; %s: raise --capacity or free "
+             "disk space on the voters%s",
              volume->name, outcome, advice);
 }
 
@@ -173,20 +173,20 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
     else if (code == REPLICA_E_NOSPACE)
         describe_full_voters(quorum, commit, volume, outcome, ret_text);
     else if (code == REPLICA_E_BUSY)
-        snprintf(ret_text, REASON_MAX, "the voters of \"%s\" keep too much that is not committed yet; %s",
+        snprintf(ret_text, REASON_MAX, "the voters of \"%s\" hold too much uncommitted data; %s",
                  volume->name, outcome);
     else if (code == REPLICA_E_LIMIT && volume->version == 1)
         snprintf(ret_text, REASON_MAX,
                  "\"%s\" would hold more than %d files and directories, including those of its tags, the "
-                 "most for a volume of version 1; "
-                 "remove some, or use a volume of version 2; %s",
+                 "limit for a volume of version 1; remove some, or use a volume of version 2; %s",
                  volume->name, GOSSIP_VERSION1_INODES_MAX, outcome);
     else if (code == REPLICA_E_LIMIT)
-        snprintf(ret_text, REASON_MAX,
-                 "a directory of \"%s\" would hold more than %d names; spread them over several; %s",
-                 volume->name, GOSSIP_VERSION2_CHILDREN_MAX, outcome);
+        snprintf(
+            ret_text, REASON_MAX,
+            "a directory of \"%s\" would hold more than %d names; spread them over several directories; %s",
+            volume->name, GOSSIP_VERSION2_CHILDREN_MAX, outcome);
     else
-        snprintf(ret_text, REASON_MAX, "the voters of \"%s\" refuse it: %s", volume->name,
+        snprintf(ret_text, REASON_MAX, "the voters of \"%s\" refused the commit: %s", volume->name,
                  replica_error_text(code));
 }
 
@@ -255,8 +255,8 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
     if (volume != NULL && gossip_configuration_blocked(&volume->configuration, refuse))
         return fail_refused(quorum, commit, volume, code, update);
     snprintf(reason, sizeof reason, "no majority of the volume's voters was ready in time; %s%s%s",
-             quorum_writer_prepare_describe_outcome(quorum, commit), refuse != 0 ? "; some say: " : "",
-             refuse != 0 ? replica_error_text(code) : "");
+             quorum_writer_prepare_describe_outcome(quorum, commit),
+             refuse != 0 ? "; some voters report: " : "", refuse != 0 ? replica_error_text(code) : "");
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_UNAVAILABLE, reason, update);
 }
 

@@ -418,7 +418,8 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
     attached->took_image = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
-        gossip_update_blame(update, &image->source, rv, "gives an image that is not what it promised");
+        gossip_update_blame(update, &image->source, rv,
+                            "sent a metadata image that does not match its announcement");
         audit_hear_mismatch(replication, attached, &image->source, update);
         give_up(attached, update); /* not what was promised: begin anew */
         return 0;

@@ -130,7 +130,7 @@ void api_bound_queued(struct node_api *api)
         if (api_connection_queued(session->connection) > api_connection_queued(deafest->connection))
             deafest = session;
     node_log(NODE_LOG_WARNING, "api_deaf",
-             "uid=%u queued=%zu text=\"an app that does not read its answers was cut off\"",
+             "uid=%u queued=%zu text=\"disconnected a client that does not read its responses\"",
              (unsigned)deafest->uid, api_connection_queued(deafest->connection));
     api_connection_hang_up(deafest->connection);
     api->trim = true;
@@ -143,7 +143,8 @@ static void end_stalled(struct node_api *api)
          session = session->next)
         if (api_connection_is_stalled(session->connection)) {
             node_log(NODE_LOG_WARNING, "api_stalled",
-                     "uid=%u text=\"an app that stopped within a large message was cut off: others waited\"",
+                     "uid=%u text=\"disconnected a client that stalled in a large message while other "
+                     "clients waited\"",
                      (unsigned)session->uid);
             api_connection_hang_up(session->connection);
         }
@@ -240,8 +241,8 @@ static const char *describe_stranger(const struct ucred *peer)
     return node_user_is_certain(peer->uid)
                ? "this user may not use the node: run as the node's user, join its group, or have the node "
                  "started with a rule for it (`remora node --allow`)"
-               : "the node cannot tell who this user is: in its user namespace, everybody whom that does not "
-                 "map has one number; run node and program as users that it maps";
+               : "the node cannot identify this user, because its user namespace does not map the user's id; "
+                 "run the node and the program as mapped users";
 }
 
 static void welcome(struct node_api *api, int fd)
@@ -266,9 +267,9 @@ static void welcome(struct node_api *api, int fd)
         api_connection_refuse(session->connection, "BUSY",
                               "the node has 1200 connections, which is its limit; close some and try again");
     else if (!node_descriptors_for_apps(fd))
-        api_connection_refuse(session->connection, "BUSY",
-                              "the node has nearly as many files and connections open as it may; try again, "
-                              "or raise its limit (LimitNOFILE)");
+        api_connection_refuse(
+            session->connection, "BUSY",
+            "the node is close to its limit of open files; try again, or raise the limit (LimitNOFILE)");
 }
 
 int node_api_connect(struct node_api *api, const struct node_visitor *visitor, int *ret_fd)

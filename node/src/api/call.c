@@ -151,11 +151,11 @@ static bool may_go_on(struct api_call *call)
         }
     if (of_user < API_DETACHED_OF_USER_MAX && all < API_DETACHED_MAX)
         return true;
-    api_call_fail(
-        call, REPLICA_E_BUSY,
-        "%s: %zu calls that nobody waits for are under way, %zu of them of this user (uid %u), and "
-        "there may be %d and %d: wait for this one (`wait`, --wait), or try again when some have ended",
-        call->method->name, all, of_user, (unsigned)call->uid, API_DETACHED_MAX, API_DETACHED_OF_USER_MAX);
+    api_call_fail(call, REPLICA_E_BUSY,
+                  "%s: too many background calls (%zu in total, %zu of uid %u; the limits are %d and %d): "
+                  "wait for this call (`wait`, --wait), or try again later",
+                  call->method->name, all, of_user, (unsigned)call->uid, API_DETACHED_MAX,
+                  API_DETACHED_OF_USER_MAX);
     return false;
 }
 
@@ -225,7 +225,8 @@ void api_call_fail(struct api_call *call, int code, const char *format, ...)
     /* Who gives up a call does not wait for its answer: so it is the node that ends */
     if (code == REPLICA_E_CANCELLED) {
         code = REPLICA_E_UNAVAILABLE;
-        snprintf(text, sizeof text, "%s: the node stops; try again when it runs", call->method->name);
+        snprintf(text, sizeof text, "%s: the node is stopping; try again after it has restarted",
+                 call->method->name);
     }
     if (call->detached)
         node_log(NODE_LOG_WARNING, "call_failed", "method=%s error=%s text=\"%s\"", call->method->name,
@@ -470,7 +471,7 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     whole = reader;
     if (replica_pack_skip(&whole) != 0 || read_header(&reader, &msgid, &name, &name_n, &notification) != 0) {
         api_connection_refuse(api_session_connection(session), "MALFORMED",
-                              "a request is [0, msgid, method, [params]]");
+                              "a request must be [0, msgid, method, [params]]");
         return;
     }
     if (notification)
@@ -501,7 +502,7 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
         api_call_fail(call, REPLICA_E_DENIED, "%s: only the node's own user, its group and root may do this",
                       call->method->name);
     else if (!has_params)
-        api_call_fail(call, REPLICA_E_INVALID, "%s: params is an array of one map", call->method->name);
+        api_call_fail(call, REPLICA_E_INVALID, "%s: params must be an array of one map", call->method->name);
     else if (read_timeout(call) == 0)
         admit(call, 0);
 }

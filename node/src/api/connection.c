@@ -395,10 +395,10 @@ static void fail_input(struct api_connection *connection, int code)
 {
     const char *text =
         code == REPLICA_E_TOOBIG ? "a message is larger than 4 MiB; send bytes as descriptors, or in pieces"
-        : code == REPLICA_E_INVALID ? "too many descriptors came at once; send at most 64 with a message"
-        : code == REPLICA_E_BUSY    ? "the node has nearly as many files open as it may; try again later"
+        : code == REPLICA_E_INVALID ? "too many descriptors arrived at once; send at most 64 with a message"
+        : code == REPLICA_E_BUSY    ? "the node is close to its limit of open files; try again later"
         : code == REPLICA_E_MALFORMED
-            ? "that is not MessagePack-RPC: a message is an array of 4 items (3 for a notification)"
+            ? "the message is not MessagePack-RPC: expected an array of 4 items (3 for a notification)"
             : NULL;
     if (code == REPLICA_E_INVALID)
         code = REPLICA_E_MALFORMED;

@@ -25,7 +25,7 @@ void api_dashboard_link(struct api_call *call)
         return;
     if (dashboard == NULL) {
         api_call_fail(call, REPLICA_E_REFUSED,
-                      "this node serves no page; start it with an address for it (`remora node --http "
+                      "the dashboard is off; start the node with an address for it (`remora node --http "
                       "127.0.0.1:7413`)");
         return;
     }
@@ -34,8 +34,7 @@ void api_dashboard_link(struct api_call *call)
     code = node_dashboard_lend(dashboard, &visitor, (uint32_t)life_s, &link);
     if (code != 0) {
         api_call_fail(call, code,
-                      code == REPLICA_E_BUSY ? "there are as many links as there may be; try again later"
-                                             : NULL);
+                      code == REPLICA_E_BUSY ? "too many dashboard links are active; try again later" : NULL);
         return;
     }
     snprintf(url, sizeof url, "%s%s%s", link.url, volume != NULL ? "&volume=" : "",

@@ -53,7 +53,7 @@ static const char *advice(int code)
     case REPLICA_E_ISDIR:
         return "is a directory";
     case REPLICA_E_NOTEMPTY:
-        return "the directory is not empty; `recursive` takes what is in it along";
+        return "the directory is not empty; `recursive` includes its entries";
     case REPLICA_E_READONLY:
         return "the view is read-only; open one without `read_only`";
     case REPLICA_E_PERM:
@@ -61,9 +61,9 @@ static const char *advice(int code)
     case REPLICA_E_TOOBIG:
         return "too large: a file has at most 1 TiB, a path 4096 bytes, its attributes 24 KiB";
     case REPLICA_E_ABSENT:
-        return "no node that could be reached has its bytes";
+        return "no reachable node has the file's data";
     case REPLICA_E_UNAVAILABLE:
-        return "its bytes are on nodes that cannot be reached now; try again";
+        return "the file's data is on nodes that cannot be reached now; try again";
     case REPLICA_E_STALE:
         return "the view's snapshot is older than the history that is kept; reload the view";
     default:
@@ -108,7 +108,7 @@ void api_fs_fail_space(struct api_call *call, struct replica_path path,
     char text[SHOWN_TEXT], why[NODE_SPACE_TEXT];
     show(path, text);
     node_space_explain(api_node(call->api), content->length, whole, why, sizeof why);
-    api_call_fail(call, REPLICA_E_NOSPACE, "%s: no room for this file: %s", text, why);
+    api_call_fail(call, REPLICA_E_NOSPACE, "%s: no space for this file: %s", text, why);
 }
 
 void api_fs_fail_content(struct api_call *call, struct replica_path path,
@@ -122,19 +122,17 @@ void api_fs_fail_content(struct api_call *call, struct replica_path path,
              !gossip_peer_names(api_peer(call), content))
         api_call_fail(
             call, REPLICA_E_STALE,
-            "%s was overwritten or removed so long ago that its content is not kept any more; reload "
-            "the view",
+            "%s was overwritten or removed so long ago that its data is no longer kept; reload the view",
             text);
     else if ((code != REPLICA_E_ABSENT && code != REPLICA_E_UNAVAILABLE) ||
              !replica_contents_is_damaged(api_contents(call), content))
         api_fs_fail_path(call, path, code, result, n);
     else if (code == REPLICA_E_ABSENT)
-        api_call_fail(call, code, "the content of %s is damaged on this node and no other holder has it",
-                      text);
+        api_call_fail(call, code, "the data of %s is damaged on this node and no peer has a copy", text);
     else
         api_call_fail(
             call, code,
-            "the content of %s is damaged on this node, and no other holder can be reached now; try again",
+            "the data of %s is damaged on this node, and no peer with a copy can be reached now; try again",
             text);
 }
 
@@ -184,11 +182,10 @@ void api_fs_fail_look_up(struct api_call *call, struct replica_path path, const 
         return;
     }
     replica_id_format(&at->commit, text);
-    api_call_fail(
-        call, code,
-        "/%.*s: no version of it by commit %s is kept: that commit did not write it, or removed it, or "
-        "the version is no longer kept",
-        path.size > 200 ? 200 : (int)path.size, path.size > 0 ? path.text : "", text);
+    api_call_fail(call, code,
+                  "/%.*s: the history has no version from commit %s: that commit did not write the path, or "
+                  "removed it, or the version is no longer kept",
+                  path.size > 200 ? 200 : (int)path.size, path.size > 0 ? path.text : "", text);
 }
 
 /* Symbolic links */

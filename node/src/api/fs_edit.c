@@ -89,10 +89,12 @@ static void on_moved(struct api_call *call, void *context, int code, const uint8
         code == REPLICA_E_NOTDIR)
         api_call_fail(call, code, "/%s: %s", change->to.text, replica_error_text(code));
     else if (code == REPLICA_E_INVALID)
-        api_call_fail(call, code, "/%s cannot become /%s: the root stays, and nothing goes into itself",
+        api_call_fail(call, code,
+                      "cannot rename or link /%s to /%s: the root cannot be moved, and a directory cannot be "
+                      "moved into itself",
                       change->path.text, change->to.text);
     else if (code == REPLICA_E_NOTFOUND && n == 0)
-        api_call_fail(call, code, "/%s, or the directory that /%s is in: %s", change->path.text,
+        api_call_fail(call, code, "/%s, or the parent directory of /%s: %s", change->path.text,
                       change->to.text, replica_error_text(code));
     else
         on_done(call, NULL, code, result, n);
@@ -231,7 +233,7 @@ static int edit_remove(void *state, struct replica_view *view, struct replica_kv
 static void on_removed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     if (code == REPLICA_E_INVALID)
-        api_call_fail(call, code, "/: the root cannot be removed; remove what is in it");
+        api_call_fail(call, code, "/: the root cannot be removed; remove its entries instead");
     else
         on_counted(call, context, code, result, n);
 }
@@ -355,12 +357,13 @@ static void on_copied(struct api_call *call, void *context, int code, const uint
 {
     const struct change *change = call->state;
     if (code == REPLICA_E_ISDIR && change->at.given)
-        api_call_fail(call, code, "/%s: is a directory, or was one then; `at` is for files",
+        api_call_fail(call, code,
+                      "/%s: is a directory, or was one at that commit; `at` applies only to files",
                       change->path.text);
     else if (code == REPLICA_E_NOTFOUND && change->at.given)
         api_fs_fail_look_up(call, change->path.path, &change->at, code);
     else if (code == REPLICA_E_ISDIR && !change->recursive)
-        api_call_fail(call, code, "/%s: is a directory; `recursive` copies it with what is in it",
+        api_call_fail(call, code, "/%s: is a directory; `recursive` copies it with its entries",
                       change->path.text);
     else if (code != 0)
         on_moved(call, context, code, result, n);

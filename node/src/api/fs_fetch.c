@@ -275,8 +275,8 @@ static void begin_fetching(struct api_call *call, struct fetching *fetching, str
     replica_version_close(&version);
     if (code == REPLICA_E_ISDIR)
         api_call_fail(call, code,
-                      at.given ? "/%s: is a directory; `at` is of one file"
-                               : "/%s: is a directory; `recursive` fetches what is in it",
+                      at.given ? "/%s: is a directory; `at` applies only to files"
+                               : "/%s: is a directory; `recursive` fetches its entries",
                       fetching->path.text);
     else if (code != 0)
         api_fs_fail_look_up(call, fetching->path.path, &at, code);

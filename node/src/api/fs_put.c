@@ -125,11 +125,11 @@ static int check_fd(struct putting *putting, const char *path, struct item *item
 {
     struct statx status;
     if (look_at_fd(item->fd, &status) != 0)
-        return invalid(putting->call, path, "its descriptor cannot be looked at");
+        return invalid(putting->call, path, "fstat failed on its descriptor");
     if (S_ISDIR(status.stx_mode))
         return invalid(
             putting->call, path,
-            "its descriptor is a directory; put it as an entry of kind \"directory\", then what is in it");
+            "its descriptor is a directory; put it as an entry of kind \"directory\", then its entries");
     if (!S_ISREG(status.stx_mode))
         return invalid(
             putting->call, path,
@@ -156,7 +156,7 @@ static int read_source(struct putting *putting, const char *path, const struct r
     item->takes = item->data_n;
     if (replica_pack_find(map, "fd", &value)) {
         if (has_data)
-            return invalid(putting->call, path, "has `data` and `fd`; one of them is enough");
+            return invalid(putting->call, path, "has both `data` and `fd`; pass only one");
         if (replica_pack_read_uint(&value, API_FDS_MAX - 1, &number) != 0 || number >= putting->call->fds_n)
             return invalid(putting->call, path, "`fd` names a descriptor that did not come with the message");
         item->fd = putting->call->fds[number];
@@ -183,7 +183,7 @@ static int read_item(struct putting *putting, const struct replica_pack_reader *
     int code;
     if (!replica_pack_find(map, "path", &value) ||
         replica_pack_read_str(&value, FRAME_SIZE_MAX, &text, &n) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "fs.put: each of `entries` is a map with a `path`");
+        api_call_fail(call, REPLICA_E_INVALID, "fs.put: each of `entries` must be a map with a `path`");
         return REPLICA_E_INVALID;
     }
     code = api_params_parse_path(call, text, n, &path);
@@ -208,7 +208,7 @@ static int read_item(struct putting *putting, const struct replica_pack_reader *
         return invalid(call, path.text,
                        item->entry.kind == REPLICA_KIND_SYMLINK
                            ? "a symbolic link needs a `target` of 1 to 4096 bytes without NUL"
-                           : "its attributes are not valid: names of 1 to 255 bytes without NUL");
+                           : "its attributes are not valid: a name must have 1 to 255 bytes without NUL");
     item->path = (struct replica_path){putting->arena + putting->arena_n, path.path.size};
     memcpy(putting->arena + putting->arena_n, path.text, path.path.size + 1);
     putting->arena_n += path.path.size + 1;
@@ -408,7 +408,8 @@ static void fail_put(struct api_call *call, int code, const uint8_t *result, siz
     const struct putting *putting = call->state;
     struct replica_path path = putting->items[putting->at < putting->n ? putting->at : 0].path;
     if (code == REPLICA_E_BUSY && n == 0)
-        api_call_fail(call, code, "/%.*s: changed while it was read; put it again when nobody writes to it",
+        api_call_fail(call, code,
+                      "/%.*s: changed while it was read; put it again when no program is writing to it",
                       (int)path.size, path.text);
     else if (code == REPLICA_E_DENIED)
         api_call_fail(call, code, "/%.*s: its descriptor is not open for reading", (int)path.size, path.text);

@@ -107,7 +107,7 @@ void api_fs_read_list(struct api_call *call)
         api_params_get_uint(call, "limit", false, UINT32_MAX, &limit) != 0)
         return;
     if (after_n > REPLICA_NAME_MAX || limit == 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "fs.list: `after` is a name, and `limit` is not 0");
+        api_call_fail(call, REPLICA_E_INVALID, "fs.list: `after` must be a name, and `limit` must not be 0");
         return;
     }
     replica_buffer_init(&listing.items);

@@ -130,10 +130,11 @@ static void on_restored(struct api_call *call, void *context, int code, const ui
     struct replica_buffer reply;
     (void)context;
     if (code == REPLICA_E_STALE)
-        api_call_fail(call, code, "/%s: what was in it is not all kept any more on this node; name the files",
+        api_call_fail(call, code,
+                      "/%s: this node no longer retains the whole directory; restore its files by name",
                       path->text);
     else if (code == REPLICA_E_EXISTS)
-        api_call_fail(call, code, "/%s: something else is there now", path->text);
+        api_call_fail(call, code, "/%s: another entry now exists at this path", path->text);
     else if (code == REPLICA_E_NOTFOUND)
         api_call_fail(call, code, "/%s: that commit did not remove a directory there", path->text);
     else if (code != 0)

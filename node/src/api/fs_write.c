@@ -72,7 +72,7 @@ static void fail_writing(struct api_call *call, int code, const uint8_t *result,
     if (code == REPLICA_E_INVALID && n == 0)
         api_call_fail(call, code, "/%s: is not a regular file", writing->path.text);
     else if (code == REPLICA_E_BUSY && n == 0)
-        api_call_fail(call, code, "/%s: others keep writing it; try again", writing->path.text);
+        api_call_fail(call, code, "/%s: other writers keep changing the file; try again", writing->path.text);
     else if (code == REPLICA_E_NOSPACE && n == 0 && writing->blob.kind == REPLICA_BLOB_CONTENT)
         api_fs_fail_space(call, writing->path.path, &writing->blob.content, false);
     else if (writing->file != NULL && writing->blob.kind == REPLICA_BLOB_CONTENT)

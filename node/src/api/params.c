@@ -154,14 +154,13 @@ int api_need_map(struct api_call *call, const struct replica_id *volume)
     if (behind == 0)
         return 0;
     if (replica != NULL && replica_volume_state(replica)->map_lost)
-        api_call_fail(
-            call, REPLICA_E_UNAVAILABLE,
-            "the state of this volume was lost on this node, and its log does not reach back to the "
-            "beginning: it comes from the volume's other voters");
+        api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                      "the state of this volume was lost on this node, and its log does not reach back to "
+                      "the beginning; the node is fetching the state from the volume's other voters");
     else
         api_call_fail(call, REPLICA_E_UNAVAILABLE,
                       "the state of this volume is being rebuilt from the log after a crash or damage: %llu "
-                      "commits to go; try again",
+                      "commits remain; try again",
                       (unsigned long long)behind);
     return REPLICA_E_UNAVAILABLE;
 }
@@ -204,9 +203,9 @@ static int get_view(struct api_call *call, const char *key, enum node_right righ
     struct replica_view *view;
     struct replica_id id;
     if (!api_params_find(call, key, &reader))
-        return missing(call, key, "what view.open returned");
+        return missing(call, key, "the id that view.open returned");
     if (replica_pack_read_id(&reader, &id) != 0)
-        return wrong(call, key, "what view.open returned, 16 bytes of binary data");
+        return wrong(call, key, "the id that view.open returned, 16 bytes of binary data");
     view = api_view(call, &id);
     if (view == NULL || !api_view_owner_allows(call, view)) {
         api_call_fail(call, REPLICA_E_NOTFOUND,
@@ -231,7 +230,7 @@ static void looked_up(struct api_call *call, void *context, int code, const uint
 {
     (void)context;
     if (code != 0 && code != REPLICA_E_NOTFOUND && code != REPLICA_E_DENIED && code != REPLICA_E_INVALID)
-        api_call_fail_answer(call, "the cluster's log could not be asked for the volume",
+        api_call_fail_answer(call, "the volume could not be looked up in the control log",
                              code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code,
                              code == REPLICA_E_INDETERMINATE ? NULL : result,
                              code == REPLICA_E_INDETERMINATE ? 0 : n);
@@ -284,23 +283,22 @@ static void fail_no_volume(struct api_call *call, const char *name)
                       name);
     else if (was_deleted(call, name))
         api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "the volume \"%s\" was deleted; `remora volume undelete %s` brings it back", name,
-                      name);
+                      "the volume \"%s\" was deleted; `remora volume undelete %s` restores it", name, name);
     else if (guess.text[0] != '\0')
-        api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "there is no volume \"%s\"; did you mean \"%s\"? `remora volume list` names all", name,
-                      guess.text);
-    else if (!gossip_volume_name_valid(name, strlen(name)))
-        api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "there is no volume \"%s\", nor can one be called so; `remora volume list` names those "
-                      "that are",
-                      name);
-    else
         api_call_fail(
             call, REPLICA_E_NOTFOUND,
-            "there is no volume \"%s\"; `remora volume create %s` makes it, `remora volume list` names "
-            "those that are",
-            name, name);
+            "there is no volume \"%s\"; did you mean \"%s\"? `remora volume list` lists all volumes", name,
+            guess.text);
+    else if (!gossip_volume_name_valid(name, strlen(name)))
+        api_call_fail(
+            call, REPLICA_E_NOTFOUND,
+            "there is no volume \"%s\", and the name is not valid; `remora volume list` lists all volumes",
+            name);
+    else
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "there is no volume \"%s\"; `remora volume create %s` creates it, and `remora volume "
+                      "list` lists all volumes",
+                      name, name);
 }
 
 /* The node cannot tell whether such a volume exists. */

@@ -192,7 +192,7 @@ void api_rescue_diagnose(struct api_call *call, struct doctor_report *report)
             doctor_say(report, "history", DOCTOR_WRONG,
                        "start all voters of the volume; the node follows them once they agree, and keeps its "
                        "own state as a rescued copy",
-                       "most voters of %s have another history than this node, so reloads wait",
+                       "this node's history of %s has diverged from that of most voters, so reloads wait",
                        volume->name);
     }
     for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;) {

@@ -127,7 +127,7 @@ int api_selection_get_paths(struct api_call *call, const struct replica_view_ver
     if (api_params_find(call, "paths", &reader) &&
         replica_pack_read_array(&reader, API_SELECTION_PATHS, &n) != 0) {
         api_call_fail(call, REPLICA_E_INVALID,
-                      "%s: `paths` must be an array of at most %d; name the directory that more are in",
+                      "%s: `paths` must be an array of at most %d paths; for more, specify their directory",
                       call->method->name, API_SELECTION_PATHS);
         return REPLICA_E_INVALID;
     }

@@ -53,15 +53,16 @@ static int make_directory(const char *socket_path, char **ret_message)
         return 0;
     *slash = '\0';
     if (mkdir(directory, 0755) != 0 && errno != EEXIST)
-        return say(ret_message, REPLICA_E_IO,
-                   "socket: cannot make the directory %s: %s; make it, or choose another place by --socket",
-                   directory, strerror(errno));
+        return say(
+            ret_message, REPLICA_E_IO,
+            "socket: cannot create the directory %s: %s; create it, or choose another path with --socket",
+            directory, strerror(errno));
     socket_path_default(standard, sizeof standard);
     if (strcmp(standard, socket_path) == 0 && !is_ours(directory))
-        return say(
-            ret_message, REPLICA_E_DENIED,
-            "socket: %s is not a directory of this user (%s); remove it, or choose another place by --socket",
-            directory, "somebody else made it");
+        return say(ret_message, REPLICA_E_DENIED,
+                   "socket: %s is not a directory of this user (%s); remove it, or choose another path with "
+                   "--socket",
+                   directory, "another user owns it");
     return 0;
 }
 
@@ -74,8 +75,8 @@ static int clear_path(const struct sockaddr_un *address, char **ret_message)
     if (lstat(path, &status) != 0)
         return 0;
     if (!S_ISSOCK(status.st_mode))
-        return say(ret_message, REPLICA_E_IO, "socket: %s exists and is %s; choose another path by --socket",
-                   path, "not a socket");
+        return say(ret_message, REPLICA_E_IO,
+                   "socket: %s exists and is %s; choose another path with --socket", path, "not a socket");
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return say(ret_message, REPLICA_E_IO, "socket: %s: %s", path, strerror(errno));
@@ -84,8 +85,8 @@ static int clear_path(const struct sockaddr_un *address, char **ret_message)
     close(fd);
     if (connected == 0 || error != ECONNREFUSED)
         return say(ret_message, REPLICA_E_BUSY,
-                   "socket: another node answers at %s%s; stop it, or choose another path by --socket", path,
-                   "");
+                   "socket: another node answers at %s%s; stop it, or choose another path with --socket",
+                   path, "");
     unlink(path);
     return 0;
 }
@@ -97,7 +98,7 @@ static int bind_and_listen(struct node_api *api, const struct sockaddr_un *addre
     api->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (api->listen_fd < 0 || bind(api->listen_fd, (const struct sockaddr *)address, sizeof *address) != 0)
         return say(ret_message, REPLICA_E_IO,
-                   "socket: cannot listen at %s: %s; choose another path by --socket", address->sun_path,
+                   "socket: cannot listen at %s: %s; choose another path with --socket", address->sun_path,
                    strerror(errno));
     if (stat(address->sun_path, &status) == 0)
         api->socket_inode = status.st_ino;
@@ -113,7 +114,8 @@ static int prepare_socket(const char *path, struct sockaddr_un *ret_address, cha
     int code;
     if (strlen(path) >= sizeof ret_address->sun_path)
         return say(ret_message, REPLICA_E_INVALID,
-                   "socket: %s is too long for %s; choose a shorter path by --socket", path, "a unix socket");
+                   "socket: %s is too long for %s; choose a shorter path with --socket", path,
+                   "a unix socket");
     *ret_address = (struct sockaddr_un){.sun_family = AF_UNIX};
     strcpy(ret_address->sun_path, path);
     code = make_directory(path, ret_message);

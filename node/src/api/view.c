@@ -143,7 +143,7 @@ void api_view_list(struct api_call *call)
         api_params_get_bool(call, "sizes", &sizes) != 0)
         return;
     if (api_params_find(call, "after", &given) && replica_pack_read_id(&given, &after) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.list: `after` is a view");
+        api_call_fail(call, REPLICA_E_INVALID, "view.list: `after` must be a view id");
         return;
     }
     replica_buffer_init(&items);
@@ -221,7 +221,7 @@ void api_view_reload(struct api_call *call)
     request.volume = replica_view_info(view)->options.volume;
     if (request.mode == GOSSIP_RELOAD_AT_LEAST &&
         !replica_id_equal(&request.at_least.volume, &request.volume)) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.reload: `token` is of another volume");
+        api_call_fail(call, REPLICA_E_INVALID, "view.reload: `token` belongs to another volume");
         return;
     }
     api_request(call, &request, api_view_reloaded, NULL);
@@ -260,7 +260,7 @@ void api_view_hold(struct api_call *call)
     if (api_params_get_view(call, &view) != 0)
         return;
     if (!api_params_find(call, "hold", &given)) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.hold: `hold` is missing; it is true or false");
+        api_call_fail(call, REPLICA_E_INVALID, "view.hold: `hold` is missing; it must be true or false");
         return;
     }
     if (api_params_get_bool(call, "hold", &hold) != 0)

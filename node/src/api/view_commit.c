@@ -128,7 +128,7 @@ void api_view_cancel(struct api_call *call)
         return;
     request.view = replica_view_info(view)->options.id;
     if (replica_view_info(view)->options.label[0] != '\0')
-        api_call_fail(call, REPLICA_E_REFUSED, "only the commit of a private view can be given up");
+        api_call_fail(call, REPLICA_E_REFUSED, "only the commit of a private view can be cancelled");
     else
         api_request(call, &request, on_withdrawn, NULL);
 }

@@ -106,16 +106,15 @@ static int check_owning(struct api_call *call, const struct opening *opening)
         gossip_control_volume(gossip_peer_control(api_peer(call)), &opening->volume);
     if (!opening->private) {
         api_call_fail(call, REPLICA_E_INVALID,
-                      "view.open: a view with a `label` outlives its connection, and can own no volume");
+                      "view.open: a view with a `label` outlives its connection, so it cannot own a volume");
         return REPLICA_E_INVALID;
     }
     if (api_is_own(call) ||
         (volume != NULL && strncmp(volume->name, API_EPHEMERAL, strlen(API_EPHEMERAL)) == 0))
         return 0;
-    api_call_fail(
-        call, REPLICA_E_DENIED,
-        "view.open: for others than the node's own users `owns_volume` is for volumes named \"" API_EPHEMERAL
-        "...\"");
+    api_call_fail(call, REPLICA_E_DENIED,
+                  "view.open: except for the node's own users, `owns_volume` is limited to volumes named "
+                  "\"" API_EPHEMERAL "...\"");
     return REPLICA_E_DENIED;
 }
 
@@ -193,7 +192,7 @@ void api_view_open(struct api_call *call)
     if (opening->local && api_need_map(call, &volume->id) != 0)
         return;
     if (view == NULL && has_too_many(call)) {
-        api_call_fail(call, REPLICA_E_NOSPACE, "this user has %d views open, which is his limit; close some",
+        api_call_fail(call, REPLICA_E_NOSPACE, "this user has %d views open, which is the limit; close some",
                       REPLICA_VIEWS_MAX / 2);
         return;
     }

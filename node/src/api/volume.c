@@ -86,7 +86,7 @@ void api_volume_reply(struct api_call *call, const struct gossip_volume *volume)
 void api_volume_fail_name(struct api_call *call, const char *name)
 {
     api_call_fail(call, REPLICA_E_INVALID,
-                  "\"%s\" cannot be the name of a volume: 1 to %d letters, digits, \"-\", \"_\" and \".\", "
+                  "\"%s\" is not a valid volume name: use 1 to %d letters, digits, \"-\", \"_\" and \".\", "
                   "but not \".\" or \"..\"",
                   name, GOSSIP_VOLUME_NAME_MAX);
 }
@@ -98,14 +98,12 @@ static void on_changed(struct api_call *call, void *context, int code, const uin
     struct node_guess guess;
     (void)context;
     if (code == REPLICA_E_EXISTS && strcmp(call->method->name, "volume.undelete") == 0)
-        api_call_fail(
-            call, code,
-            "another volume is called \"%s\" by now: `remora volume rename %s NEW` gives it another "
-            "name, and "
-            "then this one comes back",
-            name, name);
+        api_call_fail(call, code,
+                      "another volume is now called \"%s\"; rename it with `remora volume rename %s NEW`, "
+                      "and try again",
+                      name, name);
     else if (code == REPLICA_E_EXISTS)
-        api_call_fail(call, code, "a volume \"%s\" exists already", name);
+        api_call_fail(call, code, "a volume \"%s\" already exists", name);
     else if (code == REPLICA_E_NOTFOUND &&
              (guess = api_params_guess_volume(call, naming->name)).text[0] != '\0')
         api_call_fail(call, code, "there is no volume \"%s\"; did you mean \"%s\"?", naming->name,
@@ -115,7 +113,7 @@ static void on_changed(struct api_call *call, void *context, int code, const uin
     else if (code == REPLICA_E_INVALID)
         api_volume_fail_name(call, name);
     else if (code == REPLICA_E_REFUSED && naming->version != 0 && n == 0)
-        api_call_fail(call, code, "a volume \"%s\" exists already, and its version is not %u", name,
+        api_call_fail(call, code, "a volume \"%s\" already exists, and its version is not %u", name,
                       (unsigned)naming->version);
     else if (code == REPLICA_E_DENIED)
         api_call_fail(call, code, "this node's credential may not create, rename or delete the volume \"%s\"",
@@ -168,7 +166,7 @@ static void on_created(struct api_call *call, void *context, int code, const uin
         gossip_control_volume_by_name(control_of(call), creating->naming.name);
     if (code == 0 && volume != NULL && creating->bucket.is_explicit &&
         strcmp(volume->bucket.address, creating->bucket.address) != 0)
-        api_call_fail(call, REPLICA_E_REFUSED, "a volume \"%s\" exists already, and has %s%s", volume->name,
+        api_call_fail(call, REPLICA_E_REFUSED, "a volume \"%s\" already exists, and has %s%s", volume->name,
                       volume->bucket.address[0] == '\0'
                           ? "no bucket; `remora volume bucket NAME URL` gives it one"
                           : "another bucket: ",
@@ -176,7 +174,7 @@ static void on_created(struct api_call *call, void *context, int code, const uin
     else if (code == 0 && volume != NULL &&
              (creating->request.control.settings.safeguards_on & ~volume->safeguards) != 0)
         api_call_fail(call, REPLICA_E_REFUSED,
-                      "a volume \"%s\" exists already without the requested encryption or audit setting; "
+                      "a volume \"%s\" already exists without the requested encryption or audit setting; "
                       "change it with `remora volume set`",
                       volume->name);
     else
@@ -226,7 +224,7 @@ static void on_looked_up(struct api_call *call, void *context, int code, const u
         api_volume_bucket_probe(call, NULL, &creating->bucket, on_probed);
     else if (code == REPLICA_E_INDETERMINATE)
         api_call_fail(call, REPLICA_E_UNAVAILABLE,
-                      "the cluster's log did not answer in time; nothing was changed");
+                      "the control log did not answer in time; nothing was changed");
     else
         on_changed(call, context, code, result, n);
 }
@@ -359,11 +357,13 @@ static size_t collect_warnings(struct api_call *call, const struct gossip_volume
     for (size_t i = 0; i < volume->configuration.voters_n; i++)
         dead += !gossip_member_is_alive(member, &volume->configuration.voters[i]);
     if (code != 0)
-        ret_warnings[n++] = "no majority of the voters answered: these figures are what this node knows";
+        ret_warnings[n++] =
+            "no majority of the voters answered: these figures are from this node, and may be stale";
     if (dead > 0)
         ret_warnings[n++] = "not all voters are alive";
     if (volume->configuration.voters_n < GOSSIP_VOTERS_WANTED)
-        ret_warnings[n++] = "fewer than three voters: the loss of one node may lose the volume, or stop it";
+        ret_warnings[n++] =
+            "fewer than three voters: the loss of one node may lose the volume, or make it unavailable";
     return n;
 }
 

@@ -126,8 +126,7 @@ static void on_map(struct api_call *call)
     if (check->code != 0)
         api_call_fail(
             call, check->code, "the map of this node cannot be read: %s%s", replica_error_text(check->code),
-            check->code == REPLICA_E_CORRUPT ? "; the node rebuilds it from its log, ask again in a while"
-                                             : "");
+            check->code == REPLICA_E_CORRUPT ? "; the node rebuilds it from its log; try again later" : "");
     else if (memcmp(check->hash, check->totals.state_hash, sizeof check->hash) != 0 && volume != NULL &&
              replica_volume_state(volume)->applied_seq != check->apply_seq && check->maps < MAPS_MAX)
         read_map(call);

@@ -58,7 +58,7 @@ static struct gossip_peer_request deletion_of(const char *name)
 
 static void fail_exists(struct api_call *call, const char *name)
 {
-    api_call_fail(call, REPLICA_E_EXISTS, "a volume \"%s\" exists already", name);
+    api_call_fail(call, REPLICA_E_EXISTS, "a volume \"%s\" already exists", name);
 }
 
 /* Failing */

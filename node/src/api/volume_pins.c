@@ -41,7 +41,7 @@ static void fail_not_pinned(struct api_call *call, const struct unpinning *unpin
         }
     }
     api_call_fail(call, REPLICA_E_NOTFOUND,
-                  "nothing is pinned at /%.*s of \"%s\"; `remora pin` lists what is", (int)path.size,
+                  "nothing is pinned at /%.*s of \"%s\"; `remora pin` lists the pins", (int)path.size,
                   path.text, unpinning->name);
 }
 

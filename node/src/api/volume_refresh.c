@@ -124,10 +124,9 @@ void api_volume_refresh_fail(struct api_call *call, int code)
     const struct gossip_volume *volume =
         gossip_control_volume(gossip_peer_control(api_peer(call)), api_volume_refresh_of(call));
     if (code == REPLICA_E_UNAVAILABLE)
-        api_call_fail(
-            call, code,
-            "no majority of the volume's voters answered in time; `local` (--local) asks for what this "
-            "node knows");
+        api_call_fail(call, code,
+                      "no majority of the volume's voters answered in time; `local` (--local) reads this "
+                      "node's state, which may be stale");
     else if (code == REPLICA_E_DENIED && volume != NULL)
         api_call_fail(call, code, "this node's credential may not read the volume \"%s\"", volume->name);
     else

@@ -26,7 +26,7 @@ static int read_voters(struct api_call *call, struct gossip_control_request *req
         const char *text;
         size_t size;
         if (replica_pack_read_str(&reader, GOSSIP_NAME_MAX, &text, &size) != 0) {
-            api_call_fail(call, REPLICA_E_INVALID, "nodes that are to vote are given by name or store id");
+            api_call_fail(call, REPLICA_E_INVALID, "voters must be given by name or store id");
             return REPLICA_E_INVALID;
         }
         if (api_params_find_member(call, text, size, &request->voters[i]) != 0)
@@ -46,7 +46,8 @@ static void on_begun(struct api_call *call, void *context, int code, const uint8
     const struct choice *choice = call->state;
     (void)context;
     if (code == REPLICA_E_REFUSED && n == 0) /* by the log: somebody else was first */
-        api_call_fail(call, code, "the voters of this volume are changing already");
+        api_call_fail(call, code,
+                      "the voters of this volume are already changing; wait until that change is complete");
     else if (code == REPLICA_E_DENIED)
         api_call_fail(call, code, "this node's credential may not change the volume \"%s\"", choice->name);
     else if (code != 0)
@@ -69,7 +70,7 @@ void api_volume_voters(struct api_call *call)
         return;
     }
     if (!api_is_own(call)) {
-        api_call_fail(call, REPLICA_E_DENIED, "only the node's own user may say who votes");
+        api_call_fail(call, REPLICA_E_DENIED, "only the node's own user may change the voters");
         return;
     }
     choice = api_call_new_state(call, sizeof *choice, free);

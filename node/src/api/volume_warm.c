@@ -138,14 +138,13 @@ static void on_complete(struct api_call *call, int code)
     struct warming *warming = call->state;
     char name[NODE_FILE_NAME_TEXT];
     if (code != 0 && code != REPLICA_E_ABSENT) {
-        api_call_fail(call, code, "%s: what was fetched could not be synced: %s", warming->name,
+        api_call_fail(call, code, "%s: the fetched data could not be synced: %s", warming->name,
                       replica_error_text(code));
     } else if (warming->absent > 1 && warming->first_reason.size == 0) {
         node_file_name_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
         api_call_fail(
             call, REPLICA_E_ABSENT,
-            "no node that could be reached has the bytes of %s, nor those of %llu other %s; all else "
-            "is here",
+            "no reachable node has the data of %s, nor that of %llu other %s; all other files are local",
             name, (unsigned long long)warming->absent - 1,
             replica_plural(warming->absent - 1, "file", "files"));
     } else if (warming->absent > 0) {
@@ -498,11 +497,10 @@ static void find(struct api_call *call)
         warming->report_at_ms = node_now_ms() + REPORT_MS;
         api_call_later(call, API_SELECTION_MS, find);
     } else if (rv == REPLICA_E_TOOBIG) {
-        api_call_fail(call, rv, "%s: more than %u files are missing here; name one directory after the other",
+        api_call_fail(call, rv, "%s: more than %u files are not cached; warm one directory at a time",
                       warming->name, MISSING_MAX);
     } else if (rv == REPLICA_E_BUSY) {
-        api_call_fail(call, rv,
-                      "%s: the node looks for as many files of other calls as it may; try again later",
+        api_call_fail(call, rv, "%s: the node is prefetching too many files for other calls; try again later",
                       warming->name);
     } else if (rv != 0) {
         api_selection_fail(call, rv);

@@ -104,7 +104,8 @@ static void run_begin(struct node_job *job)
     if (mount->former != NULL)
         mount_session_end(mount->former);
     if (covers_store(mount)) {
-        snprintf(mount->message, sizeof mount->message, "%s: the node's own data lies there", mount->path);
+        snprintf(mount->message, sizeof mount->message, "%s: a mount there would cover the node's own data",
+                 mount->path);
         mount->code = REPLICA_E_REFUSED;
         return;
     }
@@ -127,7 +128,7 @@ static void tell_missing_sub(struct node_mount *mount)
     mount->message[0] = '\0';
     if (view != NULL && replica_view_lookup_sub(view) == REPLICA_E_NOTFOUND)
         snprintf(mount->message, sizeof mount->message,
-                 "%s: volume %s has no \"%.*s\" yet, so nothing is there until somebody writes to it",
+                 "%s: volume %s has no \"%.*s\" yet, so the mount is empty until a file is written there",
                  mount->path, version_word_format(mount->volume_name, &mount->options.version, word),
                  (int)mount->options.sub.size, mount->options.sub.text);
 }
@@ -363,7 +364,7 @@ static int check(struct node_mount *mount, bool exists)
 {
     if (exists) {
         snprintf(mount->message, sizeof mount->message,
-                 mount->is_lent ? "%s: this view is mounted already"
+                 mount->is_lent ? "%s: this view is already mounted"
                                 : "%s: this node has a volume mounted there already",
                  mount->path);
         return REPLICA_E_EXISTS;
@@ -373,7 +374,7 @@ static int check(struct node_mount *mount, bool exists)
         return REPLICA_E_NOTFOUND;
     }
     if (mount->options.fd >= 0 && !mountd_kernel_is_fuse(mount->options.fd)) {
-        snprintf(mount->message, sizeof mount->message, "%s: the descriptor given is not one of /dev/fuse",
+        snprintf(mount->message, sizeof mount->message, "%s: the descriptor does not refer to /dev/fuse",
                  mount->path);
         return REPLICA_E_INVALID;
     }

@@ -45,7 +45,7 @@ static void tell_unpublished(struct node_mount *mount, int code)
                  replica_plural(paths, "path waits", "paths wait"));
     else
         snprintf(mount->message + end, sizeof mount->message - end,
-                 "; it is unmounted, and what was written is kept");
+                 "; it is unmounted, and its changes are kept");
 }
 
 /* The owner of a lent view gets a refusal with its own commit. */

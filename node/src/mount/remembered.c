@@ -41,7 +41,7 @@ void mount_remembered_write(const struct node_mounts *mounts)
         failed = true;
     if (failed)
         node_log(NODE_LOG_WARNING, "mount",
-                 "text=\"what is mounted is not remembered for the next start: %s\"", strerror(errno));
+                 "text=\"the list of mounts cannot be saved for the next start: %s\"", strerror(errno));
 }
 
 char *mount_remembered_read(const struct node_mounts *mounts, size_t *ret_n)

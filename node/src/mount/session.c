@@ -63,7 +63,7 @@ static void listen_to_libfuse(enum fuse_log_level level, const char *format, va_
 
 static int complain(struct node_mount *mount, int code)
 {
-    const char *advice = "`remora checkout` makes a tree to read without a mount";
+    const char *advice = "`remora checkout` creates a read-only copy without a mount";
     struct stat status = {0};
     if (stat(mount->path, &status) != 0 && errno == ENOENT) {
         snprintf(mount->message, sizeof mount->message, "%s: No such file or directory", mount->path);

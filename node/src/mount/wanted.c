@@ -74,7 +74,7 @@ static bool waits_for_another(struct wanted *wanted)
     const struct wanted *outer = find_outer(wanted);
     char text[PATH_MAX + 64];
     if (outer != NULL && outer->wait_ms > 0) { /* it has failed, and may do so for long */
-        snprintf(text, sizeof text, "this waits for the mount at %s, which it lies in", outer->path);
+        snprintf(text, sizeof text, "waiting for the enclosing mount at %s", outer->path);
         say(wanted, text);
     }
     return outer != NULL;
@@ -89,7 +89,7 @@ static void put_off(struct wanted *wanted, const char *message)
                       : 2 * wanted->wait_ms < AGAIN_MAX_MS ? 2 * wanted->wait_ms
                                                            : AGAIN_MAX_MS;
     wanted->again_ms = node_now_ms() + wanted->wait_ms;
-    snprintf(text, sizeof text, "%.*s; it is tried again", (int)(sizeof text - 32), message);
+    snprintf(text, sizeof text, "%.*s; the node keeps retrying", (int)(sizeof text - 32), message);
     say(wanted, text);
 }
 

@@ -89,7 +89,7 @@ void mountd_backing_serve(int tree, int socket, const struct mountd_message *req
         mountd_message_refuse(socket, EOPNOTSUPP,
                               "it cannot make a read-only bind mount of the data directory");
     else if (!mountd_kernel_is_fuse(request->fds[0]))
-        mountd_message_refuse(socket, EBADF, "the descriptor is not one of /dev/fuse");
+        mountd_message_refuse(socket, EBADF, "the descriptor does not refer to /dev/fuse");
     else if (request->packet.kind == MOUNTD_UNREGISTER)
         reply_with_result(socket, mountd_kernel_unregister(request->fds[0], request->packet.value));
     else if (!is_own_readable_file(request->fds[1], mountd_message_peer(socket)))

@@ -102,7 +102,7 @@ static void hold_mount(struct tenant *tenant, struct mountd_message *request)
 {
     struct held held = {.fds_n = request->fds_n};
     if (!mountd_kernel_is_fuse(request->fds[0])) {
-        mountd_message_refuse(tenant->link.socket, EBADF, "the descriptor is not one of /dev/fuse");
+        mountd_message_refuse(tenant->link.socket, EBADF, "the descriptor does not refer to /dev/fuse");
         return;
     }
     drop_mounts(tenant, request->packet.id);

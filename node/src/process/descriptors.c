@@ -41,10 +41,10 @@ int node_descriptors_init(char **ret_message)
     (void)setrlimit(RLIMIT_NOFILE, &files);
     if (limit() >= NODE_DESCRIPTORS_MIN)
         return 0;
-    if (asprintf(ret_message,
-                 "the process may have %llu files open, and a node needs %d; raise the limit (`ulimit -n`, "
-                 "LimitNOFILE=)",
-                 (unsigned long long)limit(), NODE_DESCRIPTORS_MIN) < 0)
+    if (asprintf(
+            ret_message,
+            "the open file limit is %llu, and a node needs %d; raise the limit (`ulimit -n`, LimitNOFILE=)",
+            (unsigned long long)limit(), NODE_DESCRIPTORS_MIN) < 0)
         *ret_message = NULL;
     return REPLICA_E_NOSPACE;
 }

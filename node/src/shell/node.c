@@ -123,11 +123,10 @@ static int make_peer(struct node *node, char **ret_message)
     case 0:
         return 0;
     case REPLICA_E_STALE:
-        return node_complain_once(
-            ret_message, REPLICA_E_CORRUPT,
-            "data: %s/log has lost what %s/map shows: restore it, or start with an empty "
-            "--data; " NODE_STORE_MESSAGE_HINT,
-            node->config->data, node->config->data);
+        return node_complain_once(ret_message, REPLICA_E_CORRUPT,
+                                  "data: %s/log lacks commits that %s/map shows: restore it, or start with "
+                                  "an empty --data; " NODE_STORE_MESSAGE_HINT,
+                                  node->config->data, node->config->data);
     default:
         return node_complain_once(
             ret_message, rv, "data: the state in %s%s cannot be loaded: %s; " NODE_STORE_MESSAGE_HINT,
@@ -167,8 +166,9 @@ static void log_dropped(const struct node *node, const char *name, const struct 
     const struct replica_kv_leveldb_dropped *dropped = replica_kv_leveldb_dropped(kv);
     if (dropped->bytes > 0)
         node_log(NODE_LOG_WARNING, "log_torn",
-                 "file=\"%s/%s/%06llu.log\" at=%llu dropped_bytes=%llu text=\"these were not synced when the "
-                 "last run ended, no confirmed commit is among them, but uncommitted changes may be\"",
+                 "file=\"%s/%s/%06llu.log\" at=%llu dropped_bytes=%llu text=\"dropped log records that were "
+                 "not synced when the node last stopped; they include no confirmed commit, but may include "
+                 "uncommitted changes\"",
                  node->config->data, name, (unsigned long long)dropped->log, (unsigned long long)dropped->at,
                  (unsigned long long)dropped->bytes);
 }
@@ -182,7 +182,8 @@ static void catch_up(struct node *node)
              before = 0;
     if (node->store->aside[0] != '\0')
         node_log(NODE_LOG_ERROR, "map_damaged",
-                 "aside=\"%s/%s\" text=\"rebuilt from the log, or from others; remove what was set aside\"",
+                 "aside=\"%s/%s\" text=\"the map is rebuilt from the log or from peers; delete the copy that "
+                 "was set aside\"",
                  node->config->data, node->store->aside);
     if (behind > 0)
         node_log(NODE_LOG_INFO, "map_behind", "commits=%llu", (unsigned long long)behind);
@@ -310,7 +311,8 @@ int node_new(const struct node_config *config, struct node **ret_node, char **re
     if (rv != REPLICA_E_CORRUPT || !map_damaged)
         return rv;
     node_log(NODE_LOG_ERROR, "map_damaged",
-             "data=\"%s\" text=\"set aside, and rebuilt from the log, or from others\"", config->data);
+             "data=\"%s\" text=\"the map is set aside, and rebuilt from the log or from peers\"",
+             config->data);
     free(*ret_message);
     return make_node(config, ret_node, &map_damaged, ret_message);
 }
@@ -320,11 +322,11 @@ static void part_with_apps(struct node *node)
 {
     if (node->failed == REPLICA_E_NOSPACE)
         node_api_refuse(node->api, node->failed,
-                        "there was no space left on the disk of this node's store; there is some now, and "
-                        "the store is being opened again: try again");
+                        "there was no space left on the disk of this node's store; space is available now, "
+                        "and the store is being reopened: try again");
     else
         node_api_refuse(node->api, REPLICA_E_UNAVAILABLE,
-                        "the node begins anew in the same process: connect again");
+                        "the node is restarting in the same process: connect again");
 }
 
 int node_run(struct node *node, bool again, size_t *ret_unfinished)

@@ -59,10 +59,9 @@ static void look_at_log(struct node *node)
     struct node_alarms *alarms = &node->alarms;
     const bool stopped = node_alarm_log_is_stopped(node);
     if (stopped && !alarms->log_stopped)
-        node_log(
-            NODE_LOG_ERROR, "control_stopped",
-            "text=\"a majority of the members of the control log is gone: no volume can be created, deleted "
-            "or given other voters\"");
+        node_log(NODE_LOG_ERROR, "control_stopped",
+                 "text=\"a majority of the members of the control log is offline: no volume can be created, "
+                 "deleted or given other voters\"");
     else if (!stopped && alarms->log_stopped)
         node_log(NODE_LOG_INFO, "control_goes_on", "text=\"the control log has a majority again\"");
     alarms->log_stopped = stopped;
@@ -76,8 +75,8 @@ static void look_at_volumes(struct node *node)
     size_t stopped = node_alarm_volumes_lacking(node, true, names, sizeof names);
     if (stopped > 0 && stopped != alarms->stopped)
         node_log(NODE_LOG_ERROR, "volumes_stopped",
-                 "count=%zu volumes=\"%s\" text=\"a majority of their voters is gone: nothing can be "
-                 "committed, nor read for sure\"",
+                 "count=%zu volumes=\"%s\" text=\"a majority of the voters of these volumes is offline: "
+                 "commits and consistent reads fail\"",
                  stopped, names);
     else if (stopped == 0 && alarms->stopped > 0)
         node_log(NODE_LOG_INFO, "volumes_go_on",
@@ -94,9 +93,11 @@ static void look_at_clock(struct node *node)
     off_ms = ahead_ms < 0 ? -ahead_ms : ahead_ms;
     if (!alarms->clock && off_ms >= CLOCK_WRONG_MS)
         node_log(NODE_LOG_WARNING, "clock",
-                 "ahead_ms=%lld text=\"this clock differs from those of the voters\"", (long long)ahead_ms);
+                 "ahead_ms=%lld text=\"this node's clock differs from those of the voters\"",
+                 (long long)ahead_ms);
     else if (alarms->clock && off_ms <= CLOCK_RIGHT_MS)
-        node_log(NODE_LOG_INFO, "clock", "ahead_ms=%lld text=\"it agrees with those of the voters again\"",
+        node_log(NODE_LOG_INFO, "clock",
+                 "ahead_ms=%lld text=\"this node's clock agrees with those of the voters again\"",
                  (long long)ahead_ms);
     alarms->clock = alarms->clock ? off_ms > CLOCK_RIGHT_MS : off_ms >= CLOCK_WRONG_MS;
 }
@@ -109,7 +110,9 @@ static void look_at_key(struct node *node, uint64_t now_ms)
     if (expires_ms == 0 || expires_ms > wall_ms + NODE_KEY_SOON_MS || now_ms < alarms->key_at_ms)
         return;
     alarms->key_at_ms = now_ms + DAY_MS;
-    node_log(NODE_LOG_WARNING, "key_expires", "hours=%llu file=\"%s\" text=\"make another, and send SIGHUP\"",
+    node_log(NODE_LOG_WARNING, "key_expires",
+             "hours=%llu file=\"%s\" text=\"the credential expires soon or has expired; replace it, and send "
+             "SIGHUP\"",
              (unsigned long long)(expires_ms > wall_ms ? (expires_ms - wall_ms) / 3600000 : 0),
              node->config->key);
 }

@@ -93,7 +93,7 @@ size_t node_bucket_wait_end(struct node *node)
         const bool has_error =
             gossip_peer_bucket_status(node->peer, &flush->volumes[i].id, &status) && status.error[0] != '\0';
         if (flush->volumes[i].is_pending)
-            end_volume(&flush->volumes[i], has_error ? status.error : "the shutdown timeout is over");
+            end_volume(&flush->volumes[i], has_error ? status.error : "the shutdown timeout has expired");
     }
     return flush == NULL ? 1 : flush->failed_n;
 }

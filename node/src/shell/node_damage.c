@@ -42,8 +42,8 @@ static void say(const struct node *node, const struct node_damage *damage)
     char root[2 * REPLICA_HASH_SIZE + 1];
     replica_hex_format(damage->content.root, REPLICA_HASH_SIZE, root);
     node_log(NODE_LOG_ERROR, "content_damaged",
-             "where=\"%s/contents/%s\" content=%s length=%llu text=\"set aside in %s/contents/quarantine, to "
-             "be fetched from another holder; check this disk\"",
+             "where=\"%s/contents/%s\" content=%s length=%llu text=\"damaged data was set aside in "
+             "%s/contents/quarantine, and is fetched again from a peer; check this disk\"",
              node->config->data, damage->where, root, (unsigned long long)damage->content.length,
              node->config->data);
 }
@@ -132,7 +132,7 @@ void node_damage_look(struct node *node)
     if (node->reopens || node->stopping || !replica_contents_files_is_broken(node->store->contents))
         return;
     node_log(NODE_LOG_ERROR, "store_reopens",
-             "data=\"%s\" text=\"directories in contents/ were removed; they are made again\"",
+             "data=\"%s\" text=\"directories in contents/ were removed; the node recreates them\"",
              node->config->data);
     node->reopens = true;
     node_loop_stop(node->loop);
@@ -153,8 +153,8 @@ int node_damage_start(struct node *node)
         return rv;
     if (lost > 0)
         node_log(NODE_LOG_ERROR, "contents_lost",
-                 "count=%llu text=\"directories in %s/contents were missing; what was in them is fetched "
-                 "again from other holders\"",
+                 "count=%llu text=\"directories in %s/contents were missing; their data is fetched again "
+                 "from peers\"",
                  (unsigned long long)lost, node->config->data);
     heal_at(node, node_now_ms());
     return 0;

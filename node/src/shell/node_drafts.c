@@ -187,8 +187,8 @@ static bool is_gone(const struct node *node, uint64_t draft)
 static int forget(struct node *node, const struct named *item, enum loss loss)
 {
     const char *why = loss == LOSS_DAMAGED
-                          ? "the record beside this draft, of what it was begun over, is damaged"
-                          : "the machine was started anew before this draft was committed or synced";
+                          ? "the record of this draft's base version is damaged"
+                          : "the machine was rebooted before this draft was committed or synced";
     struct replica_kv_batch batch;
     size_t n;
     int rv;

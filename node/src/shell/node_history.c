@@ -26,8 +26,8 @@ static void log_diverged(struct node *node, struct replica_buffer *found)
         (void)replica_buffer_append(found, &volume->id, sizeof volume->id);
         if (!is_logged(&node->history.logged, &volume->id))
             node_log(NODE_LOG_WARNING, "history_diverged",
-                     "volume=%s text=\"most voters have another history than this node; reloads wait until "
-                     "the node has followed them\"",
+                     "volume=%s text=\"this node's history has diverged from that of most voters; reloads "
+                     "wait until the node has followed them\"",
                      volume->name);
     }
 }

@@ -24,11 +24,10 @@ int node_keys_read(const struct node_config *config, struct node_keyring **ret_k
                                   replica_error_text(rv));
     node_keyring_principal(keyring, ret_principal);
     if (ret_principal->role == GOSSIP_ROLE_CLIENT)
-        rv = node_complain_once(
-            ret_message, REPLICA_E_DENIED,
-            "key: the credential in %s is a client's, which may not run a node; make one with "
-            "`remora keygen --from FILE --role cache`",
-            config->key);
+        rv = node_complain_once(ret_message, REPLICA_E_DENIED,
+                                "key: the credential in %s is a client's, which may not run a node; create "
+                                "one with `remora keygen --from FILE --role cache`",
+                                config->key);
     else if (ret_principal->role != GOSSIP_ROLE_VOTER && (config->vote || config->expect > 0))
         rv = node_complain_once(
             ret_message, REPLICA_E_DENIED,
@@ -123,7 +122,7 @@ int node_keys_listen(struct node *node, char **ret_message)
 /* For changes that a running node cannot make: it is closed and made anew in this process. */
 static void begin_anew(struct node *node, const char *why)
 {
-    node_log(NODE_LOG_WARNING, "keys", "file=\"%s\" text=\"the node begins anew with them: %s\"",
+    node_log(NODE_LOG_WARNING, "keys", "file=\"%s\" text=\"the node restarts with the new keys: %s\"",
              node->config->key, why);
     node->reopens = true;
     node_loop_stop(node->loop);
@@ -153,12 +152,11 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     if (rv != 0) {
         begin_anew(node, message != NULL ? message : replica_error_text(rv));
     } else if (node_votes(node) != voted) {
-        begin_anew(node, voted ? "they do not let it vote any more" : "they let it vote");
+        begin_anew(node, voted ? "they no longer allow it to vote" : "they allow it to vote");
     } else {
         if (!replica_id_is_zero(&cluster))
             node_transport_set_cluster(node->transport, &cluster);
-        node_log(NODE_LOG_INFO, "keys", "file=\"%s\" text=\"read again, and used from now on\"",
-                 node->config->key);
+        node_log(NODE_LOG_INFO, "keys", "file=\"%s\" text=\"the key file was reloaded\"", node->config->key);
     }
     free(message);
 }
@@ -171,9 +169,9 @@ void node_keys_exchange(struct node *node)
     if (node->stopping || node->reopens)
         return;
     if (node->config->key == NULL)
-        node_log(NODE_LOG_INFO, "keys", "text=\"there is no key file to be read again\"");
+        node_log(NODE_LOG_INFO, "keys", "text=\"there is no key file to reload\"");
     else if (node_keys_read(node->config, &keyring, &principal, &message) != 0)
-        node_log(NODE_LOG_ERROR, "keys", "text=\"the old ones are used on: %s\"",
+        node_log(NODE_LOG_ERROR, "keys", "text=\"the node keeps its previous keys: %s\"",
                  message != NULL ? message : "out of memory");
     else
         use_keys(node, keyring, &principal);

@@ -82,7 +82,7 @@ static int read_flags(struct node_config *config, int argc, char **argv, bool on
         if (value == NULL && !node_config_is_switch(name)) {
             if (i + 1 == argc && (only_config || strcmp(name, "config") != 0))
                 return node_complain(REPLICA_E_INVALID, ret_message,
-                                     "--%s needs a value; `remora node --help` tells which", name);
+                                     "--%s needs a value; see `remora node --help`", name);
             value = argv[++i];
         }
         if ((strcmp(name, "config") == 0) == only_config)

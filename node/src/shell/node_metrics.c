@@ -96,7 +96,7 @@ static void write_outcomes(struct replica_buffer *page, const char *what,
     char name[64];
     uint64_t count = 0;
     snprintf(name, sizeof name, "remora_%s_duration_seconds", what);
-    begin_family(page, name, "histogram", "Of those that succeeded, as their callers waited.");
+    begin_family(page, name, "histogram", "Latency of successful calls, as seen by the caller.");
     for (size_t i = 0; i < NODE_TIMES_N; i++) {
         count += outcomes->times[i];
         if (TIMES_US[i] == UINT64_MAX)
@@ -108,7 +108,7 @@ static void write_outcomes(struct replica_buffer *page, const char *what,
     say(page, "%s_sum %.6f\n%s_count %llu\n", name, (double)outcomes->sum_us / 1e6, name,
         (unsigned long long)count);
     snprintf(name, sizeof name, "remora_%s_failures_total", what);
-    begin_family(page, name, "counter", "Those that failed, by reason.");
+    begin_family(page, name, "counter", "Failed calls, by reason.");
     for (size_t i = 0; i < NODE_FAILURES_N; i++)
         say(page, "%s{reason=\"%s\"} %llu\n", name, FAILURES[i], (unsigned long long)outcomes->failures[i]);
 }
@@ -123,7 +123,7 @@ static void write_members(struct replica_buffer *page, const struct gossip_membe
     while (gossip_member_next(member, &cursor, &record))
         counts[record.state]++;
     begin_family(page, "remora_members", "gauge",
-                 "Nodes of the cluster as this one sees them, itself among them.");
+                 "Cluster members by state, as seen by this node and including it.");
     for (size_t i = 0; i <= GOSSIP_MEMBER_LEFT; i++)
         say(page, "remora_members{state=\"%s\"} %zu\n", STATES[i], counts[i]);
 }
@@ -133,14 +133,14 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
     const struct gossip_control *control = gossip_peer_control(node->peer);
     struct gossip_control_status status;
     gossip_control_status(control, &status);
-    begin_family(page, "remora_build_info", "gauge", "Which version runs.");
+    begin_family(page, "remora_build_info", "gauge", "The running version of Remora.");
     say(page, "remora_build_info{version=\"%s\"} 1\n", REMORA_VERSION);
     gauge(page, "remora_ready", "1 once the node is in a cluster.",
           gossip_control_waiting(control)[0] == '\0');
-    gauge(page, "remora_control_leader", "1 while the cluster's log has a leader that this node knows.",
+    gauge(page, "remora_control_leader", "1 while this node knows a leader of the control log.",
           !replica_id_is_zero(&status.leader));
     gauge(page, "remora_diverged_volumes",
-          "Volumes whose voters have another history than this node, which has not followed them yet.",
+          "Volumes whose history on this node has diverged from that of their voters.",
           node->history.diverged);
     gauge(page, "remora_rescued_copies",
           "States of volumes that this node keeps because the cluster has lost them.", node->history.rescued);
@@ -193,17 +193,19 @@ static void write_volume_gauge(struct replica_buffer *page, const struct volume_
 
 #define FIGURE(field) offsetof(struct volume_figures, field)
 static const struct volume_gauge VOLUME_GAUGES[] = {
-    {"remora_volume_size_bytes", FIGURE(bytes), "Of its files."},
-    {"remora_volume_files", FIGURE(files), "Whatever is no directory."},
-    {"remora_volume_log_bytes", FIGURE(log), "Of commits in the log of this node."},
-    {"remora_volume_history_bytes", FIGURE(history), "Of overwritten and removed versions that are kept."},
-    {"remora_volume_behind_commits", FIGURE(behind), "Committed, and not applied on this node yet."},
-    {"remora_volume_pending_commits", FIGURE(pending), "Here, and not known to be at a majority yet."},
+    {"remora_volume_size_bytes", FIGURE(bytes), "Total size of the volume's files."},
+    {"remora_volume_files", FIGURE(files), "Entries in the volume, excluding directories."},
+    {"remora_volume_log_bytes", FIGURE(log), "Size of the commits in this node's log."},
+    {"remora_volume_history_bytes", FIGURE(history),
+     "Size of the retained overwritten and deleted versions."},
+    {"remora_volume_behind_commits", FIGURE(behind), "Commits that this node has not applied yet."},
+    {"remora_volume_pending_commits", FIGURE(pending),
+     "Commits on this node that are not known to have reached a quorum."},
     {"remora_volume_last_commit_timestamp_seconds", FIGURE(last_commit_s),
-     "When the newest commit that is applied here was made, by its writer's clock; 0: none is."},
-    {"remora_volume_voters", FIGURE(voters), "Nodes that vote for it."},
+     "Time of the newest commit that this node has applied, by its writer's clock; 0: there is none."},
+    {"remora_volume_voters", FIGURE(voters), "Voters of the volume."},
     {"remora_volume_voters_alive", FIGURE(voters_alive),
-     "Those that seem alive: a majority is needed to commit."},
+     "Voters that appear to be alive. A commit needs a majority."},
 };
 
 /* Prometheus wants all lines of a name together. */
@@ -223,7 +225,7 @@ static void write_volumes(struct replica_buffer *page, const struct node *node)
         volumes[told] = volume;
         figures[told++] = figures_of(node, volume);
     }
-    gauge(page, "remora_volumes", "In the cluster. The first 1000 are told of one by one.", all);
+    gauge(page, "remora_volumes", "Volumes in the cluster. The first 1000 have per-volume metrics.", all);
     for (size_t g = 0; g < sizeof VOLUME_GAUGES / sizeof VOLUME_GAUGES[0]; g++) {
         begin_family(page, VOLUME_GAUGES[g].name, "gauge", VOLUME_GAUGES[g].help);
         for (size_t i = 0; i < told; i++)
@@ -241,8 +243,9 @@ struct archive_figures {
 
 #define ARCHIVE_FIGURE(field) offsetof(struct archive_figures, field)
 static const struct volume_gauge ARCHIVE_GAUGES[] = {
-    {"remora_volume_bucket_size_bytes", ARCHIVE_FIGURE(bytes), "Size of the data objects in its bucket."},
-    {"remora_volume_bucket_objects", ARCHIVE_FIGURE(objects), "Data objects in its bucket."},
+    {"remora_volume_bucket_size_bytes", ARCHIVE_FIGURE(bytes),
+     "Size of the data objects in the volume's bucket."},
+    {"remora_volume_bucket_objects", ARCHIVE_FIGURE(objects), "Data objects in the volume's bucket."},
     {"remora_volume_bucket_backlog_bytes", ARCHIVE_FIGURE(backlog),
      "File data that is not in the bucket yet."},
     {"remora_volume_bucket_lag_seconds", ARCHIVE_FIGURE(lag_s),
@@ -291,26 +294,25 @@ static void write_store(struct replica_buffer *page, struct node *node)
 {
     struct replica_contents_totals totals;
     replica_contents_totals(node->store->contents, &totals);
-    gauge(page, "remora_contents", "Contents of files on this node.", totals.count);
-    gauge(page, "remora_contents_bytes", "Bytes that they take.", totals.bytes);
-    gauge(page, "remora_contents_limit_bytes", "What --capacity and --cache-size allow; 0: the disk.",
+    gauge(page, "remora_contents", "Blobs stored on this node.", totals.count);
+    gauge(page, "remora_contents_bytes", "Size of the blobs stored on this node.", totals.bytes);
+    gauge(page, "remora_contents_limit_bytes", "Limit set by --capacity and --cache-size; 0: the whole disk.",
           node_space_limit(node->config, node_votes(node)));
-    gauge(page, "remora_disk_free_bytes", "On the disk of --data.", node_store_space(node->store));
-    gauge(page, "remora_disk_floor_bytes", "What --free-space keeps.", node->space.kept_free);
-    gauge(page, "remora_disk_full", "1 while writes end with NOSPACE.", node->space.low);
-    gauge(page, "remora_store_failed", "1 after a write or sync failed: the node votes no more.",
+    gauge(page, "remora_disk_free_bytes", "Free space on the disk of --data.", node_store_space(node->store));
+    gauge(page, "remora_disk_floor_bytes", "Disk space that --free-space reserves.", node->space.kept_free);
+    gauge(page, "remora_disk_full", "1 while writes fail with NOSPACE.", node->space.low);
+    gauge(page, "remora_store_failed", "1 after a write or sync failed: the node no longer votes.",
           node->failed != 0);
     counter(page, "remora_space_refusals_total",
             "Commits and puts that this voter refused for lack of space.", node_full_refusals(node));
     counter(page, "remora_history_freed_bytes_total", "History that this voter has freed before it expired.",
             gossip_space_status(node->peer).freed_bytes);
-    counter(page, "remora_syncs_total", "Times that the disk was told to keep what was written.",
-            node->syncs);
-    counter(page, "remora_damaged_contents_total", "Found damaged or missing, and set aside.",
-            node->damages.count);
-    counter(page, "remora_scrubbed_bytes_total", "Contents read through in the background.",
+    counter(page, "remora_syncs_total", "Syncs of the store to disk.", node->syncs);
+    counter(page, "remora_damaged_contents_total",
+            "Blobs that were found damaged or missing, and quarantined.", node->damages.count);
+    counter(page, "remora_scrubbed_bytes_total", "File data that the scrub has verified.",
             node->scrubbed_bytes);
-    counter(page, "remora_scrubs_total", "Times that all of them were.", node->scrubs);
+    counter(page, "remora_scrubs_total", "Completed scrub passes.", node->scrubs);
 }
 
 static void write_group(struct replica_buffer *page, const struct node *node,
@@ -351,38 +353,39 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
     size_t stalls[GOSSIP_STALL_N];
     node_transport_stats(node->transport, &transport);
     gossip_swarm_status(gossip_peer_swarm(node->peer), &swarm);
-    begin_family(page, "remora_fetches", "gauge", "Contents on their way to this node.");
+    begin_family(page, "remora_fetches", "gauge", "Blobs that this node is fetching.");
     say(page, "remora_fetches{state=\"active\"} %zu\nremora_fetches{state=\"waiting\"} %zu\n", swarm.fetches,
         swarm.waiting);
     say(page, "remora_fetches{state=\"stalled\"} %zu\n", swarm.stalled);
     gossip_swarm_report_stalls(gossip_peer_swarm(node->peer), node_now_ms(), stalls);
     begin_family(page, "remora_stalled_fetches", "gauge",
-                 "Contents that do not get here, by cause; `remora cluster transfers` names them.");
+                 "Stalled fetches, by cause; `remora cluster transfers` lists them.");
     for (int cause = GOSSIP_STALL_NONE + 1; cause < GOSSIP_STALL_N; cause++)
         say(page, "remora_stalled_fetches{cause=\"%s\"} %zu\n",
             gossip_swarm_report_cause((enum gossip_swarm_stall)cause), stalls[cause]);
-    counter(page, "remora_contents_received_bytes_total", "Verified pieces of contents.",
+    counter(page, "remora_contents_received_bytes_total", "File data received and verified.",
             swarm.received_bytes);
-    counter(page, "remora_contents_sent_bytes_total", "Pieces of contents for others.", swarm.sent_bytes);
-    counter(page, "remora_contents_duplicate_bytes_total",
-            "Of those received, pieces that were here already.", swarm.duplicate_bytes);
-    counter(page, "remora_bad_pieces_total", "Pieces that were not what they were said to be.",
-            swarm.bad_pieces);
+    counter(page, "remora_contents_sent_bytes_total", "File data sent to peers.", swarm.sent_bytes);
+    counter(page, "remora_contents_duplicate_bytes_total", "Received file data that this node already had.",
+            swarm.duplicate_bytes);
+    counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.", swarm.bad_pieces);
     write_group(page, node, &swarm.group);
-    counter(page, "remora_transport_received_bytes_total", "From other nodes.", transport.received_bytes);
-    counter(page, "remora_transport_sent_bytes_total", "To other nodes.", transport.sent_bytes);
-    counter(page, "remora_bulk_received_bytes_total", "Of these, over the bulk channel.",
+    counter(page, "remora_transport_received_bytes_total", "Bytes received from peers.",
+            transport.received_bytes);
+    counter(page, "remora_transport_sent_bytes_total", "Bytes sent to peers.", transport.sent_bytes);
+    counter(page, "remora_bulk_received_bytes_total", "Bytes received from peers over the bulk channel.",
             transport.bulk_received_bytes);
-    counter(page, "remora_bulk_sent_bytes_total", "Likewise, to other nodes.", transport.bulk_sent_bytes);
+    counter(page, "remora_bulk_sent_bytes_total", "Bytes sent to peers over the bulk channel.",
+            transport.bulk_sent_bytes);
     counter(page, "remora_control_messages_sent_total",
             "Messages sent to other nodes over the control channel.", node->control_messages_sent);
-    counter(page, "remora_transport_dropped_total", "Messages that found no way or no room.",
-            transport.dropped);
-    counter(page, "remora_transport_refused_total", "Handshakes and hellos refused: another key or cluster.",
-            transport.refused);
-    counter(page, "remora_malformed_messages_total", "Dropped, as malformed or not allowed.",
+    counter(page, "remora_transport_dropped_total",
+            "Messages dropped because there was no route or a queue was full.", transport.dropped);
+    counter(page, "remora_transport_refused_total",
+            "Handshakes refused because of a different key or cluster.", transport.refused);
+    counter(page, "remora_malformed_messages_total", "Messages dropped as malformed or unauthorised.",
             gossip_peer_malformed(node->peer));
-    gauge(page, "remora_transport_links", "Open to other nodes.", transport.links);
+    gauge(page, "remora_transport_links", "Open connections to peers.", transport.links);
 }
 
 /* Anonymous memory is what a container's limit is hit by; the rest is mapped files, and given back. */
@@ -417,14 +420,14 @@ static void write_process(struct replica_buffer *page, const struct node_store *
     struct rlimit limit = {0};
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
     getrlimit(RLIMIT_NOFILE, &limit);
-    gauge(page, "remora_memory_anonymous_bytes", "Memory of the process but mapped files.",
-          anonymous_bytes());
+    gauge(page, "remora_memory_anonymous_bytes",
+          "Anonymous memory of the process, which excludes mapped files.", anonymous_bytes());
     gauge(page, "remora_memory_databases_bytes",
-          "Of that, buffers and caches of the databases, which fill up to a limit.",
+          "Anonymous memory in the databases' buffers and caches, which grow up to a limit.",
           replica_kv_leveldb_memory(store->log) + replica_kv_leveldb_memory(store->map));
-    gauge(page, "process_open_fds", "Open descriptors.", open_descriptors());
-    gauge(page, "process_max_fds", "Descriptors that it may open.", limit.rlim_cur);
-    begin_family(page, "process_cpu_seconds_total", "counter", "User and system time.");
+    gauge(page, "process_open_fds", "Open file descriptors.", open_descriptors());
+    gauge(page, "process_max_fds", "Limit of open file descriptors.", limit.rlim_cur);
+    begin_family(page, "process_cpu_seconds_total", "counter", "User and system CPU time.");
     say(page, "process_cpu_seconds_total %.3f\n", (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 }
 
@@ -483,7 +486,8 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     write_bucket_requests(page, node);
     if (node->mirror != NULL)
         write_hub(page, mirror_get_counters(node->mirror));
-    gauge(page, "remora_api_connections", "Programs at the API socket.", node_api_connections(node->api));
+    gauge(page, "remora_api_connections", "Clients connected to the API socket.",
+          node_api_connections(node->api));
     write_process(page, node->store);
 }
 
@@ -495,7 +499,7 @@ static const struct node_http_limits LIMITS = {
 
 static void serve(void *context, struct node_http_request *request)
 {
-    static const char ELSEWHERE[] = "/metrics is all there is\n";
+    static const char ELSEWHERE[] = "not found; only /metrics is served\n";
     const char *method = node_http_request_method(request);
     struct replica_buffer page;
     replica_buffer_init(&page);

@@ -316,10 +316,10 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
 
 static const char *unknown_text(const struct node *node)
 {
-    return node->failed != 0
-               ? "the node's store failed before the outcome was known: it may have "
-                 "happened, or may yet when the store is opened again"
-               : "the node ran out of memory before the outcome was known: it may have happened";
+    return node->failed != 0 ? "the node's store failed before the outcome was known: the operation may have "
+                               "taken effect, or may do so when the store is reopened"
+                             : "the node ran out of memory before the outcome was known: the operation may "
+                               "have taken effect";
 }
 
 static void say_lost(struct node *node, uint64_t token, int code, bool final)

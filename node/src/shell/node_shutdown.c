@@ -94,8 +94,8 @@ static void finish_commits(struct node *node)
     node->unfinished = count_unfinished(node);
     if (node->unfinished > 0)
         node_log(NODE_LOG_WARNING, "shutdown_unfinished",
-                 "views=%zu text=\"what they hold is kept in the store and can be committed after the next "
-                 "start\"",
+                 "views=%zu text=\"the changes of these views are kept in the store and can be committed "
+                 "after the next start\"",
                  node->unfinished);
     node->unfinished += node_bucket_wait_end(node);
     leave(node);
@@ -194,7 +194,8 @@ static void on_signal(void *context, uint32_t events)
         return;
     }
     if (node->signals++ > 0) {
-        node_log(NODE_LOG_WARNING, "stopped", "signal=%u text=\"a second signal: at once\"", info.ssi_signo);
+        node_log(NODE_LOG_WARNING, "stopped",
+                 "signal=%u text=\"received a second signal; stopping immediately\"", info.ssi_signo);
         _exit(EXIT_INTERRUPTED); /* what is not synced now was never acknowledged to anybody */
     }
     node->keeps_mounts = info.ssi_signo == SIGTERM && node->config->keep_mounts;

@@ -90,8 +90,8 @@ static void enter_critical(struct node *node, uint64_t free_bytes)
     else
         node_store_reserve_release(node->store);
     node_log(NODE_LOG_ERROR, "disk_full",
-             "free=%llu data=\"%s\" text=\"nothing is taken in and nothing committed here until there is "
-             "room; reading goes on\"",
+             "free=%llu data=\"%s\" text=\"this node accepts no data or commits until disk space is freed; "
+             "reads continue\"",
              (unsigned long long)free_bytes, node->config->data);
 }
 
@@ -101,7 +101,7 @@ static void look_at_descriptors(struct node_space *space)
     const bool none = !node_descriptors_are_left();
     if (none && !space->no_files)
         node_log(NODE_LOG_ERROR, "descriptors_out",
-                 "text=\"no file can be opened: the process has as many open as it may; raise the limit "
+                 "text=\"no file can be opened: the process has too many open files; raise the limit "
                  "(LimitNOFILE)\"");
     else if (!none && space->no_files)
         node_log(NODE_LOG_INFO, "descriptors_left", "text=\"files can be opened again\"");
@@ -191,29 +191,29 @@ int node_space_refuses(struct node *node, bool grows, char *ret_text, size_t n)
     node_space_look(node);
     if (node->failed == REPLICA_E_NOSPACE && space->no_files) {
         snprintf(ret_text, n,
-                 "the store in %s could not be written: no space for another open file; raise the node's "
-                 "limit (LimitNOFILE), and it goes on by itself",
+                 "the store in %s could not be written: too many open files; raise the node's limit "
+                 "(LimitNOFILE), and the node resumes automatically",
                  node->config->data);
         return node->failed;
     }
     if (node->failed != 0) {
         snprintf(ret_text, n, "the store in %s could not be written: %s; %s", node->config->data,
                  replica_error_text(node->failed),
-                 node->failed == REPLICA_E_NOSPACE ? "make room, and it goes on by itself"
-                                                   : "mend the disk and restart the node");
+                 node->failed == REPLICA_E_NOSPACE ? "free disk space, and the node resumes automatically"
+                                                   : "repair the disk and restart the node");
         return node->failed;
     }
     if (space->critical)
-        snprintf(ret_text, n, "no space left on the disk of %s; make room, and it goes on by itself",
+        snprintf(ret_text, n,
+                 "no space left on the disk of %s; free disk space, and the node resumes automatically",
                  node->config->data);
     else if (grows && space->no_files)
         snprintf(ret_text, n,
-                 "no space for another open file: the node has as many open as it may; try again, or raise "
-                 "its limit (LimitNOFILE)");
+                 "the node has too many open files; try again, or raise its limit (LimitNOFILE)");
     else if (grows && space->low)
         snprintf(ret_text, n,
-                 "no space: less than the %llu MiB that --free-space keeps is free on the disk of %s; make "
-                 "room, or lower it",
+                 "no space: less than the %llu MiB that --free-space keeps is free on the disk of %s; free "
+                 "disk space, or lower --free-space",
                  (unsigned long long)((space->kept_free + MIB - 1) / MIB), node->config->data);
     else
         return 0;
@@ -264,7 +264,7 @@ void node_space_reopen(struct node *node)
     if (node_store_space(node->store) < log_bytes(node, "log") + log_bytes(node, "map") + REOPEN_SPACE)
         return;
     node->reopens = true;
-    node_log(NODE_LOG_WARNING, "store_reopens", "data=\"%s\" text=\"there is room again\"",
+    node_log(NODE_LOG_WARNING, "store_reopens", "data=\"%s\" text=\"disk space is available again\"",
              node->config->data);
     node_loop_stop(node->loop);
 }

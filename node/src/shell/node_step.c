@@ -161,8 +161,8 @@ void node_step_fail(struct node *node, const char *what, int code)
     node_log(NODE_LOG_ERROR, "store_failed", "what=%s error=%s data=\"%s\" text=\"%s\"", what,
              replica_error_symbol(code), node->config->data,
              code == REPLICA_E_NOSPACE
-                 ? "nothing is acknowledged until there is room on the disk and the store was opened again"
-                 : "nothing is acknowledged any more; mend the disk and restart the node");
+                 ? "the node acknowledges no writes until disk space is freed and the store is reopened"
+                 : "the node no longer acknowledges writes; repair the disk and restart the node");
     gossip_outbox_synced(&node->outbox, node->synced);
     gossip_outbox_fail(&node->outbox);
     if (!node->stepping)
@@ -260,8 +260,8 @@ static bool rebuilds_map(struct node *node)
     if (!node_store_map_is_damaged(node->store))
         return false;
     if (!node->reopens && !node->stopping)
-        node_log(NODE_LOG_ERROR, "map_damaged", "data=\"%s\" text=\"set aside, and rebuilt from the log\"",
-                 node->config->data);
+        node_log(NODE_LOG_ERROR, "map_damaged",
+                 "data=\"%s\" text=\"the map is set aside, and rebuilt from the log\"", node->config->data);
     node->reopens = true;
     node_loop_stop(node->loop);
     return true;
@@ -273,12 +273,12 @@ static bool renews_identity(struct node *node)
     int rv;
     if (!node->update.renew || node->reopens || node->stopping || node->failed != 0)
         return false;
-    node_log(
-        NODE_LOG_ERROR, "identity_renewed",
-        "data=\"%s\" text=\"this store has lost changes that it had confirmed to others (an old copy of the "
-        "directory, a disk that forgets, or a second node with a copy of it), so it votes no more; it goes "
-        "on under a new identity, with its contents and drafts, and its seats go to other stores\"",
-        node->config->data);
+    node_log(NODE_LOG_ERROR, "identity_renewed",
+             "data=\"%s\" text=\"this store has lost changes that it had confirmed to peers (an old copy of "
+             "the directory, a disk that loses synced writes, or a second node with a copy of it), so it no "
+             "longer votes; it continues under a new identity, with its file data and drafts, and other "
+             "stores replace it as a voter\"",
+             node->config->data);
     rv = node_store_renew(node->store);
     if (rv != 0) {
         node_step_stop(node, rv);

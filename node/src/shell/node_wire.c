@@ -41,9 +41,9 @@ static const char *add_message(struct node_inbox *inbox, struct node_message *me
     struct node_message *first = find_sender(inbox, &message->from.store);
     size_t size = sizeof *message + message->size;
     if (first != NULL && first->bytes + size > SENDER_BYTES_MAX)
-        return "it sends more than is handled";
+        return "this peer sends messages faster than the node can process them";
     if (inbox->bytes + size > INBOX_BYTES_MAX)
-        return "all together send more than is handled";
+        return "the peers together send messages faster than the node can process them";
     inbox->bytes += size;
     if (first == NULL) {
         message->last = message;
@@ -161,7 +161,7 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
               bytes[0] == NODE_MODULE_LEASE))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);
     else
-        node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"a frame of no module\"", n);
+        node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"the message belongs to no known module\"", n);
 }
 
 static void step_message(struct node *node, const struct node_message *message)

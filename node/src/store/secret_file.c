@@ -20,7 +20,7 @@ static int check_mode(const char *path, const struct stat *stat, char **ret_mess
     if ((stat->st_mode & S_IRWXO) != 0)
         return node_complain(
             REPLICA_E_DENIED, ret_message,
-            "key: everybody on this machine may use \"%s\" (mode %04o); run: chmod o= \"%s\"", path,
+            "key: every user on this machine can access \"%s\" (mode %04o); run: chmod o= \"%s\"", path,
             (unsigned)stat->st_mode & 07777u, path);
     if (stat->st_size > NODE_SECRET_FILE_MAX)
         return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" is too large to be a key file",
@@ -77,7 +77,7 @@ static int parse_lines(const char *path, char *text, const struct node_secret_pa
                                  reason != NULL ? reason : replica_error_text(code));
     }
     if (secrets == 0)
-        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" holds no key (`%s` makes one)",
+        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" holds no key (`%s` creates one)",
                              path, parser->command);
     return 0;
 }
@@ -133,7 +133,7 @@ int node_secret_file_create(const char *path, const void *text, size_t n, char *
     bool failed;
     if (fd < 0 && errno == EEXIST)
         return node_complain(REPLICA_E_EXISTS, ret_message,
-                             "key: \"%s\" exists already; choose another name, or remove it first", path);
+                             "key: \"%s\" already exists; choose another name, or remove it first", path);
     if (fd < 0)
         return node_complain(REPLICA_E_IO, ret_message, "key: cannot write \"%s\": %s", path,
                              strerror(errno));

@@ -40,7 +40,8 @@ static int open_database(struct node_store *store, const char *name,
     options.write_buffer_size = buffer > BUFFER_LEAST ? buffer : BUFFER_LEAST;
     if ((size_t)snprintf(path, sizeof path, "%s/%s", store->path, name) >= sizeof path)
         return node_complain_once(ret_message, REPLICA_E_INVALID,
-                                  "data: the path %s is too long; give a shorter one by --data", store->path);
+                                  "data: the path %s is too long; give a shorter one with --data",
+                                  store->path);
     rv = replica_kv_leveldb_open(&options, ret_kv, ret_message);
     return rv == 0 ? 0 : node_complain_once(ret_message, rv, "data: %s: %s", path, replica_error_text(rv));
 }
@@ -55,7 +56,7 @@ static int open_log(struct node_store *store, char **ret_message)
         return node_complain_once(
             ret_message, REPLICA_E_CORRUPT,
             "data: %s has %s but no log: restore it, or start with an empty --data; " NODE_STORE_MESSAGE_HINT,
-            store->path, store_directory_has(store, "contents") ? "contents" : "an identity");
+            store->path, store_directory_has(store, "contents") ? "file data" : "an identity");
     return open_database(store, "log", LOG, &store->log, ret_message);
 }
 
@@ -129,7 +130,8 @@ static int open_contents(struct node_store *store, const struct node_store_optio
     assert(store->log != NULL); /* which has their index */
     if ((size_t)snprintf(path, sizeof path, "%s/contents", store->path) >= sizeof path)
         return node_complain_once(ret_message, REPLICA_E_INVALID,
-                                  "data: the path %s is too long; give a shorter one by --data", store->path);
+                                  "data: the path %s is too long; give a shorter one with --data",
+                                  store->path);
     rv = store_migration_run(path, store->log);
     if (rv == REPLICA_E_NOSPACE)
         return node_complain_once(

@@ -84,7 +84,7 @@ static int open_directory(struct node_store *store, char **ret_message)
     }
     if (rv != 0)
         return node_complain_once(ret_message, rv,
-                                  "data: cannot use the directory %s: %s; give another one by --data",
+                                  "data: cannot use the directory %s: %s; give another one with --data",
                                   store->path, errno != 0 ? strerror(errno) : replica_error_text(rv));
     return 0;
 }
@@ -131,11 +131,10 @@ static int check_directory(const struct node_store *store, char **ret_message)
     if (rv != 0)
         return node_complain_once(ret_message, rv, "data: cannot list %s: %s", store->path, strerror(errno));
     if (name[0] != '\0')
-        return node_complain_once(
-            ret_message, REPLICA_E_EXISTS,
-            "data: %s is not a store and is not empty (it has \"%s\"); give a new or empty "
-            "directory by --data",
-            store->path, name);
+        return node_complain_once(ret_message, REPLICA_E_EXISTS,
+                                  "data: %s is not a store and is not empty (it has \"%s\"); give a new or "
+                                  "empty directory with --data",
+                                  store->path, name);
     return 0;
 }
 
@@ -156,7 +155,7 @@ static int take_lock(struct node_store *store, char **ret_message)
         text[n > 0 ? strspn(text, "0123456789") : 0] = '\0';
         return node_complain_once(
             ret_message, REPLICA_E_BUSY,
-            "data: %s is in use by another node%s%s; stop that node, or give another directory by --data",
+            "data: %s is in use by another node%s%s; stop that node, or give another directory with --data",
             store->path, text[0] != '\0' ? ", process " : "", text);
     }
     snprintf(text, sizeof text, "%d\n", (int)getpid());
@@ -202,21 +201,19 @@ static int read_format(const struct node_store *store, unsigned long *ret_versio
                   : 0;
     if (version == 0 || *end != '\n')
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,
-                                  "data: %s/FORMAT is not what a node writes; " NODE_STORE_MESSAGE_HINT,
-                                  store->path);
+                                  "data: %s/FORMAT is malformed; " NODE_STORE_MESSAGE_HINT, store->path);
     if (version > NODE_STORE_VERSION)
         return node_complain_once(
             ret_message, REPLICA_E_VERSION,
             "data: %s was written by a newer version (format %lu; this is version " REMORA_VERSION
-            ", which knows formats up to %d); run that version or a later one, or give another "
-            "directory by --data",
+            ", which knows formats up to %d); run that version or a later one, or give another directory "
+            "with --data",
             store->path, version, NODE_STORE_VERSION);
     if (version < NODE_STORE_VERSION_MIN)
-        return node_complain_once(
-            ret_message, REPLICA_E_VERSION,
-            "data: %s was written before the first release (format %lu), which this version does not "
-            "read; give another directory by --data",
-            store->path, version);
+        return node_complain_once(ret_message, REPLICA_E_VERSION,
+                                  "data: %s was written before the first release (format %lu), which this "
+                                  "version does not read; give another directory with --data",
+                                  store->path, version);
     *ret_version = version;
     return 0;
 }

@@ -103,12 +103,13 @@ static void log_move(const struct node_bulk *bulk, uint16_t from)
         return;
     if (bulk->listen_fd < 0)
         snprintf(text, sizeof text,
-                 "port %u is left to whoever was told to listen there, and no other is free for contents",
+                 "port %u was released to a node that is configured to use it, and no other port is free for "
+                 "bulk transfers",
                  from);
     else
         snprintf(text, sizeof text,
-                 "port %u is left to whoever was told to listen there; contents come in over port %u, if no "
-                 "firewall keeps it shut",
+                 "port %u was released to a node that is configured to use it; bulk transfers now use port "
+                 "%u, unless a firewall blocks it",
                  from, port_of(bulk->listen_fd));
     handler->on_log(handler->context, 2, text);
 }

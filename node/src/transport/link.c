@@ -146,7 +146,7 @@ static void open_link(struct node_channel_actor *channel, struct node_link *link
     if (code == 0)
         open_at(channel, link, &endpoint);
     else if (code == REPLICA_E_NOTFOUND) {
-        node_transport_log(channel, 2, "nobody knows the name in %s", link->endpoint);
+        node_transport_log(channel, 2, "cannot resolve the host name in %s", link->endpoint);
         back_off(channel, link);
     }
 }
@@ -243,7 +243,7 @@ static void on_answer(struct node_channel_actor *channel, struct node_link *link
         link->state != NODE_LINK_GREETING || link->hello_due)
         return;
     if (check_answer(channel, link, header, &parts[1], &reason) != 0) {
-        node_transport_log(channel, 2, "refused who answers at %s: %s", link->endpoint, reason);
+        node_transport_log(channel, 2, "refused the peer at %s: %s", link->endpoint, reason);
         if (strcmp(reason, NODE_REASON_REVOKED) !=
             0) /* That is intended, so it is no problem of this node. */
             node_link_table_refused(channel, link, reason);
@@ -521,7 +521,7 @@ static void tick_ready(struct node_channel_actor *channel, struct node_link *lin
     uint64_t freed = atomic_load(&link->account->freed);
     uint64_t limit = channel->which == NODE_CHANNEL_DATA ? STALL_DATA_MS : STALL_CONTROL_MS;
     if (link->expires_ms != 0 && node_wall_ms() >= link->expires_ms) {
-        node_transport_log(channel, 2, "the credential of who answers at %s has expired", link->endpoint);
+        node_transport_log(channel, 2, "the credential of the peer at %s has expired", link->endpoint);
         back_off(channel, link);
         return;
     }
@@ -531,7 +531,7 @@ static void tick_ready(struct node_channel_actor *channel, struct node_link *lin
         return;
     }
     if (now_ms - link->progress_ms > limit) {
-        node_transport_log(channel, 1, "%s takes nothing; its link is made anew", link->endpoint);
+        node_transport_log(channel, 1, "%s accepts no data: reconnecting", link->endpoint);
         node_link_close(channel, link);
     }
 }

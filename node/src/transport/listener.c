@@ -74,7 +74,8 @@ int node_listener_check_peer(struct node_transport *transport, const struct node
         return REPLICA_E_VERSION;
     }
     if (((hello->features ^ own.features) & NODE_FEATURE_DATA_PLAIN) != 0) {
-        *ret_reason = "only one of the two sends data plain; give data-plain to all nodes or to none";
+        *ret_reason =
+            "only one of the two nodes sends data unencrypted; set data-plain on all nodes or on none";
         return REPLICA_E_MISMATCH;
     }
     if (!replica_id_is_zero(&hello->cluster) && !replica_id_is_zero(&own.cluster) &&

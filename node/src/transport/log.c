@@ -46,7 +46,7 @@ static bool is_too_many(struct node_channel_actor *channel, uint64_t now)
     char text[64];
     if (now >= channel->log_window_ms) {
         if (channel->log_lines > LOG_LINES_MAX) {
-            snprintf(text, sizeof text, "%u more lines like these were left out",
+            snprintf(text, sizeof text, "%u similar lines were suppressed",
                      channel->log_lines - LOG_LINES_MAX);
             handler->on_log(handler->context, 1, text);
         }
@@ -78,7 +78,7 @@ void node_transport_log(struct node_channel_actor *channel, int level, const cha
     if (is_too_many(channel, now))
         return;
     if (said->more > 0 && n > 0 && (size_t)n < sizeof text)
-        snprintf(text + n, sizeof text - (size_t)n, " (and %u times since this was last said)", said->more);
+        snprintf(text + n, sizeof text - (size_t)n, " (repeated %u times since the last report)", said->more);
     said->more = 0;
     said->until_ms = now + AGAIN_MS;
     handler->on_log(handler->context, level, text);

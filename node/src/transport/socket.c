@@ -208,7 +208,7 @@ void node_socket_shut_listener(struct node_channel_actor *channel, bool shut)
     channel->shut = shut;
     if (shut)
         node_transport_log(channel, 2,
-                           "too many connections: nobody new is let in at %s until some have ended",
+                           "too many connections: new ones are refused at %s until some are closed",
                            channel->bound);
 }
 

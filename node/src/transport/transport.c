@@ -117,7 +117,7 @@ static int listen_on(struct node_transport *transport, const char *listen, char 
                              "listen: \"%s\" is not tcp://HOST:PORT with a port below 65535", listen);
     code = node_resolve_own(&where);
     if (code == REPLICA_E_NOTFOUND)
-        return node_complain(REPLICA_E_INVALID, ret_message, "listen: nobody knows the name in \"%s\"",
+        return node_complain(REPLICA_E_INVALID, ret_message, "listen: cannot resolve the host name in \"%s\"",
                              listen);
     if (code == 0)
         code = REPLICA_E_BUSY;

@@ -53,8 +53,9 @@ static int prepare(char **ret_message)
     if (sodium_init() < 0)
         return node_complain(REPLICA_E_IO, ret_message, "transport: libsodium finds no source of randomness");
     if (!zmq_has("curve") || !zmq_uses_libsodium())
-        return node_complain(REPLICA_E_IO, ret_message,
-                             "transport: this libzmq has no CURVE by libsodium; install one that has");
+        return node_complain(
+            REPLICA_E_IO, ret_message,
+            "transport: this libzmq was built without libsodium's CURVE; install a build that has it");
     zsys_handler_set(NULL);
     zsys_init();
     zsys_set_io_threads(NODE_IO_THREADS);

@@ -122,7 +122,7 @@ static void write_words(const struct mutants *mutants, struct report *report)
         replica_buffer_append(&text, "\n", 1);
     }
     replica_buffer_append(&text, "", 1);
-    report_listing(report, "What was said", (const char *)text.data);
+    report_listing(report, "Output", (const char *)text.data);
     replica_buffer_close(&text);
 }
 
@@ -132,8 +132,8 @@ static void write_page(const struct mutants *mutants)
     const char *cells[(REPLICA_MUTANT_N + 1) * COLUMNS] = {"what was missing", "noticed by", "seconds"};
     const char *names[REPLICA_MUTANT_N], *part = "seeds";
     double seeds[REPLICA_MUTANT_N];
-    struct report_bars bars = {.title = "Seeds until somebody noticed",
-                               .caption = "Of those that no test follows.",
+    struct report_bars bars = {.title = "Seeds until detection",
+                               .caption = "Mutants without a targeted test.",
                                .unit = "seeds",
                                .rows = names,
                                .parts_n = 1,
@@ -174,20 +174,20 @@ int verb_mutants(int argc, char **argv)
 {
     static struct mutants mutants = {.search = {.seeds = SEEDS_MAX}};
     const struct argument arguments[] = {
-        {.name = "--only", .value = "NAME", .help = "one of them", .text = &mutants.only},
+        {.name = "--only", .value = "NAME", .help = "run only this mutant", .text = &mutants.only},
         {.name = "--test",
          .value = "FILE/NAME",
-         .help = "of tests/sim or tests/unit, to catch it; NAME may hold a *",
+         .help = "the test in tests/sim or tests/unit that must catch it; NAME may contain *",
          .text = &mutants.search.test},
         {.name = "--seeds",
          .value = "N",
-         .help = "tried before one is missed",
+         .help = "seeds to try before a mutant counts as missed",
          .number = &mutants.search.seeds,
          .min = 1,
          .max = INT64_MAX},
         {.name = "--jobs",
          .value = "N",
-         .help = "seeds at a time; 0: one for each processor",
+         .help = "number of seeds to run in parallel; 0: one per CPU",
          .number = &mutants.search.jobs,
          .max = POOL_JOBS_MAX},
         REPORT_ARGUMENT(mutants.page),
@@ -195,11 +195,12 @@ int verb_mutants(int argc, char **argv)
     };
     if (SCHEDULES == NULL)
         return run_beside(argv - 1);
-    arguments_read(argc, argv,
-                   "Removes one safeguard after the other (replica/mutant.h) and tells what notices: a test "
-                   "that follows it, or plans\n"
-                   "drawn from seeds. All must be caught, but for a canary that removes nothing.",
-                   arguments);
+    arguments_read(
+        argc, argv,
+        "Disables each safeguard in turn (replica/mutant.h) and reports what detects it: a targeted "
+        "test, or plans\n"
+        "generated from seeds. All mutants must be caught, except a canary that disables nothing.",
+        arguments);
     if (mutants.search.test != NULL && !schedule_is_known(mutants.search.test))
         arguments_refuse("--test takes FILE/NAME of tests/sim or tests/unit, not \"%s\"",
                          mutants.search.test);

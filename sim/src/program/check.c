@@ -119,11 +119,11 @@ int verb_check(int argc, char **argv)
     const char *settings = NULL, *hashes = NULL, *page = NULL;
     double seconds;
     const struct argument arguments[] = {
-        {.name = "--seeds", .value = "A..B", .help = "which to run", .range = &check.seeds},
+        {.name = "--seeds", .value = "A..B", .help = "the seeds to run", .range = &check.seeds},
         PLAN_ARGUMENTS(check.size, settings),
         {.name = "--jobs",
          .value = "N",
-         .help = "seeds at a time",
+         .help = "number of seeds to run in parallel",
          .number = &check.jobs,
          .max = POOL_JOBS_MAX},
         {.name = "--hashes",
@@ -135,9 +135,9 @@ int verb_check(int argc, char **argv)
         {0},
     };
     arguments_read(argc, argv,
-                   "Runs the clusters that many seeds draw, and names the seeds in which something was "
-                   "violated. What is 0 is drawn by\n"
-                   "each seed, or, for jobs, one for each processor.",
+                   "Simulates one random cluster per seed, and lists the seeds that violate an invariant. An "
+                   "option that is 0 is chosen\n"
+                   "by each seed; --jobs 0 runs one job per CPU.",
                    arguments);
     plans_fix_settings(settings, &check.size);
     if (seeds_n(&check) > SEEDS_MAX)

@@ -21,8 +21,9 @@ static void show_failures(struct report *report, const struct check *check)
         cells[2 * i + 3] = check->failures[i].text;
     }
     report_table(report, "Failing seeds", cells, 2, n + 1);
-    report_text(report, "remora-sim shrink --seed S finds the few steps that such a seed needs; run --seed S "
-                        "--trace tells what happens.");
+    report_text(
+        report,
+        "remora-sim shrink --seed S minimises a failing seed; run --seed S --trace prints its events.");
 }
 
 static void show_marks(struct report *report, const struct check *check)
@@ -37,7 +38,8 @@ static void show_marks(struct report *report, const struct check *check)
         report,
         &(struct report_bars){
             .title = "Interesting states",
-            .caption = "How many of the seeds came to them. A state that no seed reaches proves nothing.",
+            .caption =
+                "How many of the seeds reached each state. A state that no seed reaches proves nothing.",
             .unit = "% of seeds",
             .rows = names,
             .rows_n = WORLD_MARKS,
@@ -59,7 +61,7 @@ static void show_steps(struct report *report, const struct check *check, bool fa
         report,
         &(struct report_bars){
             .title = faults ? "Faults" : "Work",
-            .caption = "Each seed has its own kinds: many never occur in it, so that the others meet.",
+            .caption = "Each seed enables only some kinds of fault, so that those kinds interact more often.",
             .unit = "for each seed, on average",
             .rows = names,
             .rows_n = n,
@@ -71,7 +73,7 @@ void check_page(const struct check *check, double seconds, const char *file)
 {
     char subtitle[128];
     struct report_figure figures[] = {
-        {"seeds", ""}, {"failed", ""}, {"commits acknowledged", ""}, {"seeds a second", ""}};
+        {"seeds", ""}, {"failed", ""}, {"commits acknowledged", ""}, {"seeds per second", ""}};
     struct report *report;
     snprintf(subtitle, sizeof subtitle, "Seeds %" PRIu64 " to %" PRIu64 ": %s", check->seeds.first,
              check->seeds.last, check->failures_n == 0 ? "nothing was violated." : "something was violated.");

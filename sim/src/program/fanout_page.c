@@ -101,7 +101,7 @@ static void show_feeders(struct report *report, const struct fanout_options *opt
     enum { COLUMNS = 5, TEXT = 160 };
     const char **cells = room_for(result->nodes_n * COLUMNS, sizeof *cells);
     char(*texts)[TEXT] = room_for(result->nodes_n * COLUMNS, sizeof *texts);
-    static const char *const head[COLUMNS] = {"node", "through after", "sent", "came twice", "fed by"};
+    static const char *const head[COLUMNS] = {"node", "complete after", "sent", "received twice", "fed by"};
     for (size_t i = 0; i < COLUMNS; i++)
         cells[i] = head[i];
     for (size_t i = 1; i < result->nodes_n; i++) {
@@ -116,7 +116,8 @@ static void show_feeders(struct report *report, const struct fanout_options *opt
         snprintf(row[3], TEXT, "%.1f %%", 100.0 * (double)node->duplicate / (double)options->size);
         name_feeders(options, result, i, row[4], TEXT);
     }
-    report_table(report, "Who fed whom, in shares of the size", cells, COLUMNS, result->nodes_n);
+    report_table(report, "Data sent between nodes, as a share of the file size", cells, COLUMNS,
+                 result->nodes_n);
     free(texts);
     free(cells);
 }

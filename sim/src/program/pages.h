@@ -7,7 +7,7 @@
 /* For a verb's table of arguments. page: a const char *, NULL unless a page is asked for. */
 #define REPORT_ARGUMENT(page)                                                                                \
     {                                                                                                        \
-        .name = "--report", .value = "FILE.html", .help = "write a page to look at", .text = &(page),        \
+        .name = "--report", .value = "FILE.html", .help = "write an HTML report", .text = &(page),           \
         .written = true                                                                                      \
     }
 

@@ -9,7 +9,7 @@
 #define PLAN_ARGUMENTS(size, settings)                                                                       \
     {.name = "--nodes",                                                                                      \
      .value = "N",                                                                                           \
-     .help = "in each cluster",                                                                              \
+     .help = "nodes in each cluster",                                                                        \
      .number = &(size).nodes,                                                                                \
      .max = PLAN_NODES_MAX},                                                                                 \
         {.name = "--ops",                                                                                    \

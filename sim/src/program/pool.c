@@ -112,7 +112,7 @@ static void explain(const struct slot *slot, int status, unsigned limit_s)
     words[n > 0 ? n : 0] = '\0';
     words[strcspn(words + strspn(words, "=\n"), "\n") + strspn(words, "=\n")] = '\0';
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU)
-        snprintf(slot->result->failure, PLAN_FAILURE_MAX, "no end within %u s of processor time", limit_s);
+        snprintf(slot->result->failure, PLAN_FAILURE_MAX, "did not finish within %u s of CPU time", limit_s);
     else
         snprintf(slot->result->failure, PLAN_FAILURE_MAX, "died: %s: %s",
                  WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "gave up", words);

@@ -16,17 +16,18 @@ static char *describe_format(void)
     FILE *out = open_memstream(&text, &n);
     if (out == NULL)
         abort();
-    fputs("Runs the plan that a file holds (-: standard input), as run and shrink write it: \"remora-plan "
-          "1\", then settings,\n"
-          "then steps, a line each, # before a remark. The last line printed is the hash of all that "
-          "happened.\n\n"
+    fputs("Runs a plan file (-: standard input), as written by run and shrink: \"remora-plan 1\", then "
+          "settings, then steps,\n"
+          "one per line; # starts a comment. The last line of output is the trace hash.\n\n"
           "settings: NAME NUMBER\n",
           out);
 #define X(symbol, name, min, max, usual, meaning)                                                            \
     fprintf(out, "  %-10s %s (%" PRId64 ")\n", name, meaning, (int64_t)usual);
     PLAN_SETTINGS(X)
 #undef X
-    fputs("\nsteps: MILLISECOND KIND and what it takes; a fault is over after its \"for\"", out);
+    fputs("\n"
+          "steps: MILLISECOND KIND and its arguments; a fault ends after its \"for\"",
+          out);
     for (int i = 0; i < STEPS_N; i++) {
         const struct plan_kind_info *info = &PLAN_KIND_INFOS[i];
         fprintf(out, "\n  %-9s %s:", info->name, info->meaning);
@@ -46,7 +47,7 @@ int verb_replay(int argc, char **argv)
     int code;
     const struct argument arguments[] = {
         {.name = "FILE", .help = "the plan", .text = &file, .needed = true},
-        {.name = "--trace", .help = "print what happens, a line each", .flag = &trace},
+        {.name = "--trace", .help = "print each event on a line", .flag = &trace},
         REPORT_ARGUMENT(page),
         {0},
     };

@@ -15,21 +15,17 @@ int verb_run(int argc, char **argv)
     bool trace = false, show = false;
     int code = 0;
     const struct argument arguments[] = {
-        {.name = "--seed",
-         .value = "S",
-         .help = "what everything is drawn from",
-         .number = &seed,
-         .needed = true},
+        {.name = "--seed", .value = "S", .help = "the random seed", .number = &seed, .needed = true},
         PLAN_ARGUMENTS(size, settings),
-        {.name = "--plan", .help = "only print the plan that the seed draws", .flag = &show},
-        {.name = "--trace", .help = "print what happens, a line each", .flag = &trace},
+        {.name = "--plan", .help = "only print the plan that the seed generates", .flag = &show},
+        {.name = "--trace", .help = "print each event on a line", .flag = &trace},
         REPORT_ARGUMENT(page),
         {0},
     };
     arguments_read(argc, argv,
-                   "Runs the cluster that a seed draws (what is 0 is drawn, too). The last line is the hash "
-                   "of all that happened:\n"
-                   "the same in any build, on any machine.",
+                   "Simulates the cluster that a seed generates; the seed also chooses options that are 0. "
+                   "The last line is the trace\n"
+                   "hash, which is the same in any build and on any machine.",
                    arguments);
     plans_fix_settings(settings, &size);
     plan_draw(seed, &size, &plan);

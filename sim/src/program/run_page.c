@@ -126,8 +126,7 @@ static void show_faults(struct page *page)
         page->report,
         &(struct report_timeline){
             .title = "Faults and recoveries",
-            .caption =
-                "A row for each node; the founders come first. Point at a bar to read the step that it is.",
+            .caption = "A row for each node; the founders come first. Point at a bar to see its step.",
             .unit = "virtual seconds",
             .rows = page->rows,
             .rows_n = page->record->nodes,
@@ -157,8 +156,8 @@ static void show_convergence(const struct page *page)
         &(struct report_lines){
             .title = "Convergence",
             .caption =
-                "Each pale line is a node: how many commits it shows. In the end all are one line. Some "
-                "commits take place though nobody was told so in time: then it lies above the blue one.",
+                "Each pale line counts the commits that one node shows; the lines converge at the end. They "
+                "lie above the blue line if a commit succeeded without being acknowledged in time.",
             .x = {"virtual seconds", false},
             .y = {"commits", false},
             .series = series,
@@ -170,20 +169,19 @@ static void show_convergence(const struct page *page)
 static void show_traffic(const struct page *page)
 {
     static const char *const modules[GOSSIP_MODULE_N] = {
-        "membership", "control log", "spreading", "commit and reload", "contents (requests)", "buckets"};
+        "membership", "control log", "spreading", "commit and reload", "file data (requests)", "buckets"};
     double bytes[PLAN_NODES_MAX * GOSSIP_MODULE_N];
     for (size_t i = 0; i < page->record->nodes; i++)
         for (size_t module = 0; module < GOSSIP_MODULE_N; module++)
             bytes[i * GOSSIP_MODULE_N + module] = (double)page->record->traffic[i].sent[module].bytes;
-    report_bars(page->report,
-                &(struct report_bars){.title = "Bytes sent by each node",
-                                      .caption = "Messages only, without the bytes of contents.",
-                                      .unit = "bytes",
-                                      .rows = page->rows,
-                                      .rows_n = page->record->nodes,
-                                      .parts = modules,
-                                      .parts_n = GOSSIP_MODULE_N,
-                                      .values = bytes});
+    report_bars(page->report, &(struct report_bars){.title = "Bytes sent by each node",
+                                                    .caption = "Messages only, without file data.",
+                                                    .unit = "bytes",
+                                                    .rows = page->rows,
+                                                    .rows_n = page->record->nodes,
+                                                    .parts = modules,
+                                                    .parts_n = GOSSIP_MODULE_N,
+                                                    .values = bytes});
 }
 
 static void show_plan(const struct page *page)
@@ -207,7 +205,7 @@ void run_page(const struct plan *plan, const struct plan_result *result, const s
         .record = record,
         .moments = {
             {record->stood_s, "steps begin"},
-            {record->healed_s, "all heals"},
+            {record->healed_s, "faults end"},
             {record->rested_s > record->healed_s ? record->rested_s : record->healed_s, "all agree"}}};
     char title[64];
     snprintf(title, sizeof title, "Seed %" PRId64 ": %" PRId64 " nodes, %zu steps",

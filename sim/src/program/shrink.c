@@ -93,11 +93,11 @@ int verb_shrink(int argc, char **argv)
     const char *file = NULL, *out = NULL, *settings = NULL, *page = NULL;
     const struct argument arguments[] = {
         {.name = "FILE", .help = "a plan that fails, instead of a seed", .text = &file},
-        {.name = "--seed", .value = "S", .help = "one that fails", .number = &seed},
+        {.name = "--seed", .value = "S", .help = "a failing seed", .number = &seed},
         PLAN_ARGUMENTS(size, settings),
         {.name = "--jobs",
          .value = "N",
-         .help = "runs at a time; 0: one for each processor",
+         .help = "number of parallel runs; 0: one per CPU",
          .number = &jobs,
          .max = POOL_JOBS_MAX},
         {.name = "--out",
@@ -109,9 +109,9 @@ int verb_shrink(int argc, char **argv)
         {0},
     };
     arguments_read(argc, argv,
-                   "Takes steps out of a plan that fails, then makes what is left simpler, for as long as it "
-                   "fails in the same way, and\n"
-                   "writes the plan for replay. --nodes, --ops and --set: as check had them.",
+                   "Removes and simplifies the steps of a failing plan while it still fails in the same way, "
+                   "and writes the result for\n"
+                   "replay. Pass the same --nodes, --ops and --set as to check.",
                    arguments);
     if ((file == NULL) == (seed == ARGUMENT_ABSENT))
         arguments_refuse("shrink needs either a FILE or a --seed; see remora-sim shrink --help");
@@ -124,7 +124,7 @@ int verb_shrink(int argc, char **argv)
     if (fails(&shrink, &plan))
         find_smallest(&shrink, &plan, out, page);
     else
-        fprintf(stderr, "it does not fail: there is nothing to shrink\n");
+        fprintf(stderr, "the plan does not fail: there is nothing to shrink\n");
     pool_destroy(&shrink.pool);
     plan_close(&plan);
     return shrink.failure[0] == '\0' ? 0 : EXIT_VIOLATED;

@@ -56,7 +56,7 @@ static void measure_membership(const struct speed *speed)
     for (size_t i = 0; i < options.nodes; i++)
         world_node_boot(world, i);
     if (!world_run_until(world, is_formed, &forming, FORM_MS))
-        arguments_refuse("%" PRIu64 " nodes do not come together within %d virtual seconds", speed->nodes,
+        arguments_refuse("%" PRIu64 " nodes did not form a cluster within %d virtual seconds", speed->nodes,
                          FORM_MS / 1000);
     printf("%" PRIu64 " nodes formed in %.1f virtual seconds: %" PRIu64 " events, %.1f s\n", speed->nodes,
            (double)world_now(world) / 1000, world_steps(world), clock_processor_s() - began);
@@ -96,21 +96,26 @@ int verb_speed(int argc, char **argv)
     const struct argument arguments[] = {
         {.name = "--nodes",
          .value = "N",
-         .help = "that know each other, and do nothing else",
+         .help = "number of idle nodes, which run only the membership protocol",
          .number = &speed.nodes,
          .max = WORLD_NODES_MAX},
         {.name = "--seconds",
          .value = "N",
-         .help = "of their time",
+         .help = "virtual seconds to simulate",
          .number = &speed.seconds,
          .min = 1,
          .max = 100000},
-        {.name = "--seeds", .value = "N", .help = "of check", .number = &speed.seeds, .max = 1000000},
+        {.name = "--seeds",
+         .value = "N",
+         .help = "number of seeds to check",
+         .number = &speed.seeds,
+         .max = 1000000},
         {0},
     };
     arguments_read(argc, argv,
-                   "Measures, on one processor, events (steps of a node) a second among many idle nodes, the "
-                   "memory of each, and\nseeds of check a second. 0 leaves one out.",
+                   "Measures, on one core, the events (node steps) per second among idle nodes, the memory "
+                   "per node, and the seeds that\n"
+                   "check runs per second. An option that is 0 skips its measurement.",
                    arguments);
     if (speed.nodes > 0)
         measure_membership(&speed);

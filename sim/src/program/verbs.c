@@ -1,13 +1,13 @@
 #include "program/verbs.h"
 
 const struct verb VERBS[] = {
-    {"check", "run many seeds; name those that violate what is promised", verb_check},
-    {"run", "run one seed, with a trace to read", verb_run},
+    {"check", "run many seeds, and list those that violate an invariant", verb_check},
+    {"run", "run one seed, optionally with a trace", verb_run},
     {"shrink", "find the smallest plan that still fails as a seed does", verb_shrink},
-    {"replay", "run the plan that a file holds", verb_replay},
-    {"mutants", "remove one safeguard after the other, and tell what notices", verb_mutants},
-    {"fanout", "one node has a content, many want it: how near to the lower bound", verb_fanout},
-    {"speed", "measure events and seeds a second, and memory", verb_speed},
-    {"table", "show published results of others side by side with what the simulation gives", verb_table},
+    {"replay", "run a plan file", verb_replay},
+    {"mutants", "disable each safeguard in turn, and report which check detects it", verb_mutants},
+    {"fanout", "simulate many nodes fetching one file, and compare with the lower bound", verb_fanout},
+    {"speed", "measure events and seeds per second, and memory", verb_speed},
+    {"table", "compare the simulation with published results of other systems", verb_table},
     {0},
 };

@@ -262,7 +262,7 @@ static void remove_check(struct gossip_bucket *bucket, struct check **slot)
     if (check == NULL)
         return;
     if (check->has_caller)
-        bucket_remote_fail(bucket, &check->caller, REPLICA_E_UNAVAILABLE, "the voter has given up the check");
+        bucket_remote_fail(bucket, &check->caller, REPLICA_E_UNAVAILABLE, "the voter has aborted the check");
     end_check(bucket, check);
     replica_buffer_close(&check->findings);
     replica_buffer_close(&check->last_page);

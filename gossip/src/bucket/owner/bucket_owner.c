@@ -16,7 +16,7 @@
 
 #define RETRY_MS 2000 /* after a failure, unless owner_ms is shorter */
 #define FENCED_TEXT                                                                                          \
-    "so this volume is read-only for good; copy what it has to a new volume with `remora volume clone`"
+    "so this volume is read-only permanently; copy its files to a new volume with `remora volume clone`"
 
 enum owner_state { OWNER_UNKNOWN, OWNER_CONFIRMED, OWNER_LOST };
 

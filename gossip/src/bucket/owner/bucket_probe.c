@@ -170,7 +170,8 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
     case STEP_GET:
         if (answer->code == 0 &&
             (answer->size != strlen(BODY) || memcmp(answer->data, BODY, answer->size) != 0))
-            note_failure(probe, REPLICA_E_MISMATCH, "the server returned other bytes than were written");
+            note_failure(probe, REPLICA_E_MISMATCH,
+                         "the server returned data that differs from what was written");
         return run_step(bucket, probe, STEP_DELETE);
     case STEP_DELETE:
         break;

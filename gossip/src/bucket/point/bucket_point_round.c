@@ -232,7 +232,7 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
         return !round->is_base ? begin_export(bucket, round, true)
                                : bucket_job_fail(bucket, round, REPLICA_E_UNAVAILABLE,
                                                  "the volume's log was truncated while a recovery point was "
-                                                 "being written; the next attempt follows by itself");
+                                                 "being written; the voter retries automatically");
     default:
         return rv;
     }
@@ -273,9 +273,9 @@ static int choose_export(struct gossip_bucket *bucket, void *job, const struct b
     const struct bucket_key own = bucket_record_point_key(&round->points->last);
     (void)answer;
     if (replica_volume_horizon_own(replica_of(bucket, round)).freed_hlc > round->cut.hlc)
-        return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
-                               "history was freed while a recovery point was being written; the next attempt "
-                               "follows by itself");
+        return bucket_job_fail(
+            bucket, job, REPLICA_E_UNAVAILABLE,
+            "history was freed while a recovery point was being written; the voter retries automatically");
     if (!may_extend(bucket, round))
         return begin_export(bucket, round, true);
     return bucket_job_list(bucket, job, BUCKET_KEY_POINT, &own, visit_later_point, export_as_listed);

@@ -226,7 +226,7 @@ int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_req
     if (points == NULL)
         return REPLICA_E_NOMEM;
     if (points->stop != NULL) {
-        quorum_answer_code(bucket->update, request->token, REPLICA_E_BUSY, "the voter is stopping already",
+        quorum_answer_code(bucket->update, request->token, REPLICA_E_BUSY, "the voter is already stopping",
                            false);
         return 0;
     }

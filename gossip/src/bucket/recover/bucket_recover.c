@@ -306,11 +306,11 @@ static int take_ownership(struct gossip_bucket *bucket, void *context, const str
         return fail_call(bucket, recovery, answer);
     if (is_owner_alive(bucket, ownership) && !recovery->request.force &&
         !REPLICA_MUTANT(RECOVER_FROM_LIVE_OWNER))
-        return fail(bucket, recovery, REPLICA_E_REFUSED,
-                    "the volume that owns %s is alive: its last sign of life is from %s. Stop its cluster, "
-                    "or wait about "
-                    "a minute if that has crashed. --force takes the prefix over, which may fork the volume",
-                    recovery->request.address, format_time(ownership->sign_ms).text);
+        return fail(
+            bucket, recovery, REPLICA_E_REFUSED,
+            "the volume that owns %s is alive: its last heartbeat is from %s. Stop its cluster, or wait "
+            "about a minute if that has crashed. --force takes the prefix over, which may fork the volume",
+            recovery->request.address, format_time(ownership->sign_ms).text);
     if (recovery->replica == NULL)
         return bucket_point_find(bucket, &recovery->entry, take_point, recovery);
     recovery->is_fork = recovery->is_fork || is_owner_alive(bucket, ownership);

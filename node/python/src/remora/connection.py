@@ -66,7 +66,7 @@ def _connect(path: str) -> socket.socket:
     if path.startswith("/tmp/") and path == _own_default() and _is_strangers(connection):
         connection.close()
         raise PermissionError(
-            13, f"who answers at {path} is another user, not a node of yours; name the node's socket in REMORA_SOCKET"
+            13, f"the process at {path} belongs to another user; set your node's socket in REMORA_SOCKET"
         )
     return connection
 
@@ -170,7 +170,7 @@ class Connection:
         with self._changed:
             while not call.answered:
                 if self.lost:
-                    raise Gone(f"the node at {self.path} has ended")
+                    raise Gone(f"the node at {self.path} has stopped")
                 if self._is_read:
                     self._changed.wait()
                 else:

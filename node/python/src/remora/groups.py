@@ -101,6 +101,6 @@ def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
         else:
             answer = _arrive(connection_to(own.socket_path), mounted, params)
     except Gone:
-        raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
+        raise Indeterminate("the node stopped during a commit; `Volume.log` shows whether it was published") from None
     warn_of_unseen(volume, answer, in_group=True)
     return answer

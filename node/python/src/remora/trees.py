@@ -90,7 +90,7 @@ def clone(self: Volume, name: str, *, bucket: buckets.Choice = None) -> Volume:
         try:
             call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(self._socket, bucket))
         except Gone:
-            raise Indeterminate(f"the node ended while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
+            raise Indeterminate(f"the node stopped while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
     return type(self)(name, self._socket)
 
 

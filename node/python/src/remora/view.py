@@ -117,7 +117,7 @@ class View:
             was_held, had_drafts = self.held, self.has_drafts
             self._forget()
             if had_drafts or was_held:
-                what = "what was written to it and not committed is gone" if had_drafts else "it is held no longer"
+                what = "this handle's uncommitted changes were lost" if had_drafts else "this handle is no longer held"
                 raise Unavailable(f"{self.options['volume']}: the node was restarted, and {what}")
             connection = connection_to(self.socket_path)
             self.changed.truncated |= self._id != b""  # A new view does not know what the last one showed.
@@ -218,7 +218,7 @@ class View:
             yield attached
         except Gone:
             self._writes_committed = covered
-            raise Indeterminate("the node ended during a commit; `Volume.log` shows whether it was made") from None
+            raise Indeterminate("the node stopped during a commit; `Volume.log` shows whether it was published") from None
         self._writes_committed = max(self._writes_committed, covered)
 
     def commit(self, **params: Any) -> dict[str, Any]:

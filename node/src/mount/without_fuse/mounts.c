@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #define MESSAGE                                                                                              \
-    "this node was built without mounts (libfuse3 was missing); `remora checkout` makes a tree to read "     \
-    "without one"
+    "this node was built without mounts (libfuse3 was missing); `remora checkout` creates a read-only copy " \
+    "without a mount"
 
 int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mounts **ret_mounts)
 {

@@ -53,6 +53,7 @@ bucket:
   region: ""
   endpoint: "" # For a server other than AWS.
   secret: "" # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Only the voters get it.
+  keySecret: "" # A Secret with the entry bucket.key, for volumes created with --encrypt. Only the voters get it.
 
 # Each sidecar serves the Hugging Face Hub's protocol on its pod's loopback, and your container gets HF_ENDPOINT.
 hub:

@@ -9,7 +9,7 @@ import sys
 import unittest
 
 import remora
-from measure import GIB, Latency, Speed
+from measure import GIB, Latency, Speed, process_s
 from object_store import LINK
 from warm_memory import WarmMemory
 from yardsticks import make_file, make_files, remove
@@ -19,10 +19,10 @@ SMALL_FILES, SMALL_SIZE = 10_000, 16 << 10
 
 
 @contextlib.contextmanager
-def bucket_cluster(server, endpoint=None):
+def bucket_cluster(server, endpoint=None, *arguments):
     """One voter with the default settings, and the volume v."""
     from bucket_cluster import BucketCluster  # only these rows need botocore
-    with BucketCluster(1, ["--bucket-archive-interval", "5", "--bucket-owner-interval", "20"], server, endpoint) as cluster:
+    with BucketCluster(1, ["--bucket-archive-interval", "5", "--bucket-owner-interval", "20", *arguments], server, endpoint) as cluster:
         cluster.create("v")
         yield cluster
 
@@ -235,5 +235,33 @@ def bucket_commit_small(bench):
                         api.commit(views[name])
 
 
-ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "bucket-read-mounted": bucket_read_mounted,
+def bucket_encrypted(bench):
+    """put and cold get of 512 MiB with an encrypted bucket, beside an unencrypted one; MinIO on loopback, so the CPU is the limit"""
+    import buckets
+    size = bench.scaled(GIB // 2)
+    if not is_installed("bucket-encrypted", "minio"):
+        return
+
+    def timed(work, cluster, volume, command, *words):
+        with cold_caches(cluster, 1) as [cache], warm(cluster, 2 * size):
+            cache.cli("ls", volume)
+            nodes = cluster[1], cache
+            with work.ours(*nodes) if volume == "encrypted" else work.yardstick("unencrypted", servers_s=lambda: sum(map(process_s, nodes))):
+                cache.cli(command, volume, *words)
+
+    with remora.scratch() as at, bench.work("encrypted bucket: cold get", Speed(0.8), size=size) as get, \
+            bench.work("encrypted bucket: put", Speed(0.8), size=size) as put:
+        remora.run("keygen", "--encryption", f"{at}/key", check=True)
+        source = make_file(f"{at}/source", size)
+        for i, _ in zip(put.pairs(), get.pairs(), strict=True):
+            with buckets.Minio() as server, bucket_cluster(server, None, "--bucket-key", f"{at}/key") as cluster:
+                cluster.create("encrypted", "--encrypt")
+                for volume in sorted(("encrypted", "v"), reverse=i % 2 == 1):
+                    timed(put, cluster, volume, "put", source, "/file")
+                    timed(get, cluster, volume, "get", "/file", f"{at}/copy")
+                    assert filecmp.cmp(source, f"{at}/copy", shallow=False)
+                    os.remove(f"{at}/copy")
+
+
+ROWS = {"bucket-write": bucket_write, "bucket-read": bucket_read, "bucket-read-mounted": bucket_read_mounted, "bucket-encrypted": bucket_encrypted,
         "bucket-commit-small": bucket_commit_small, "juicefs-large": juicefs_large, "juicefs-small": juicefs_small}

@@ -1,11 +1,14 @@
 """Extracts the files of a volume from its bucket, with none of Remora's code. It follows docs/bucket-format.md.
 
-    extract_bucket.py PREFIX OUTPUT [TAG]
+    extract_bucket.py [--key FILE] PREFIX OUTPUT [TAG]
 
 PREFIX is a directory with a copy of the volume's prefix, such as `aws s3 sync` makes. It needs the package msgpack.
+An encrypted volume also needs the file with its bucket key, and the package cryptography.
 Owners, extended attributes and special files are not extracted."""
+import argparse
 import collections
 import hashlib
+import hmac
 import os
 import sys
 
@@ -13,6 +16,8 @@ import msgpack
 
 HOME = b".remora~5f0c9ae1b7d3"
 LEAF, CHUNK, PAGE_CHUNKS = 1 << 16, 1 << 20, 1024
+MAGIC, HEADER, PLAIN, TAG = b"REMORAE\1", 64, 1 << 16, 16
+SEGMENT = HEADER + PLAIN + TAG
 FILE, DIRECTORY, SYMLINK, LINK = 1, 2, 3, 8
 
 
@@ -21,10 +26,51 @@ def check(condition, problem):
         sys.exit(problem)
 
 
-def read(prefix, key, offset=0, size=-1):
-    with open(os.path.join(prefix, key), "rb") as file:
-        file.seek(offset)
-        return file.read(size)
+def derive(key, info):
+    """HKDF-Expand with SHA-256."""
+    return hmac.digest(key, info + b"\1", "sha256")
+
+
+class Prefix:
+    def __init__(self, directory):
+        self.directory = directory
+
+    def read(self, name, offset=0, size=-1):
+        with open(os.path.join(self.directory, name), "rb") as file:
+            file.seek(offset)
+            return file.read(size)
+
+
+class EncryptedPrefix(Prefix):
+    def __init__(self, directory, key_file):
+        super().__init__(directory)
+        with open(key_file, encoding="utf-8-sig") as file:
+            keys = [bytes.fromhex(line.partition("#")[0]) for line in file]
+        self.keys = {hashlib.blake2b(b"remora key id", key=key, digest_size=16).digest(): key for key in keys if key}
+
+    def object_key(self, name, header):
+        key_id, salt = header[8:24], header[24:40]
+        check(header.startswith(MAGIC), f"{name} is not encrypted, or has an unknown format")
+        check(key_id in self.keys, f"{name} needs the bucket key {key_id.hex()}")
+        if name.startswith("data/"):
+            return derive(derive(self.keys[key_id], salt + b"remora data"), header)
+        return derive(derive(self.keys[key_id], salt + b"remora metadata"), header + name.encode())
+
+    def read(self, name, offset=0, size=-1):
+        from cryptography.exceptions import InvalidTag
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+        index, skipped = divmod(offset, PLAIN)
+        cipher = AESGCM(self.object_key(name, super().read(name, index * SEGMENT, HEADER)))
+        data, is_last = b"", False
+        while not is_last and (size < 0 or len(data) < skipped + size):
+            segment = super().read(name, index * SEGMENT, SEGMENT)
+            is_last = len(segment) < SEGMENT
+            try:
+                data += cipher.decrypt(index.to_bytes(11, "big") + bytes([is_last]), segment[HEADER:], None)
+            except InvalidTag:
+                sys.exit(f"{name} fails authentication")
+            index += 1
+        return data[skipped:] if size < 0 else data[skipped:skipped + size]
 
 
 def items(data):
@@ -35,13 +81,14 @@ def items(data):
 
 def read_parts(prefix):
     """Yields the items of the newest point's parts."""
-    epoch, base, _, _ = fields = max((name.split("-") for name in os.listdir(f"{prefix}/points")), key=lambda f: (f[0], f[2], f[3]))
-    data = read(prefix, "points/" + "-".join(fields))
+    epoch, base, _, _ = fields = max((name.split("-") for name in os.listdir(f"{prefix.directory}/points")), key=lambda f: (f[0], f[2], f[3]))
+    data = prefix.read("points/" + "-".join(fields))
+    check(not data.startswith(MAGIC), "the volume is encrypted; use --key FILE")
     check(hashlib.sha256(data[:-32]).digest() == data[-32:], "the recovery point is damaged")
     point = next(items(data))
     check(point[:2] == [b"remora point", 1], "the recovery point has an unknown format")
     for part, _, digest in point[14]:
-        data = read(prefix, f"metadata/{epoch}-{base}-{part.hex()}")
+        data = prefix.read(f"metadata/{epoch}-{base}-{part.hex()}")
         check(hashlib.sha256(data).digest() == digest, f"part {part.hex()} is damaged")
         stream = items(data)
         check(next(stream) == [b"remora metadata", 1, 0], f"part {part.hex()} has an unknown format")
@@ -96,7 +143,7 @@ def copy_content(prefix, content, locations, out):
         found = [location for location in locations if location[1] <= slot < location[1] + location[2]]
         check(found, f"{out.name} has no location")
         _, first, _, is_hole, holder, offset, _ = found[0]
-        data = bytes(sizes[slot]) if is_hole else read(prefix, f"data/{holder.hex()}", offset + sum(sizes[first:slot]), sizes[slot])
+        data = bytes(sizes[slot]) if is_hole else prefix.read(f"data/{holder.hex()}", offset + sum(sizes[first:slot]), sizes[slot])
         leaves += (hashlib.sha256(b"\0" + data[at:at + LEAF]).digest() for at in range(0, len(data), LEAF))
         out.write(data)
     check(length == 0 or (leaves and merkle_root(leaves) == content[:32]), f"the data of {out.name} is damaged")
@@ -144,5 +191,10 @@ def extract(prefix, output, tag=None):
 
 
 if __name__ == "__main__":
-    check(len(sys.argv) in (3, 4), __doc__)
-    extract(*sys.argv[1:])
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--key")
+    parser.add_argument("prefix")
+    parser.add_argument("output")
+    parser.add_argument("tag", nargs="?")
+    options = parser.parse_args()
+    extract(Prefix(options.prefix) if options.key is None else EncryptedPrefix(options.prefix, options.key), options.output, options.tag)

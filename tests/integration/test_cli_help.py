@@ -40,7 +40,7 @@ VALUES = {
 }
 # Those that go on until they are stopped, or need more than words.
 NOT_TRIED = ("volume create --bucket", "volume clone --bucket", "wait --mount", "checkout --follow", "mount --fuse-fd", "put --from-command", "restore --at", "get --at", "volume create --voters", "volume voters --set",
-             "volume create --require-encryption", "volume set --require-encryption")
+             "volume create --require-encryption", "volume set --require-encryption", "volume create --encrypt", "volume clone --encrypt")
 
 
 def options_of(verb):

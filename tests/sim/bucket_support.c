@@ -68,6 +68,24 @@ void test_bucket_default(struct test_bucket *test, uint64_t seed, size_t nodes)
     test_bucket_begin(test, &options);
 }
 
+struct world *test_bucket_encrypted(struct test_bucket *test, uint64_t seed)
+{
+    const struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET,
+        .name = "models",
+        .settings = {
+            .safeguards_on = GOSSIP_SAFEGUARD_AUDIT,
+            .bucket = {.address = TEST_BUCKET, .encryption = {.key = {{TEST_BUCKET_KEY}}, .salt = {{7}}}}}};
+    const struct world_options options = default_options(seed, 5);
+    test_bucket_begin_without(test, &options);
+    struct world *world = test->three.world;
+    for (size_t voter = 0; voter < 3; voter++)
+        world_bucket_set_key(world, voter, request.settings.bucket.encryption.key);
+    assert_int_equal(world_call_wait(world, world_cluster_control(world, 0, &request)), 0);
+    world_run_for(world, 3000 /* ms */);
+    return world;
+}
+
 struct world *test_bucket_other_cluster(struct test_bucket *test, uint64_t seed, size_t nodes)
 {
     struct world_options options = default_options(seed, nodes);

@@ -9,6 +9,7 @@
 
 #define TEST_BUCKET      "s3://test/models"
 #define TEST_BUCKET_DATA TEST_BUCKET "/" REPLICA_CATALOG_DATA /* the prefix of the objects with file data */
+#define TEST_BUCKET_KEY  1                                    /* the first byte of the key's id */
 
 #define TEST_BUCKET_DIRECT_BYTES (32 * 1024)
 #define TEST_BUCKET_OBJECT_BYTES (2 * 1024 * 1024)
@@ -35,6 +36,8 @@ void test_bucket_default(struct test_bucket *test, uint64_t seed, size_t nodes);
 void test_bucket_begin_without(struct test_bucket *test, const struct world_options *options);
 /* Gives a volume a bucket, and runs until every running node knows that. */
 void test_bucket_attach(struct world *world, const char *name, const char *address);
+/* Five nodes, whose volume is audited and has an encrypted bucket. The voters have its key. Returns the test's world. */
+struct world *test_bucket_encrypted(struct test_bucket *test, uint64_t seed);
 /* Another cluster on the same bucket, without a volume. The first one goes on, unless the test destroys its world. The
  * caller destroys the result before test_bucket_end. */
 struct world *test_bucket_other_cluster(struct test_bucket *test, uint64_t seed, size_t nodes);

@@ -341,6 +341,40 @@ static void a_content_with_too_many_locations_gets_no_further_claims(void **stat
     end(&asker);
 }
 
+/* The requests are those of a release without encryption. */
+static void an_older_node_gets_no_urls_of_an_encrypted_bucket(void **state)
+{
+    struct asker asker = {.extent = {.content = {.root = {1}, .length = LENGTH}, .count = 1}};
+    (void)state;
+    test_bucket_encrypted(&asker.test, 21);
+    asker.size = replica_extent_index_pack(&asker.extent, 1, &asker.index);
+    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE), REPLICA_E_VERSION);
+    replica_pack_array(&asker.payload, 0);
+    assert_int_equal(ask(&asker, WRITER, BUCKET_METHOD_READ_URLS), REPLICA_E_VERSION);
+    end(&asker);
+}
+
+static int ask_for_key_with_scope(struct asker *asker, const char *volume)
+{
+    struct gossip_principal principal = {.role = GOSSIP_ROLE_CACHE, .volumes_n = 1};
+    struct replica_hash hash;
+    replica_merkle_hash_bytes(volume, strlen(volume), &hash);
+    memcpy(principal.volumes[0].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);
+    world_set_principal(asker->test.three.world, OTHER, &principal);
+    return ask(asker, OTHER, BUCKET_METHOD_DATA_KEY);
+}
+
+static void a_scoped_credential_gets_only_the_keys_of_its_volumes(void **state)
+{
+    struct asker asker = {.code = 0};
+    (void)state;
+    test_bucket_encrypted(&asker.test, 22);
+    assert_int_equal(ask_for_key_with_scope(&asker, "models"), 0);
+    assert_int_equal(asker.answer.size, GOSSIP_BUCKET_SECRET_SIZE);
+    assert_int_equal(ask_for_key_with_scope(&asker, "other"), REPLICA_E_DENIED);
+    end(&asker);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -354,6 +388,8 @@ int main(void)
         cmocka_unit_test(malformed_requests_are_refused),
         cmocka_unit_test(the_largest_batch_fits_into_one_record),
         cmocka_unit_test(a_content_with_too_many_locations_gets_no_further_claims),
+        cmocka_unit_test(an_older_node_gets_no_urls_of_an_encrypted_bucket),
+        cmocka_unit_test(a_scoped_credential_gets_only_the_keys_of_its_volumes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,11 +2,15 @@
  * docs/protocol-buckets.md describes the protocol.
  *
  * A step puts *orders* into its update. The shell takes each of them, carries it out, and reports exactly one result in
- * a later BUCKET event. File data goes between the store of contents and the bucket without passing through the core. */
+ * a later BUCKET event. File data goes between the store of contents and the bucket without passing through the core.
+ *
+ * If an order has `encryption`, the shell encrypts and decrypts the objects, and all sizes and offsets are those of the
+ * plaintext. If the node lacks the key, the order fails with DENIED, unless it is a HEAD or presigns a URL. A GET of a
+ * whole object that is not authentic fails with MISMATCH; a range has random bytes in place of the damaged ones. */
 #ifndef GOSSIP_BUCKET_H
 #define GOSSIP_BUCKET_H
 
-#include "gossip/control.h"
+#include "gossip/bucket_encryption.h"
 #include "replica/extent.h"
 
 #define GOSSIP_BUCKET_KEY_MAX     127   /* bytes of a key below a volume's prefix */
@@ -20,7 +24,8 @@
 
 /* With the fields that each uses besides `token`, `volume` and `bucket`, and after the arrow the result's `data`. */
 enum gossip_bucket_operation {
-    /* bytes, extents → the digest of that body. Nothing is sent. ABSENT: a piece is not in the store. */
+    /* bytes, extents → the digest of that body, followed by a new salt if it is encrypted. Nothing is sent. ABSENT: a piece
+     * is not in the store. */
     GOSSIP_BUCKET_DIGEST,
     /* key or url, bytes, extents, [digest]. The body is `bytes`, followed by the pieces of the extents. The shell verifies
      * the pieces as it reads them, and produces those of derived contents. ABSENT: a piece is not in the store. */
@@ -37,13 +42,17 @@ enum gossip_bucket_operation {
     GOSSIP_BUCKET_LIST,
     /* bytes: an array of keys. A missing object is no error. */
     GOSSIP_BUCKET_DELETE,
-    /* key, other_bucket and other_key: the source. The server copies it. */
+    /* key, other_bucket and other_key: the source. The server copies it. Neither volume may be encrypted. */
     GOSSIP_BUCKET_COPY,
     /* key, valid_ms; for a PUT also size and digest → [URL, the ms for which it is valid] */
     GOSSIP_BUCKET_PRESIGN_GET,
     GOSSIP_BUCKET_PRESIGN_PUT,
     /* Gives up the order with that token. Only that order has a result. */
     GOSSIP_BUCKET_CANCEL,
+    /* nothing → the id of the bucket key for new volumes, as 16 bytes. DENIED: the node has none. */
+    GOSSIP_BUCKET_KEY_ID,
+    /* encryption → the volume's data key, which is a secret */
+    GOSSIP_BUCKET_DATA_KEY,
     GOSSIP_BUCKET_OPERATIONS_N
 };
 
@@ -64,6 +73,10 @@ struct gossip_bucket_order {
     bool has_digest;
     uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE];
     uint32_t valid_ms;
+    struct gossip_bucket_encryption encryption;
+    uint8_t salt[GOSSIP_BUCKET_SALT_SIZE]; /* of the digest, for one PUT only; zeros: a new one */
+    bool has_data_key;                     /* from a voter; otherwise the shell uses its key file */
+    uint8_t data_key[GOSSIP_BUCKET_SECRET_SIZE];
 };
 /* *order may be NULL, and becomes NULL. */
 void gossip_bucket_order_destroy(struct gossip_bucket_order **order);
@@ -89,7 +102,8 @@ struct gossip_bucket_collected {
 enum gossip_bucket_request_kind {
     /* volume: collects its garbage now → struct gossip_bucket_collected */
     GOSSIP_BUCKET_COLLECT,
-    /* address, and the volume unless it is new → its epoch (0: the first), if its voters can use it. REFUSED: it is in use. */
+    /* address, and the volume unless it is new → its epoch (0: the first), if its voters can use it. With `encrypts`,
+     * the id of their bucket key follows. REFUSED: it is in use. */
     GOSSIP_BUCKET_PROBE,
     /* volume → gossip/bucket_status.h */
     GOSSIP_BUCKET_STATUS,
@@ -110,6 +124,7 @@ struct gossip_bucket_request {
     const char *address;                           /* s3://BUCKET/PREFIX */
     const struct gossip_bucket_recovery *recovery; /* borrowed for the step */
     const struct gossip_bucket_check *check;
+    bool encrypts;
 };
 
 #endif

@@ -5,9 +5,10 @@
  * time of the point in ms since 1970, whether the former owner was alive, the voters that it wants, the data objects that
  * are missing or have the wrong size, whether all could be listed]. Errors:
  *   INVALID    The name is invalid, or the time lies outside the retained history.
- *   DENIED     This node may not vote or choose a bucket, or the bucket refuses its credentials.
+ *   DENIED     This node may not vote or choose a bucket, lacks the bucket key, or the bucket refuses its credentials.
  *   EXISTS     The name is taken, or a rival has claimed the prefix.
- *   REFUSED    The former owner is alive, and `force` is not set; or the cluster cannot have this volume.
+ *   REFUSED    The former owner is alive, and `force` is not set; the point is not encrypted, but has to be; or the
+ *              cluster cannot have this volume.
  *   BUSY       This node is already recovering that name or prefix, or too many volumes.
  *   NOTFOUND   The prefix has no recovery point.
  *   MISMATCH, MALFORMED   Metadata in the bucket is missing or damaged.
@@ -24,6 +25,7 @@ struct gossip_bucket_recovery {
     bool has_time;
     uint64_t time_ms; /* Commits after this millisecond are left out. */
     bool force;
+    bool needs_encryption; /* Anybody who may write to the bucket can forge an unencrypted point. */
 };
 
 #endif

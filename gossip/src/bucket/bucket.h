@@ -7,6 +7,7 @@
  *   bucket_call.c    calls to the shell and to this peer
  *   bucket_remote.c  calls between nodes, and the table of their methods
  *   bucket_job.c     chains of calls that are cancelled as a whole
+ *   bucket_data_key.c  the key with which a cache reads and writes an encrypted bucket
  *   bucket_id_set.c  hash tables of ids
  *   write/           uploads, their registration at a voter, and the upload phase of a commit
  *   read/            locations, presigned URLs and leases, for the swarm
@@ -37,6 +38,7 @@ struct bucket_volume {
     struct bucket_stages *stages;
     struct bucket_registrar *registrar;
     struct bucket_reads *reads;
+    struct bucket_data_key *data_key;
     struct bucket_backlog *backlog;
     struct bucket_archiver *archiver;
     struct bucket_checker *checker;
@@ -136,6 +138,8 @@ int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *vo
                        struct replica_op_list *list, bucket_done_fn *done, void *context);
 /* Cancels all calls of any kind that have this context. Their callbacks are not invoked. */
 void bucket_call_forget(struct gossip_bucket *bucket, const void *context);
+/* Whether the call with that token has a callback, and has not been cancelled. */
+bool bucket_call_is_awaited(const struct gossip_bucket *bucket, uint64_t token);
 
 /* For the peer: the shell has reported a result; the step ends, and has answers for this module; they are due. */
 int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result);
@@ -164,6 +168,7 @@ enum bucket_method {
     BUCKET_METHOD_CONFIRM,
     BUCKET_METHOD_CONFLICTS,
     BUCKET_METHOD_DRAIN,
+    BUCKET_METHOD_DATA_KEY,
     BUCKET_METHODS_N
 };
 

@@ -4,6 +4,7 @@
  * therefore always sees what the request has written. */
 #include "bucket/bucket.h"
 
+#include "bucket/bucket_data_key.h"
 #include "peer/peer.h"
 #include "swarm/swarm_table.h"
 
@@ -93,6 +94,7 @@ struct gossip_bucket_order *bucket_call_new_order(enum gossip_bucket_operation o
         return NULL;
     order->operation = operation;
     order->volume = entry->id;
+    order->encryption = entry->bucket.encryption;
     memcpy(order->bucket, entry->bucket.address, sizeof order->bucket);
     snprintf(order->key, sizeof order->key, "%s", key == NULL ? "" : key);
     return order;
@@ -108,8 +110,13 @@ int bucket_call_shell(struct gossip_bucket *bucket, struct gossip_bucket_order *
         return REPLICA_E_NOMEM;
     }
     order->token = call->by_token.hash;
-    gossip_update_order(bucket->update, order);
-    return 0;
+    return bucket_data_key_send_order(bucket, order);
+}
+
+bool bucket_call_is_awaited(const struct gossip_bucket *bucket, uint64_t token)
+{
+    const struct bucket_call *call = find_call(bucket, token);
+    return call != NULL && call->done != NULL;
 }
 
 int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result)

@@ -6,6 +6,7 @@
 #include "bucket/bucket.h"
 
 #include "bucket/backlog/bucket_delegate.h"
+#include "bucket/bucket_data_key.h"
 #include "bucket/check/bucket_check.h"
 #include "bucket/gc/bucket_audit.h"
 #include "bucket/gc/bucket_collect.h"
@@ -43,6 +44,7 @@ static const struct method {
 } METHODS[BUCKET_METHODS_N] = {
     [0] = {HAS_SEAT, NULL},
     [BUCKET_METHOD_READ_URLS] = {MAY_READ, bucket_read_urls_serve},
+    [BUCKET_METHOD_DATA_KEY] = {MAY_READ, bucket_data_key_serve},
     [BUCKET_METHOD_LEASE] = {MAY_READ, bucket_lease_serve},
     [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},

@@ -8,6 +8,9 @@
 {{- end }}
 {{- $settings := dict "advertise" (printf "tcp://$(POD_NAME).%s:7410" $service) "join" (join "," $join) "expect" $voters.replicas
                       "default-bucket" .Values.bucket.url }}
+{{- if .Values.bucket.keySecret }}
+{{- $_ := set $settings "bucket-key" "/etc/remora-bucket/bucket.key" }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if and .spec.replicas (ne (int .spec.replicas) (int $voters.replicas)) }}
 {{- fail (printf "voters.replicas cannot be changed: the cluster was bootstrapped with %d" (int .spec.replicas)) }}
@@ -95,9 +98,15 @@ spec:
             - { name: data, mountPath: /var/lib/remora }
             - { name: socket, mountPath: /run/remora }
             - { name: key, mountPath: /etc/remora, readOnly: true }
+            {{- if .Values.bucket.keySecret }}
+            - { name: bucket-key, mountPath: /etc/remora-bucket, readOnly: true }
+            {{- end }}
       volumes:
         - { name: socket, emptyDir: { medium: Memory } }
         - { name: key, secret: { secretName: {{ quote $voters.keySecret }}, defaultMode: 0440 } }
+        {{- with .Values.bucket.keySecret }}
+        - { name: bucket-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
+        {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: {{- include "remora.claim" $voters | nindent 8 }}

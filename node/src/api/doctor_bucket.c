@@ -2,8 +2,11 @@
 
 #include "api/volume_bucket.h"
 #include "bucket/counters.h"
+#include "bucket/keys.h"
 #include "replica/plural.h"
 #include "shell/node.h"
+
+#include <stdlib.h>
 
 /* A lag is reported if it exceeds the interval between recovery points by this much, as in the example alert. */
 #define LAG_MS (5 * 60 * 1000)
@@ -46,10 +49,30 @@ static void on_status(struct api_call *call, void *context, int code, const uint
         conclude_buckets(call, asked->all);
 }
 
+/* The file is read again, because a key that was removed from it is lost at the next restart. */
+static void examine_key(struct api_call *call, struct doctor_report *report,
+                        const struct gossip_volume *volume)
+{
+    const char *path = node_get_config(api_node(call->api))->bucket_key;
+    char *message = NULL, id[2 * REPLICA_ID_SIZE + 1];
+    struct node_key_file file;
+    replica_id_format(&volume->bucket.encryption.key, id);
+    if (path == NULL || node_key_file_read(path, &file, &message) != 0 ||
+        node_bucket_keys_by_id(&file, &volume->bucket.encryption.key) == NULL)
+        doctor_say(report, "buckets", DOCTOR_WRONG,
+                   "give this node a --bucket-key file that contains that key",
+                   "this voter lacks the bucket key %s of volume %s%s%s", id, volume->name,
+                   message != NULL ? ": " : "", message != NULL ? message : "");
+    node_key_file_close(&file);
+    free(message);
+}
+
 static void examine_volume(struct api_call *call, struct api_doctor_buckets *buckets,
                            const struct gossip_volume *volume)
 {
     const struct node_bucket_counters *counters = node_orders_counters(api_node(call->api), &volume->id);
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     struct api_doctor_bucket *asked;
     if (volume->bucket.is_fenced) {
         doctor_say(
@@ -59,6 +82,9 @@ static void examine_volume(struct api_call *call, struct api_doctor_buckets *buc
             volume->bucket.address);
         return;
     }
+    if (gossip_bucket_encryption_is_on(&volume->bucket.encryption) &&
+        gossip_control_has_seat(gossip_peer_control(api_peer(call)), &volume->id, &self.store))
+        examine_key(call, buckets->report, volume);
     if (counters->is_failing)
         doctor_say(buckets->report, "buckets", DOCTOR_WARNING,
                    "fix the cause; until then, this node reads and writes through other nodes where it can",

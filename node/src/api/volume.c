@@ -164,6 +164,9 @@ static void on_created(struct api_call *call, void *context, int code, const uin
     const struct creating *creating = call->state;
     const struct gossip_volume *volume =
         gossip_control_volume_by_name(control_of(call), creating->naming.name);
+    if (code == 0 && volume != NULL &&
+        api_volume_bucket_need_encryption(call, &creating->bucket, volume) != 0)
+        return;
     if (code == 0 && volume != NULL && creating->bucket.is_explicit &&
         strcmp(volume->bucket.address, creating->bucket.address) != 0)
         api_call_fail(call, REPLICA_E_REFUSED, "a volume \"%s\" already exists, and has %s%s", volume->name,
@@ -197,7 +200,7 @@ static void on_probed(struct api_call *call, void *context, int code, const uint
     struct creating *creating = call->state;
     (void)context;
     if (code == 0) {
-        creating->request.control.settings.bucket.epoch = api_volume_bucket_probed_epoch(result, n);
+        creating->request.control.settings.bucket = api_volume_bucket_probed(&creating->bucket, result, n);
         api_request(call, &creating->request, on_created, NULL);
         return;
     }
@@ -254,7 +257,6 @@ static int read_creation(struct api_call *call, struct creating *creating)
     request->name = name;
     request->version = creating->naming.version = (uint32_t)version;
     request->voters_wanted = (uint32_t)voters;
-    memcpy(request->settings.bucket.address, creating->bucket.address, sizeof creating->bucket.address);
     return 0;
 }
 

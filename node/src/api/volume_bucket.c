@@ -61,8 +61,8 @@ static int make_sibling(struct api_call *call, const struct gossip_volume *sourc
     return REPLICA_E_INVALID;
 }
 
-int api_volume_bucket_choose(struct api_call *call, const char *name, const struct gossip_volume *source,
-                             struct api_bucket_choice *ret_choice)
+static int choose_address(struct api_call *call, const char *name, const struct gossip_volume *source,
+                          struct api_bucket_choice *ret_choice)
 {
     const char *parent = node_get_config(api_node(call->api))->default_bucket;
     struct replica_pack_reader reader;
@@ -81,25 +81,79 @@ int api_volume_bucket_choose(struct api_call *call, const char *name, const stru
     return parent == NULL ? 0 : make_prefix(call, parent, strlen(parent), name, ret_choice->address);
 }
 
+int api_volume_bucket_choose(struct api_call *call, const char *name, const struct gossip_volume *source,
+                             struct api_bucket_choice *ret_choice)
+{
+    if (choose_address(call, name, source, ret_choice) != 0 ||
+        api_params_get_bool(call, "encrypt", &ret_choice->encrypts) != 0)
+        return REPLICA_E_INVALID;
+    if (ret_choice->encrypts && ret_choice->address[0] == '\0') {
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "--encrypt encrypts a volume's bucket, and volume %s would have none; add --bucket URL",
+                      name);
+        return REPLICA_E_INVALID;
+    }
+    ret_choice->encrypts |= source != NULL && gossip_bucket_encryption_is_on(&source->bucket.encryption);
+    return 0;
+}
+
 void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
                              struct api_bucket_choice *choice, api_done_fn done)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_BUCKET, .bucket = &choice->probe};
     if (choice->is_explicit && api_volume_bucket_need_operator(call) != 0)
         return;
-    choice->probe = (struct gossip_bucket_request){.kind = GOSSIP_BUCKET_PROBE, .address = choice->address};
+    choice->probe = (struct gossip_bucket_request){
+        .kind = GOSSIP_BUCKET_PROBE, .address = choice->address, .encrypts = choice->encrypts};
     if (volume != NULL)
         request.volume = *volume;
     api_request(call, &request, done, NULL);
 }
 
-uint64_t api_volume_bucket_probed_epoch(const uint8_t *result, size_t n)
+struct gossip_volume_bucket api_volume_bucket_probed(const struct api_bucket_choice *choice,
+                                                     const uint8_t *result, size_t n)
 {
+    struct gossip_volume_bucket bucket = {.epoch = 0};
     struct replica_pack_reader reader;
-    uint64_t epoch = 0;
+    memcpy(bucket.address, choice->address, sizeof bucket.address);
     replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &epoch);
-    return epoch;
+    replica_pack_read_uint(&reader, UINT64_MAX, &bucket.epoch);
+    if (replica_pack_read_id(&reader, &bucket.encryption.key) == 0)
+        api_random_id(&bucket.encryption.salt);
+    return bucket;
+}
+
+int api_volume_bucket_need_encryption(struct api_call *call, const struct api_bucket_choice *choice,
+                                      const struct gossip_volume *volume)
+{
+    if (!choice->encrypts || gossip_bucket_encryption_is_on(&volume->bucket.encryption))
+        return 0;
+    if (volume->bucket.address[0] == '\0')
+        api_call_fail(
+            call, REPLICA_E_REFUSED,
+            "volume %s has no bucket; `remora volume bucket %s URL --encrypt` gives it an encrypted one",
+            volume->name, volume->name);
+    else
+        api_call_fail(call, REPLICA_E_REFUSED,
+                      "volume %s already has an unencrypted bucket, which cannot be changed; `remora volume "
+                      "clone %s NEW --encrypt` makes an encrypted copy",
+                      volume->name, volume->name);
+    return REPLICA_E_REFUSED;
+}
+
+void api_volume_bucket_pack_keys(struct replica_buffer *out, const struct gossip_volume_bucket *bucket)
+{
+    const bool is_encrypted = gossip_bucket_encryption_is_on(&bucket->encryption);
+    char id[2 * REPLICA_ID_SIZE + 1];
+    replica_id_format(&bucket->encryption.key, id);
+    api_pack_cstr(out, "url", bucket->address);
+    api_pack_uint(out, "epoch", bucket->epoch);
+    api_pack_bool(out, "encrypted", is_encrypted);
+    api_pack_key(out, "key_id");
+    if (is_encrypted)
+        replica_pack_cstr(out, id);
+    else
+        replica_pack_nil(out);
 }
 
 void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume)
@@ -109,8 +163,7 @@ void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volu
         replica_pack_nil(out);
         return;
     }
-    replica_pack_map(out, 3);
-    api_pack_cstr(out, "url", volume->bucket.address);
-    api_pack_uint(out, "epoch", volume->bucket.epoch);
+    replica_pack_map(out, API_VOLUME_BUCKET_KEYS + 1);
+    api_volume_bucket_pack_keys(out, &volume->bucket);
     api_pack_bool(out, "fenced", volume->bucket.is_fenced);
 }

@@ -11,7 +11,8 @@
 struct api_bucket_choice {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* "": no bucket */
     bool is_explicit;                            /* The caller has named the address. */
-    struct gossip_bucket_request probe;          /* private */
+    bool encrypts;
+    struct gossip_bucket_request probe; /* private */
 };
 
 /* Reads the URL in a parameter. ret_address is untouched if an optional one is missing. */
@@ -20,7 +21,8 @@ int api_volume_bucket_read_address(struct api_call *call, const char *key, bool 
 /* The caller must be one of the node's own users. The peer checks the node's credential. */
 int api_volume_bucket_need_operator(struct api_call *call);
 /* Reads the parameter `bucket` for a new volume: a URL, or false for none. Without it, the volume gets a new prefix beside
- * that of `source`, which may be NULL, or else below the node's default bucket. */
+ * that of `source`, which may be NULL, or else below the node's default bucket. The bucket is encrypted if the
+ * parameter `encrypt` is true, or if the source's bucket is encrypted. */
 int api_volume_bucket_choose(struct api_call *call, const char *name, const struct gossip_volume *source,
                              struct api_bucket_choice *ret_choice);
 
@@ -28,11 +30,18 @@ int api_volume_bucket_choose(struct api_call *call, const char *name, const stru
  * must be part of the call's state. */
 void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
                              struct api_bucket_choice *choice, api_done_fn done);
-/* The bucket epoch for a new volume, from the result of a probe that has succeeded. */
-uint64_t api_volume_bucket_probed_epoch(const uint8_t *result, size_t n);
+/* The volume's bucket, from the result of a probe that has succeeded. An encrypted one gets a new salt. */
+struct gossip_volume_bucket api_volume_bucket_probed(const struct api_bucket_choice *choice,
+                                                     const uint8_t *result, size_t n);
+/* An existing volume must be encrypted if the caller has asked for that. */
+int api_volume_bucket_need_encryption(struct api_call *call, const struct api_bucket_choice *choice,
+                                      const struct gossip_volume *volume);
 
 /* One key of a volume's map. */
 void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume);
+/* The keys that this map shares with the status. */
+#define API_VOLUME_BUCKET_KEYS 4
+void api_volume_bucket_pack_keys(struct replica_buffer *out, const struct gossip_volume_bucket *bucket);
 
 /* volume_bucket_status.c */
 /* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next two functions. */

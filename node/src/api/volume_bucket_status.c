@@ -79,9 +79,8 @@ void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_vo
         replica_pack_nil(out);
         return;
     }
-    replica_pack_map(out, 12);
-    api_pack_cstr(out, "url", volume->bucket.address);
-    api_pack_uint(out, "epoch", volume->bucket.epoch);
+    replica_pack_map(out, API_VOLUME_BUCKET_KEYS + 10);
+    api_volume_bucket_pack_keys(out, &volume->bucket);
     api_pack_bool(out, "fenced", volume->bucket.is_fenced || status.is_fenced);
     api_pack_key(out, "archiver");
     api_pack_store_name(out, gossip_peer_member(api_peer(call)), &status.archiver);
@@ -152,6 +151,10 @@ static void on_flushed(struct api_call *call, void *context, int code, const uin
 static void flush_and_report(struct api_call *call)
 {
     const struct reporting *reporting = call->state;
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &reporting->volume);
+    if (volume != NULL && api_volume_bucket_need_encryption(call, &reporting->choice, volume) != 0)
+        return;
     if (reporting->waits) {
         api_call_later(call, POLL_MS, poll_status);
         request_from_archiver(call, &reporting->volume, &FLUSH, on_flushed);
@@ -169,15 +172,15 @@ static void on_set(struct api_call *call, void *context, int code, const uint8_t
         flush_and_report(call);
 }
 
-static void set_bucket(struct api_call *call)
+/* The result of the probe is empty if the volume already has a bucket. */
+static void set_bucket(struct api_call *call, const uint8_t *result, size_t n)
 {
     const struct reporting *reporting = call->state;
     const struct gossip_volume *volume =
         gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), reporting->name);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL,
                                           .control = {.kind = GOSSIP_CONTROL_SET, .name = reporting->name}};
-    memcpy(request.control.settings.bucket.address, reporting->choice.address,
-           sizeof reporting->choice.address);
+    request.control.settings.bucket = api_volume_bucket_probed(&reporting->choice, result, n);
     if (volume == NULL || !replica_id_equal(&volume->id, &reporting->volume))
         api_call_fail(call, REPLICA_E_DELETED, "the volume \"%s\" was deleted or renamed meanwhile",
                       reporting->name);
@@ -193,7 +196,7 @@ static void on_probed(struct api_call *call, void *context, int code, const uint
         gossip_control_volume(gossip_peer_control(api_peer(call)), &reporting->volume);
     (void)context;
     if (code == 0 || (volume != NULL && volume->bucket.address[0] != '\0'))
-        set_bucket(call);
+        set_bucket(call, result, code == 0 ? n : 0);
     else
         api_call_fail_answer(call, reporting->name, code, result, n);
 }
@@ -206,6 +209,7 @@ void api_volume_bucket(struct api_call *call)
         return;
     reporting = api_call_new_state(call, sizeof *reporting, free);
     if (reporting == NULL || api_params_get_bool(call, "wait", &reporting->waits) != 0 ||
+        api_params_get_bool(call, "encrypt", &reporting->choice.encrypts) != 0 ||
         api_volume_bucket_read_address(call, "url", false, reporting->choice.address) != 0)
         return;
     if (reporting->waits && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0)
@@ -218,7 +222,7 @@ void api_volume_bucket(struct api_call *call)
     else if (api_volume_bucket_need_operator(call) != 0)
         return;
     else if (volume->bucket.address[0] != '\0')
-        set_bucket(call); /* The registry refuses it, and says why. */
+        set_bucket(call, NULL, 0); /* The registry refuses it, and says why. */
     else
         api_volume_bucket_probe(call, &volume->id, &reporting->choice, on_probed);
 }

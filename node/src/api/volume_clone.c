@@ -206,16 +206,15 @@ static void place_like(const struct gossip_volume *source, struct gossip_control
     memcpy(request->voters, source->configuration.voters, sizeof request->voters);
 }
 
-static void create(struct api_call *call, uint64_t bucket_epoch)
+static void create(struct api_call *call, struct gossip_volume_bucket bucket)
 {
     struct cloning *cloning = call->state;
     const struct gossip_volume *source = gossip_control_volume(control_of(call), &cloning->tree.ops.origin);
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_CONTROL,
         .timeout_ms = call->timeout_ms,
-        .control = {
-            .kind = GOSSIP_CONTROL_CREATE,
-            .settings = {.has_frees_history = true, .frees_history = true, .bucket.epoch = bucket_epoch}}};
+        .control = {.kind = GOSSIP_CONTROL_CREATE,
+                    .settings = {.has_frees_history = true, .frees_history = true, .bucket = bucket}}};
     struct creation *creation = malloc(sizeof *creation);
     if (creation == NULL) {
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
@@ -224,7 +223,6 @@ static void create(struct api_call *call, uint64_t bucket_epoch)
     *creation = (struct creation){.node = api_node(call->api), .call = call};
     memcpy(creation->name, cloning->name, sizeof creation->name);
     request.control.name = creation->name;
-    memcpy(request.control.settings.bucket.address, cloning->bucket.address, sizeof cloning->bucket.address);
     if (source != NULL)
         place_like(source, &request.control);
     cloning->creation = creation;
@@ -236,7 +234,7 @@ static void on_probed(struct api_call *call, void *context, int code, const uint
     struct cloning *cloning = call->state;
     (void)context;
     if (code == 0) {
-        create(call, api_volume_bucket_probed_epoch(result, n));
+        create(call, api_volume_bucket_probed(&cloning->bucket, result, n));
         return;
     }
     node_request_reason(code, result, n, cloning->reason, sizeof cloning->reason);
@@ -252,7 +250,7 @@ static void choose_bucket(struct api_call *call)
     if (api_volume_bucket_choose(call, cloning->name, source, &cloning->bucket) != 0)
         return;
     if (cloning->bucket.address[0] == '\0')
-        create(call, 0);
+        create(call, (struct gossip_volume_bucket){.epoch = 0});
     else
         api_volume_bucket_probe(call, NULL, &cloning->bucket, on_probed);
 }

@@ -71,13 +71,17 @@ void api_volume_recover(struct api_call *call)
 {
     struct recovering *recovering = api_call_new_state(call, sizeof *recovering, free);
     struct gossip_bucket_recovery *recovery;
+    bool allows_unencrypted = false;
     if (recovering == NULL)
         return;
     recovery = &recovering->recovery;
     if (api_params_get_name(call, "name", true, recovery->name, sizeof recovery->name) != 0 ||
         api_volume_bucket_read_address(call, "from", true, recovery->address) != 0 ||
-        read_time(call, recovery) != 0 || api_params_get_bool(call, "force", &recovery->force) != 0)
+        read_time(call, recovery) != 0 || api_params_get_bool(call, "force", &recovery->force) != 0 ||
+        api_params_get_bool(call, "allow_unencrypted", &allows_unencrypted) != 0)
         return;
+    recovery->needs_encryption =
+        node_get_config(api_node(call->api))->bucket_key != NULL && !allows_unencrypted;
     if (!gossip_volume_name_valid(recovery->name, strlen(recovery->name))) {
         api_volume_fail_name(call, recovery->name);
         return;

@@ -126,6 +126,14 @@ static int add_run(struct download *download, const struct stored_run *run)
     return rv;
 }
 
+/* symptom: what to report if decryption has found no more specific fault. */
+static void fail_as_damaged(struct node_bucket_task *task, const char *symptom)
+{
+    const char *fault = node_bucket_receive_fault(task);
+    node_bucket_task_fail(task, REPLICA_E_MISMATCH, S3_E_CORRUPT,
+                          "%s; run `remora volume verify` to repair it", fault != NULL ? fault : symptom);
+}
+
 /* The result follows the last PIECE event. */
 static void end_download(struct node_bucket_task *task)
 {
@@ -134,10 +142,7 @@ static void end_download(struct node_bucket_task *task)
         node_bucket_task_fail_locally(task,
                                       download->code == REPLICA_E_NOMEM ? download->code : REPLICA_E_IO);
     if (download->has_wrong)
-        node_bucket_task_fail(
-            task, REPLICA_E_MISMATCH, S3_E_CORRUPT,
-            "the object has wrong bytes, because it was changed or damaged; run `remora volume "
-            "verify` to repair it");
+        fail_as_damaged(task, "the object has wrong bytes, because it was changed or damaged");
     download->has_ended = true;
     if (!download->is_posted)
         free_download(download);
@@ -198,11 +203,11 @@ static bool find_next_slot(struct download *download)
     return next->extent < order->extents_n;
 }
 
-static int receive_bytes(void *context, uint64_t at, const void *data, size_t n)
+static int receive_bytes(void *context, uint64_t from, const void *data, size_t n)
 {
-    struct download *download = context;
+    struct download *download = ((struct node_bucket_task *)context)->state;
     struct replica_buffer *piece = &download->piece;
-    const uint64_t from = download->task->request.offset + at, to = from + n;
+    const uint64_t to = from + n;
     while (download->code == 0 && find_next_slot(download)) {
         const struct replica_extent slot = slot_at(download, download->next);
         const uint64_t size = replica_extent_size(&slot), wanted = slot.offset + piece->size;
@@ -262,24 +267,21 @@ static void end_with_holes(struct node_bucket_task *task)
 /* Requesting */
 
 /* If a response failed after its last byte, the retry asks for that byte again. */
-static void narrow_range(struct s3_request *request)
+static struct node_bucket_range remaining_range(struct node_bucket_task *task)
 {
-    struct download *download = ((struct node_bucket_task *)request->context)->state;
+    struct download *download = task->state;
+    const uint64_t offset =
+        find_next_slot(download) ? slot_at(download, download->next).offset : download->end - 1;
     download->piece.size = 0;
-    request->offset = find_next_slot(download) ? slot_at(download, download->next).offset : download->end - 1;
-    request->data.size = download->end - request->offset;
+    return (struct node_bucket_range){offset, download->end - offset};
 }
 
 static void range_received(struct node_bucket_task *task);
 
 static void request_range(struct node_bucket_task *task)
 {
-    struct s3_request *request = node_bucket_task_request(task, S3_GET);
-    request->is_ranged = true;
-    request->data =
-        (struct http_data){.kind = HTTP_DATA_STREAM, .write = receive_bytes, .context = task->state};
-    request->before_attempt = narrow_range;
-    node_bucket_task_send(task, range_received);
+    static const struct node_bucket_receiver RECEIVER = {remaining_range, receive_bytes, range_received};
+    node_bucket_receive(task, &RECEIVER);
 }
 
 static void range_received(struct node_bucket_task *task)
@@ -294,10 +296,7 @@ static void range_received(struct node_bucket_task *task)
         request_range(task);
     } else {
         if (find_next_slot(download))
-            node_bucket_task_fail(
-                task, REPLICA_E_MISMATCH, S3_E_CORRUPT,
-                "the object is shorter than when it was written; run `remora volume verify` to "
-                "repair it");
+            fail_as_damaged(task, "the object is shorter than when it was written");
         end_with_holes(task);
     }
 }

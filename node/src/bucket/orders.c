@@ -29,6 +29,8 @@ static node_bucket_step_fn *const FIRST_STEPS[GOSSIP_BUCKET_OPERATIONS_N] = {
     [GOSSIP_BUCKET_COPY] = node_bucket_simple_copy,
     [GOSSIP_BUCKET_PRESIGN_GET] = node_bucket_simple_presign,
     [GOSSIP_BUCKET_PRESIGN_PUT] = node_bucket_simple_presign,
+    [GOSSIP_BUCKET_KEY_ID] = node_bucket_simple_key,
+    [GOSSIP_BUCKET_DATA_KEY] = node_bucket_simple_key,
 };
 
 void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
@@ -122,6 +124,13 @@ static void locate_object(struct node_bucket_task *task)
         node_bucket_task_fail_locally(task, REPLICA_E_NOMEM);
 }
 
+static void find_secret(struct node_bucket_task *task)
+{
+    struct s3_error error;
+    if (node_bucket_keys_find(&task->orders->keys, task->order, &task->secret, &error) != 0)
+        node_bucket_task_take_error(task, &error);
+}
+
 static void cancel_task(struct node_bucket_task *task)
 {
     atomic_store(&task->is_cancelled, true);
@@ -167,6 +176,7 @@ int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bu
     task->order = order;
     TAILQ_INSERT_TAIL(&orders->tasks, task, link);
     locate_object(task);
+    find_secret(task);
     if (task->code != 0)
         node_bucket_task_end(task);
     else if (orders->client == NULL)
@@ -179,6 +189,11 @@ int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bu
 const struct node_bucket_ledger *node_bucket_orders_ledger(const struct node_bucket_orders *orders)
 {
     return &orders->ledger;
+}
+
+struct node_key_file *node_bucket_orders_keys(struct node_bucket_orders *orders)
+{
+    return &orders->keys;
 }
 
 int node_bucket_orders_new(const struct node_bucket_orders_host *host, struct node_bucket_orders **ret_orders)
@@ -218,6 +233,7 @@ void node_bucket_orders_destroy(struct node_bucket_orders **orders)
         free(site);
     }
     node_bucket_ledger_close(&gone->ledger);
+    node_key_file_close(&gone->keys);
     free(gone);
     *orders = NULL;
 }

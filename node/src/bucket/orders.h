@@ -5,6 +5,8 @@
  *   simple.c    orders without file data
  *   upload.c    DIGEST and PUT, whose body (body.h) is read from the store of contents
  *   download.c  FETCH, whose pieces are written to the store
+ *   receive.c   the request of a GET or FETCH
+ *   keys.c      the keys of encrypted buckets, for encryptor.c and decryptor.c
  *   ledger.c    counters and log events
  *
  * The client starts with the first order, from AWS's variables and files. Credentials are looked up only for an order
@@ -12,6 +14,7 @@
 #ifndef NODE_BUCKET_ORDERS_H
 #define NODE_BUCKET_ORDERS_H
 
+#include "bucket/keys.h"
 #include "bucket/ledger.h"
 #include "gossip/peer.h"
 #include "process/workers.h"
@@ -38,6 +41,9 @@ int node_bucket_orders_new(const struct node_bucket_orders_host *host,
                            struct node_bucket_orders **ret_orders);
 /* Cancels all orders, and runs the posts of the loop, which must not be running, until they have ended. */
 void node_bucket_orders_destroy(struct node_bucket_orders **orders);
+
+/* The bucket keys, which are empty at first. They are borrowed, and the caller may replace them at any time. */
+struct node_key_file *node_bucket_orders_keys(struct node_bucket_orders *orders);
 
 /* Takes the order. The core limits how many are under way. Errors: NOMEM; the order then has no result. */
 int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bucket_order *order);

@@ -26,36 +26,56 @@ static void end_without_memory(struct node_bucket_task *task)
     end_with_request(task);
 }
 
+/* The size of an object's plaintext. */
+static uint64_t plain_size(const struct node_bucket_task *task, const char *key, uint64_t size)
+{
+    return node_bucket_keys_covers(task->order, key) ? node_bucket_cipher_plain_size(size) : size;
+}
+
+/* KEY_ID and DATA_KEY */
+
+void node_bucket_simple_key(struct node_bucket_task *task)
+{
+    const struct node_bucket_secret *secret = &task->secret;
+    if (task->order->operation == GOSSIP_BUCKET_KEY_ID)
+        (void)replica_buffer_append(&task->data, &secret->encryption.key, sizeof secret->encryption.key);
+    else
+        (void)replica_buffer_append(&task->data, secret->key, sizeof secret->key);
+    node_bucket_task_end(task);
+}
+
 /* GET and HEAD */
+
+static struct node_bucket_range begin_body(struct node_bucket_task *task)
+{
+    task->data.size = 0;
+    return (struct node_bucket_range){task->order->offset, task->order->size};
+}
 
 static int append_body(void *context, uint64_t at, const void *bytes, size_t n)
 {
-    struct replica_buffer *data = context;
-    data->size = (size_t)at;
-    if (at + n > GOSSIP_BUCKET_BODY_MAX)
+    struct replica_buffer *data = &((struct node_bucket_task *)context)->data;
+    (void)at;
+    if (data->size + n > GOSSIP_BUCKET_BODY_MAX)
         return EFBIG;
     return replica_buffer_append(data, bytes, n) == 0 ? 0 : ENOMEM;
 }
 
 static void got_body(struct node_bucket_task *task)
 {
+    const char *fault = task->order->size == 0 ? node_bucket_receive_fault(task) : NULL;
     if (task->request.error.local_errno == EFBIG)
         node_bucket_task_fail(task, REPLICA_E_TOOBIG, S3_E_PROTOCOL,
                               "the object is larger than Remora writes it; another program has replaced it");
-    task->data.size = (size_t)task->request.result.size;
+    if (node_bucket_task_check(task) && fault != NULL)
+        node_bucket_task_fail(task, REPLICA_E_MISMATCH, S3_E_CORRUPT, "%s", fault);
     end_with_request(task);
 }
 
 void node_bucket_simple_get(struct node_bucket_task *task)
 {
-    struct s3_request *request = node_bucket_task_request(task, S3_GET);
-    request->is_ranged = task->order->size > 0;
-    request->offset = task->order->offset;
-    request->data = (struct http_data){.kind = HTTP_DATA_STREAM,
-                                       .write = append_body,
-                                       .context = &task->data,
-                                       .size = request->is_ranged ? task->order->size : UINT64_MAX};
-    node_bucket_task_send(task, got_body);
+    static const struct node_bucket_receiver RECEIVER = {begin_body, append_body, got_body};
+    node_bucket_receive(task, &RECEIVER);
 }
 
 static void got_head(struct node_bucket_task *task)
@@ -63,7 +83,7 @@ static void got_head(struct node_bucket_task *task)
     if (node_bucket_task_check(task) && task->request.result.object_size == UINT64_MAX)
         node_bucket_task_fail(task, REPLICA_E_IO, S3_E_PROTOCOL,
                               "the server does not report the object's size");
-    replica_pack_uint(&task->data, task->request.result.object_size);
+    replica_pack_uint(&task->data, plain_size(task, task->order->key, task->request.result.object_size));
     node_bucket_task_end(task);
 }
 
@@ -104,7 +124,7 @@ static void pack_page(struct node_bucket_task *task, const struct s3_page *page,
         key = page->entries[i].key + task->prefix_n;
         replica_pack_array(&task->data, 3);
         replica_pack_str(&task->data, key, strnlen(key, GOSSIP_BUCKET_KEY_MAX));
-        replica_pack_uint(&task->data, page->entries[i].size);
+        replica_pack_uint(&task->data, plain_size(task, key, page->entries[i].size));
         replica_pack_uint(&task->data, page->entries[i].modified_ms);
     }
 }
@@ -278,7 +298,9 @@ static void presign_now(struct node_bucket_task *task)
     const uint64_t valid_s = (node_wall_ms() % 1000 + order->valid_ms) / 1000;
     struct s3_request *request = node_bucket_task_request(task, is_put ? S3_PRESIGN_PUT : S3_PRESIGN_GET);
     request->valid_s = (uint32_t)node_resources_clamp(valid_s, 1, S3_PRESIGN_S_MAX);
-    request->data.size = order->size;
+    request->data.size = node_bucket_keys_covers(order, order->key)
+                             ? node_bucket_cipher_stored_size(order->size)
+                             : order->size;
     request->digest = is_put ? (const struct s3_digest *)order->digest : NULL;
     node_bucket_task_send(task, presigned);
 }

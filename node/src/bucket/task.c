@@ -3,6 +3,7 @@
 #include "http/format.h"
 #include "replica/error.h"
 
+#include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -124,7 +125,8 @@ static void count_result(const struct node_bucket_task *task)
     const enum gossip_bucket_operation operation = task->order->operation;
     const bool is_lookup = operation == GOSSIP_BUCKET_GET || operation == GOSSIP_BUCKET_HEAD;
     const bool is_local = operation == GOSSIP_BUCKET_DIGEST || operation == GOSSIP_BUCKET_PRESIGN_GET ||
-                          operation == GOSSIP_BUCKET_PRESIGN_PUT;
+                          operation == GOSSIP_BUCKET_PRESIGN_PUT || operation == GOSSIP_BUCKET_KEY_ID ||
+                          operation == GOSSIP_BUCKET_DATA_KEY;
     struct node_bucket_ledger *ledger = &task->orders->ledger;
     if (task->code == 0 ? !is_local : task->code == REPLICA_E_NOTFOUND && is_lookup)
         node_bucket_ledger_add_outcome(ledger, task->order, S3_OK, "");
@@ -153,6 +155,8 @@ static void report_result(void *context)
     s3_client_close_request(&task->request);
     replica_buffer_close(&task->data);
     gossip_bucket_order_destroy(&task->order);
+    node_bucket_decryptor_destroy(&task->decryptor);
+    sodium_memzero(&task->secret, sizeof task->secret);
     free(task);
 }
 

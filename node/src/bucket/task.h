@@ -5,6 +5,7 @@
 #ifndef NODE_BUCKET_TASK_H
 #define NODE_BUCKET_TASK_H
 
+#include "bucket/decryptor.h"
 #include "bucket/orders.h"
 #include "s3/client.h"
 
@@ -34,6 +35,13 @@ struct node_bucket_orders {
     struct s3_error start_error;
     struct node_bucket_site *sites; /* at most one for each bucket that the registry has named */
     struct node_bucket_ledger ledger;
+    struct node_key_file keys;
+};
+
+struct node_bucket_receiver {
+    struct node_bucket_range (*begin)(struct node_bucket_task *task); /* before each attempt */
+    node_bucket_sink_fn *sink; /* off the loop; its context is the task */
+    node_bucket_step_fn *end;
 };
 
 struct node_bucket_task {
@@ -50,7 +58,10 @@ struct node_bucket_task {
     char key[GOSSIP_BUCKET_ADDRESS_MAX + GOSSIP_BUCKET_KEY_MAX + 2]; /* within the bucket */
     size_t prefix_n;                                                 /* the part before order->key */
     struct s3_request request;
-    void *state; /* of upload.c or download.c */
+    void *state;                      /* of upload.c or download.c */
+    struct node_bucket_secret secret; /* if the object is encrypted */
+    const struct node_bucket_receiver *receiver;
+    struct node_bucket_decryptor *decryptor;
 
     int code;
     struct s3_error error; /* Its cause is S3_OK after a failure for which the bucket is not to blame. */
@@ -75,6 +86,11 @@ void node_bucket_task_take_error(struct node_bucket_task *task, const struct s3_
 /* Reports the result and frees the task, later. */
 void node_bucket_task_end(struct node_bucket_task *task);
 
+/* Requests the order's object, like node_bucket_task_send. */
+void node_bucket_receive(struct node_bucket_task *task, const struct node_bucket_receiver *receiver);
+/* What decryption has found wrong with the response, as static text; NULL: nothing. */
+const char *node_bucket_receive_fault(const struct node_bucket_task *task);
+
 /* Begins the parked tasks of a site again, or all of them if site is NULL. If error is not NULL, they fail with it. */
 void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
                                const struct s3_error *error);
@@ -82,6 +98,6 @@ void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct n
 /* The first step of each operation. */
 node_bucket_step_fn node_bucket_upload_begin, node_bucket_download_begin, node_bucket_simple_get,
     node_bucket_simple_head, node_bucket_simple_list, node_bucket_simple_delete, node_bucket_simple_copy,
-    node_bucket_simple_presign;
+    node_bucket_simple_presign, node_bucket_simple_key;
 
 #endif

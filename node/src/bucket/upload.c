@@ -5,27 +5,35 @@
  * Hashing verifies each piece against its content id. Sending reads the pieces again without hashing them: the request
  * carries the digest, so the server refuses a body that was damaged on the disk or in transit since then.
  *
+ * For an encrypted bucket, both stages encrypt the body with the same salt, so the digest is that of the ciphertext.
+ *
  * Once the server has confirmed a SHA-256, DIGEST omits the MD5. A PUT without an MD5 succeeds only if it is confirmed too.
  *
  * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
  * continues, and sending starts over. */
 #include "bucket/body.h"
+#include "bucket/encryptor.h"
 #include "bucket/task.h"
 
 #include "replica/error.h"
 #include "replica/merkle.h"
 
 #include <errno.h>
+#include <sodium.h>
 #include <stdlib.h>
 
 _Static_assert(sizeof(struct s3_digest) == GOSSIP_BUCKET_DIGEST_SIZE, "an order carries a whole digest");
 
 struct bucket_upload {
     struct node_bucket_body body;
+    struct node_bucket_encryptor *encryptor; /* NULL if the object is not encrypted */
+    uint64_t size;                           /* of the object */
+    bool is_sending;
     struct s3_digest_state *hashing;
     struct s3_digest digest;
-    uint64_t at;            /* how far the current stage has read */
-    int code;               /* of its last read */
+    uint64_t at;            /* how much of the object has been hashed */
+    uint64_t body_at;       /* the position of the last read in the body */
+    int code;               /* of that read */
     uint64_t fetched_end;   /* A stage fetches only for positions from here on, so it cannot loop. */
     struct base_wait *wait; /* while a chunk is being fetched */
 };
@@ -40,6 +48,21 @@ static struct bucket_upload *upload_of_job(struct node_job *job)
     return ((struct node_bucket_task *)job)->state;
 }
 
+/* Reading */
+
+static int lend_body(void *context, uint64_t at, const uint8_t **ret_bytes, size_t *ret_n)
+{
+    struct bucket_upload *upload = context;
+    upload->body_at = at;
+    return node_bucket_body_read(&upload->body, at, !upload->is_sending, ret_bytes, ret_n);
+}
+
+static int lend_object(struct bucket_upload *upload, uint64_t at, const uint8_t **ret_bytes, size_t *ret_n)
+{
+    return upload->encryptor != NULL ? node_bucket_encryptor_lend(upload->encryptor, at, ret_bytes, ret_n)
+                                     : lend_body(upload, at, ret_bytes, ret_n);
+}
+
 /* The end */
 
 static void release_pieces(struct node_job *job)
@@ -47,6 +70,7 @@ static void release_pieces(struct node_job *job)
     struct bucket_upload *upload = upload_of_job(job);
     node_bucket_body_close(&upload->body);
     s3_digest_destroy(&upload->hashing);
+    node_bucket_encryptor_destroy(&upload->encryptor);
     free(upload);
 }
 
@@ -90,7 +114,7 @@ static void fetch_base_or_end(struct node_bucket_task *task, node_bucket_step_fn
 {
     const struct node_bucket_orders_host *host = &task->orders->host;
     struct bucket_upload *upload = task->state;
-    const bool may_fetch = upload->code == REPLICA_E_ABSENT && upload->at >= upload->fetched_end &&
+    const bool may_fetch = upload->code == REPLICA_E_ABSENT && upload->body_at >= upload->fetched_end &&
                            !atomic_load(&task->is_cancelled);
     struct base_wait *wait = may_fetch ? malloc(sizeof *wait) : NULL;
     if (wait == NULL || !host->fetch_base(host->context, &upload->body.missing, base_fetched, wait)) {
@@ -100,7 +124,7 @@ static void fetch_base_or_end(struct node_bucket_task *task, node_bucket_step_fn
     }
     wait->task = task;
     upload->wait = wait;
-    upload->fetched_end = upload->at + 1;
+    upload->fetched_end = upload->body_at + 1;
     task->next = again;
     task->interrupt = interrupt_wait;
 }
@@ -110,16 +134,13 @@ static void fetch_base_or_end(struct node_bucket_task *task, node_bucket_step_fn
 static int read_body(void *context, uint64_t at, void *ret_bytes, size_t n)
 {
     struct bucket_upload *upload = context;
-    for (upload->at = at; upload->at < at + n;) {
-        const size_t done = (size_t)(upload->at - at);
+    for (size_t done = 0, size; done < n; done += size) {
         const uint8_t *bytes;
-        size_t size;
-        upload->code = node_bucket_body_read(&upload->body, upload->at, false, &bytes, &size);
+        upload->code = lend_object(upload, at + done, &bytes, &size);
         if (upload->code != 0)
             return EIO;
         size = size < n - done ? size : n - done;
         memcpy((uint8_t *)ret_bytes + done, bytes, size);
-        upload->at += size;
     }
     return 0;
 }
@@ -160,9 +181,10 @@ static void send_body(struct node_bucket_task *task)
     struct bucket_upload *upload = task->state;
     struct s3_request *request = node_bucket_task_request(task, S3_PUT);
     upload->code = 0;
+    upload->is_sending = true;
     request->digest = &upload->digest;
     request->data = (struct http_data){
-        .kind = HTTP_DATA_STREAM, .read = read_body, .context = upload, .size = upload->body.size};
+        .kind = HTTP_DATA_STREAM, .read = read_body, .context = upload, .size = upload->size};
     node_bucket_task_send(task, body_sent);
 }
 
@@ -179,12 +201,11 @@ static void run_body_hashing(struct node_job *job)
     if (error.cause == S3_OK && task->order->operation == GOSSIP_BUCKET_DIGEST &&
         task->site->md5 == NODE_BUCKET_MD5_OMITTED)
         s3_digest_omit_md5(upload->hashing);
-    while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->body.size) {
+    while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->size) {
         const uint8_t *bytes;
         size_t n;
-        upload->code = atomic_load(&task->is_cancelled)
-                           ? REPLICA_E_CANCELLED
-                           : node_bucket_body_read(&upload->body, upload->at, true, &bytes, &n);
+        upload->code = atomic_load(&task->is_cancelled) ? REPLICA_E_CANCELLED
+                                                        : lend_object(upload, upload->at, &bytes, &n);
         if (upload->code == 0 && s3_digest_add(upload->hashing, bytes, n, &error) == 0)
             upload->at += n;
     }
@@ -206,6 +227,8 @@ static void body_hashed(struct node_bucket_task *task)
         send_body(task);
     } else {
         (void)replica_buffer_append(&task->data, &upload->digest, sizeof upload->digest);
+        if (upload->encryptor != NULL)
+            (void)replica_buffer_append(&task->data, task->order->salt, sizeof task->order->salt);
         end_upload(task);
     }
 }
@@ -222,10 +245,25 @@ static void hash_body(struct node_bucket_task *task)
 
 /* The start */
 
+static int begin_encrypting(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    struct gossip_bucket_order *order = task->order;
+    if (sodium_is_zero(order->salt, sizeof order->salt))
+        randombytes_buf(order->salt, sizeof order->salt);
+    upload->size = node_bucket_cipher_stored_size(upload->body.size);
+    return node_bucket_encryptor_new(&task->secret, order->salt, upload->body.size, lend_body, upload,
+                                     &upload->encryptor);
+}
+
 static void hold_pieces(struct node_job *job)
 {
-    struct bucket_upload *upload = upload_of_job(job);
+    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    struct bucket_upload *upload = task->state;
+    upload->size = upload->body.size;
     upload->code = node_bucket_body_hold(&upload->body);
+    if (upload->code == 0 && node_bucket_keys_covers(task->order, task->order->key))
+        upload->code = begin_encrypting(task);
 }
 
 static void pieces_held(struct node_bucket_task *task)

@@ -89,19 +89,25 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "audit", CLI_OPTIONAL, NULL, "record every access to the volume in the audit log"},
     {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
     {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},
     END,
 };
 static const struct cli_option VOLUME_CLONE[] = {
     {0, "bucket", CLI_TEXT, "URL", "keep the clone's data under s3://BUCKET/PREFIX, which must be empty"},
     {0, "no-bucket", CLI_FLAG, NULL, "keep the clone's data on its voters"},
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the clone's bucket, even if that of the source is not encrypted"},
     END,
 };
 static const struct cli_option VOLUME_BUCKET[] = {
-    {0, "wait", CLI_FLAG, NULL, "wait until the bucket has every commit that has returned"}, END};
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},
+    {0, "wait", CLI_FLAG, NULL, "wait until the bucket has every commit that has returned"},
+    END};
 static const struct cli_option VOLUME_RECOVER[] = {
     {0, "from", CLI_TEXT, "URL", "the volume's prefix, as s3://BUCKET/PREFIX (required)"},
     {0, "at", CLI_TEXT, "TIME",
      "recover the state at this time, such as 20270131T120000Z, and discard later commits"},
+    {0, "allow-unencrypted", CLI_FLAG, NULL,
+     "accept an unencrypted bucket on a node that has a --bucket-key"},
     {0, "force", CLI_FLAG, NULL,
      "take the prefix over although its owner is alive, which may fork the volume"},
     END,
@@ -412,7 +418,7 @@ const struct cli_verb CLI_VERBS[] = {
      "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
      "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"
      "If the command fails, the new volume is deleted. If VOL has a bucket, the clone gets a new prefix\n"
-     "beside that of VOL, and the server copies the objects.",
+     "beside that of VOL, and the server copies the objects, unless either bucket is encrypted.",
      VOLUME_CLONE, 2, 2, cli_verb_volume_clone},
     {"volume rename", "NAME NEW", "rename a volume",
      "The volume keeps its ID. Asks for confirmation unless -y is given.", VOLUME_RENAME, 2, 2,

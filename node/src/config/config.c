@@ -237,6 +237,8 @@ static const struct setting SETTINGS[] = {
     {"default-bucket", BUCKET, AT(default_bucket), 0, 0, "URL",
      "give each volume that is created through this node its own prefix below s3://BUCKET/PREFIX (default: "
      "none)"},
+    {"bucket-key", FILE_PATH, AT(bucket_key), 0, 0, "FILE",
+     "the key file for encrypted buckets, from `remora keygen --encryption`; the same on all storage nodes"},
     {"bucket-direct-size", BYTES, AT(bucket.direct_bytes), 0, 0, "SIZE",
      "a commit with less new data sends it to the voters instead of the bucket (default 4M)"},
     {"bucket-object-size", BYTES, AT(bucket.object_bytes), 0, 0, "SIZE",

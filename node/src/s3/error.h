@@ -13,6 +13,7 @@
     X(WRONG_CREDENTIALS, "wrong_credentials", DENIED)                                                        \
     X(EXPIRED, "expired", DENIED)                                                                            \
     X(NO_PERMISSION, "no_permission", DENIED)                                                                \
+    X(NO_KEY, "no_key", DENIED)                                                                              \
     X(NO_BUCKET, "no_bucket", NOTFOUND)                                                                      \
     X(NO_OBJECT, "no_object", NOTFOUND)                                                                      \
     X(WRONG_REGION, "wrong_region", IO)                                                                      \

@@ -235,6 +235,8 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = start_threads(node);
     if (rv == 0)
+        rv = node_orders_load_keys(node, ret_message);
+    if (rv == 0)
         rv = node_keys_speak(node, ret_message);
     if (rv == 0)
         rv = make_peer(node, ret_message);

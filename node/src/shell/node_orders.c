@@ -3,6 +3,8 @@
 #include "bucket/orders.h"
 #include "shell/node_internal.h"
 
+#include <stdlib.h>
+
 static void report_event(void *context, struct gossip_peer_event *event, bool needs_sync)
 {
     struct node *node = context;
@@ -26,6 +28,33 @@ static int create_orders(struct node *node)
                                                  .report = report_event,
                                                  .fetch_base = fetch_base};
     return node_bucket_orders_new(&host, &node->orders);
+}
+
+int node_orders_load_keys(struct node *node, char **ret_message)
+{
+    struct node_key_file file;
+    int rv;
+    if (node->config->bucket_key == NULL)
+        return 0;
+    rv = node->orders == NULL ? create_orders(node) : 0;
+    if (rv == 0)
+        rv = node_key_file_read(node->config->bucket_key, &file, ret_message);
+    if (rv == 0)
+        *node_bucket_orders_keys(node->orders) = file;
+    node_key_file_close(&file);
+    return rv;
+}
+
+void node_orders_reload_keys(struct node *node)
+{
+    char *message = NULL;
+    if (node_orders_load_keys(node, &message) != 0)
+        node_log(NODE_LOG_ERROR, "keys", "text=\"the node keeps its old bucket keys: %s\"",
+                 message != NULL ? message : "out of memory");
+    else if (node->config->bucket_key != NULL)
+        node_log(NODE_LOG_INFO, "keys", "file=\"%s\" text=\"the bucket keys were reloaded\"",
+                 node->config->bucket_key);
+    free(message);
 }
 
 void node_orders_take(struct node *node)

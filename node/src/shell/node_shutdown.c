@@ -18,6 +18,7 @@
  * With --keep-mounts, SIGTERM leaves the mounts to the next node. They are served until the loop stops, and get a
  * last background commit. What programs write after that is for the next node to commit. */
 #include "shell/node_internal.h"
+#include "shell/node_orders.h"
 
 #include "gossip/bucket_status.h"
 #include "replica/error.h"
@@ -190,6 +191,7 @@ static void on_signal(void *context, uint32_t events)
     if (read(node->signal_fd, &info, sizeof info) != (ssize_t)sizeof info)
         return;
     if (info.ssi_signo == SIGHUP) {
+        node_orders_reload_keys(node);
         node_keys_exchange(node);
         return;
     }

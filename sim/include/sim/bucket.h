@@ -83,6 +83,8 @@ struct world_bucket_faults *world_bucket_faults(struct world_bucket *bucket);
 void world_bucket_set_reachable(struct world *world, size_t node, bool is_reachable);
 /* At first, exactly the nodes that may vote have credentials. */
 void world_bucket_set_credentials(struct world *world, size_t node, bool has_credentials);
+/* The id of the node's bucket key; zero, as at first: it has none. The simulator checks keys, but encrypts nothing. */
+void world_bucket_set_key(struct world *world, size_t node, struct replica_id key_id);
 /* The node digests and uploads wrong file data of the right size. */
 void world_bucket_set_liar(struct world *world, size_t node, bool lies);
 

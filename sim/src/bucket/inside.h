@@ -22,7 +22,8 @@ struct body {
     struct replica_buffer bytes;    /* With borrows_data, they end before the pieces. */
     struct replica_extent *extents; /* the pieces that the uploader put after its own bytes */
     size_t extents_n;
-    bool is_false; /* A liar has changed the pieces. */
+    bool is_false;                              /* A liar has changed the pieces. */
+    struct gossip_bucket_encryption encryption; /* The bytes stay plaintext. */
 };
 
 struct object {
@@ -36,6 +37,7 @@ struct request {
     char path[WORLD_BUCKET_PATH_SIZE];       /* DELETE: the address and a slash */
     char other_path[WORLD_BUCKET_PATH_SIZE]; /* COPY: the source; LIST: where to start */
     size_t address_size;                     /* with the slash */
+    struct gossip_bucket_encryption encryption;
     struct replica_id volume;
     struct body *body;
     struct replica_buffer keys;
@@ -64,6 +66,7 @@ struct bucket_client {
     struct transfer *transfers; /* a list */
     struct world_bucket_traffic traffic;
     bool is_cut_off, has_credentials, lies, has_lied;
+    struct replica_id key_id;
 };
 
 /* objects.c */

@@ -18,6 +18,17 @@ static int put(struct world_bucket *bucket, const struct request *request, struc
     return 0;
 }
 
+/* A reader without a key sees only the header of an encrypted object. */
+static int get_with_other_key(const struct request *request, const struct body *body,
+                              struct replica_buffer *out)
+{
+    static const uint8_t SALT[GOSSIP_BUCKET_SALT_SIZE];
+    const struct gossip_bucket_header header = gossip_bucket_encryption_header(&body->encryption, SALT);
+    return gossip_bucket_encryption_is_on(&request->encryption)
+               ? REPLICA_E_MISMATCH
+               : replica_buffer_append(out, &header, sizeof header);
+}
+
 static int get(struct world_bucket *bucket, const struct request *request, const struct body *body,
                struct replica_buffer *out)
 {
@@ -25,6 +36,8 @@ static int get(struct world_bucket *bucket, const struct request *request, const
     const uint64_t size = request->size == 0 || request->size > rest ? rest : request->size;
     if (request->operation == GOSSIP_BUCKET_GET && size > GOSSIP_BUCKET_BODY_MAX)
         return REPLICA_E_TOOBIG;
+    if (memcmp(&request->encryption, &body->encryption, sizeof body->encryption) != 0)
+        return get_with_other_key(request, body, out);
     if (size > 0)
         objects_read(bucket, body, request->offset, size, out);
     return 0;

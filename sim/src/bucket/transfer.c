@@ -37,9 +37,9 @@ struct transfer {
     uint32_t slot;
 };
 
-static const char *const NAMES[GOSSIP_BUCKET_OPERATIONS_N] = {"DIGEST",      "PUT",         "GET",    "FETCH",
-                                                              "HEAD",        "LIST",        "DELETE", "COPY",
-                                                              "PRESIGN_GET", "PRESIGN_PUT", "CANCEL"};
+static const char *const NAMES[GOSSIP_BUCKET_OPERATIONS_N] = {
+    "DIGEST", "PUT",         "GET",         "FETCH",  "HEAD",   "LIST",    "DELETE",
+    "COPY",   "PRESIGN_GET", "PRESIGN_PUT", "CANCEL", "KEY_ID", "DATA_KEY"};
 
 static struct node *node_of(const struct transfer *transfer)
 {
@@ -123,6 +123,7 @@ static int make_body(struct transfer *transfer)
     }
     body->is_false = node->bucket.lies && body->size > order->bytes.size;
     node->bucket.has_lied = node->bucket.has_lied || body->is_false;
+    body->encryption = order->encryption;
     transfer->request.body = body;
     return 0;
 }
@@ -151,6 +152,7 @@ static int make_request(struct transfer *transfer)
     *request = (struct request){.operation = operation,
                                 .address_size = strlen(order->bucket) + 1,
                                 .volume = order->volume,
+                                .encryption = order->encryption,
                                 .offset = order->offset,
                                 .size = order->size,
                                 .expires_ms = UINT64_MAX};
@@ -167,10 +169,27 @@ static int make_request(struct transfer *transfer)
     return operation == GOSSIP_BUCKET_PUT || operation == GOSSIP_BUCKET_DIGEST ? make_body(transfer) : 0;
 }
 
+/* A simulated data key consists of the id of the bucket key and the volume's salt. */
+static bool has_key(const struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    const struct replica_id *key_id = &node_of(transfer)->bucket.key_id;
+    _Static_assert(sizeof order->data_key == sizeof order->encryption, "they fill a key");
+    if (order->operation == GOSSIP_BUCKET_KEY_ID)
+        return !replica_id_is_zero(key_id);
+    if (order->has_data_key)
+        return memcmp(order->data_key, &order->encryption, sizeof order->data_key) == 0;
+    return !gossip_bucket_encryption_is_on(&order->encryption) ||
+           replica_id_equal(key_id, &order->encryption.key) || order->operation == GOSSIP_BUCKET_HEAD ||
+           order->operation == GOSSIP_BUCKET_PRESIGN_GET || order->operation == GOSSIP_BUCKET_PRESIGN_PUT;
+}
+
 static int authorize(struct transfer *transfer)
 {
     const struct gossip_bucket_order *order = transfer->order;
     const enum gossip_bucket_operation operation = order->operation;
+    if (!has_key(transfer))
+        return REPLICA_E_DENIED;
     if (operation == GOSSIP_BUCKET_DIGEST)
         return 0;
     if (operation == GOSSIP_BUCKET_PUT && order->has_digest &&
@@ -183,6 +202,13 @@ static int authorize(struct transfer *transfer)
     return url_check(&order->url, &transfer->request) ? 0 : REPLICA_E_DENIED;
 }
 
+static void append_salt(struct transfer *transfer)
+{
+    uint8_t salt[GOSSIP_BUCKET_SALT_SIZE] = {0};
+    replica_u64_encode(gossip_random_below(&transfer->random, UINT64_MAX), salt);
+    replica_buffer_append(&transfer->data, salt, sizeof salt);
+}
+
 /* False: the order needs a request. */
 static bool answer_locally(struct transfer *transfer)
 {
@@ -191,8 +217,15 @@ static bool answer_locally(struct transfer *transfer)
     if (order->operation == GOSSIP_BUCKET_DIGEST) {
         memcpy(digest, transfer->request.body->hash.bytes, REPLICA_HASH_SIZE);
         replica_buffer_append(&transfer->data, digest, sizeof digest);
+        if (gossip_bucket_encryption_is_on(&order->encryption))
+            append_salt(transfer);
         return true;
     }
+    if (order->operation == GOSSIP_BUCKET_KEY_ID)
+        return replica_buffer_append(&transfer->data, &node_of(transfer)->bucket.key_id, REPLICA_ID_SIZE) ==
+               0;
+    if (order->operation == GOSSIP_BUCKET_DATA_KEY)
+        return replica_buffer_append(&transfer->data, &order->encryption, sizeof order->encryption) == 0;
     if (order->operation != GOSSIP_BUCKET_PRESIGN_GET && order->operation != GOSSIP_BUCKET_PRESIGN_PUT)
         return false;
     replica_pack_array(&transfer->data, 2);

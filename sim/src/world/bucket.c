@@ -169,6 +169,11 @@ void world_bucket_set_credentials(struct world *world, size_t node, bool has_cre
     node_at(world, node)->bucket.has_credentials = has_credentials;
 }
 
+void world_bucket_set_key(struct world *world, size_t node, struct replica_id key_id)
+{
+    node_at(world, node)->bucket.key_id = key_id;
+}
+
 void world_bucket_set_liar(struct world *world, size_t node, bool lies)
 {
     node_at(world, node)->bucket.lies = lies;

@@ -99,9 +99,15 @@ bool bucket_record_part_is_intact(const struct bucket_point_part *part, const ui
     return memcmp(hash.bytes, part->hash.bytes, sizeof hash.bytes) == 0;
 }
 
+/* Whether the record has a further field for them. */
+static bool has_safeguards(const struct bucket_point *point)
+{
+    return (point->features & GOSSIP_FEATURE_SAFEGUARDS) != 0;
+}
+
 void bucket_record_pack_point(struct replica_buffer *out, const struct bucket_point *point)
 {
-    begin_record(out, POINT_MAGIC, POINT_FIELDS);
+    begin_record(out, POINT_MAGIC, POINT_FIELDS + has_safeguards(point));
     replica_pack_uint(out, point->epoch);
     replica_pack_uint(out, point->base_hlc);
     replica_pack_cstr(out, point->name);
@@ -121,6 +127,8 @@ void bucket_record_pack_point(struct replica_buffer *out, const struct bucket_po
         replica_pack_uint(out, point->parts[i].size);
         replica_pack_bin(out, point->parts[i].hash.bytes, REPLICA_HASH_SIZE);
     }
+    if (has_safeguards(point))
+        replica_pack_uint(out, point->safeguards);
     end_record(out);
 }
 
@@ -196,7 +204,9 @@ int bucket_record_read_point(const uint8_t *data, size_t n, struct bucket_point 
         rv = replica_vector_read(&reader, &point.vector);
     if (rv == 0)
         rv = read_parts(&reader, &point);
-    if (rv != 0) {
+    if (rv == 0 && has_safeguards(&point))
+        point.safeguards = read_u32(&reader);
+    if (rv != 0 || reader.failed) {
         bucket_record_close_point(&point);
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_MALFORMED;
     }

@@ -23,7 +23,7 @@ struct bucket_point {
     uint64_t base_hlc; /* of the cut at which the archive's base was exported */
     /* The volume's settings, as in struct gossip_volume. */
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
-    uint32_t version, voters_wanted, features;
+    uint32_t version, voters_wanted, features, safeguards;
     uint64_t created_ms, history_ms;
     bool frees_history;
     struct replica_archive archive;  /* Its stamp is the point's. */

@@ -143,7 +143,7 @@ static int get_announcement(struct gossip_bucket *bucket, void *job, const struc
 static int on_announcement(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct claim *claim = job;
-    if (answer->code != 0 && answer->code != REPLICA_E_NOTFOUND)
+    if (answer->code != 0 && answer->code != REPLICA_E_NOTFOUND && answer->code != REPLICA_E_MISMATCH)
         return bucket_job_finish(bucket, job, answer);
     if (answer->code == 0 &&
         bucket_record_read_announcement(answer->data, answer->size, &claim->announced) == REPLICA_E_NOMEM)

@@ -17,7 +17,7 @@
 #define KEY_PREFIX ".remora-check-"
 #define BODY       "Remora wrote this object to test its permissions. It can be deleted.\n"
 
-enum step { STEP_LIST, STEP_PUT, STEP_GET, STEP_DELETE };
+enum step { STEP_LIST, STEP_PUT, STEP_GET, STEP_DELETE, STEP_KEY_ID };
 
 /* Either a local request, which has a token, or the work of this voter for a caller. */
 struct bucket_probe {
@@ -25,6 +25,8 @@ struct bucket_probe {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
     int code; /* the first failure */
     char reason[REASON_MAX];
+    bool encrypts;
+    struct replica_id key_id; /* of this voter, or of those that have passed */
 
     uint64_t token;
     uint64_t began_ms, deadline_ms;
@@ -83,7 +85,8 @@ static int run_step(struct gossip_bucket *bucket, struct bucket_probe *probe, en
     static const enum gossip_bucket_operation OPERATIONS[] = {[STEP_LIST] = GOSSIP_BUCKET_LIST,
                                                               [STEP_PUT] = GOSSIP_BUCKET_PUT,
                                                               [STEP_GET] = GOSSIP_BUCKET_GET,
-                                                              [STEP_DELETE] = GOSSIP_BUCKET_DELETE};
+                                                              [STEP_DELETE] = GOSSIP_BUCKET_DELETE,
+                                                              [STEP_KEY_ID] = GOSSIP_BUCKET_KEY_ID};
     struct gossip_bucket_order *order = calloc(1, sizeof *order);
     if (order == NULL)
         return REPLICA_E_NOMEM;
@@ -93,7 +96,7 @@ static int run_step(struct gossip_bucket *bucket, struct bucket_probe *probe, en
     if (step == STEP_DELETE) {
         replica_pack_array(&order->bytes, 1);
         replica_pack_cstr(&order->bytes, probe->key);
-    } else {
+    } else if (step != STEP_KEY_ID) {
         memcpy(step == STEP_LIST ? order->other_key : order->key, probe->key, sizeof probe->key);
     }
     if (step == STEP_PUT)
@@ -113,9 +116,10 @@ static int send_verdict(struct gossip_bucket *bucket, struct bucket_probe *probe
 {
     struct replica_buffer payload;
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
+    replica_pack_array(&payload, 3);
     replica_pack_int(&payload, probe->code);
     replica_pack_cstr(&payload, probe->reason);
+    replica_pack_id(&payload, &probe->key_id);
     bucket_remote_answer(bucket, &probe->caller, &payload);
     replica_buffer_close(&payload);
     remove_probe(bucket, probe);
@@ -174,6 +178,10 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
                          "the server returned data that differs from what was written");
         return run_step(bucket, probe, STEP_DELETE);
     case STEP_DELETE:
+        return probe->encrypts ? run_step(bucket, probe, STEP_KEY_ID) : send_verdict(bucket, probe);
+    case STEP_KEY_ID:
+        if (answer->size == sizeof probe->key_id)
+            memcpy(&probe->key_id, answer->data, answer->size);
         break;
     }
     return send_verdict(bucket, probe);
@@ -185,7 +193,7 @@ int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
 {
     struct bucket_probe *probe;
     const struct gossip_volume *predecessor;
-    struct replica_id id;
+    struct replica_id id = {{0}};
     const char *address;
     size_t n;
     int rv;
@@ -201,8 +209,9 @@ int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
     }
     probe->caller = *caller;
     predecessor = bucket_prefix_predecessor(bucket, probe->address);
-    if (replica_pack_read_id(payload, &id) == 0 && predecessor != NULL &&
-        replica_id_equal(&id, &predecessor->id))
+    replica_pack_read_id(payload, &id);
+    replica_pack_read_bool(payload, &probe->encrypts);
+    if (predecessor != NULL && replica_id_equal(&id, &predecessor->id))
         return bucket_prefix_check_abandoned(bucket, predecessor, try_writing, probe);
     return run_step(bucket, probe, STEP_LIST);
 }
@@ -213,6 +222,8 @@ static void answer_request(struct gossip_bucket *bucket, struct bucket_probe *pr
 {
     struct replica_buffer payload = {.size = 0};
     replica_pack_uint(&payload, probe->epoch);
+    if (probe->encrypts)
+        replica_pack_id(&payload, &probe->key_id);
     if (probe->code == 0 && probe->passed_n == 0)
         note_failure(
             probe, REPLICA_E_UNAVAILABLE,
@@ -258,8 +269,8 @@ static int ask_target(struct gossip_bucket *bucket, struct bucket_probe *probe,
         .to = *store, .method = BUCKET_METHOD_PROBE, .payload = &payload};
     int rv;
     replica_pack_cstr(&payload, probe->address);
-    if (predecessor != NULL)
-        replica_pack_id(&payload, predecessor);
+    replica_pack_id(&payload, predecessor != NULL ? predecessor : &(struct replica_id){{0}});
+    replica_pack_bool(&payload, probe->encrypts);
     probe->waiting[probe->waiting_n++] = *store;
     rv = bucket_remote_ask(bucket, &question, on_verdict, probe);
     replica_buffer_close(&payload);
@@ -278,6 +289,24 @@ static int ask_if_abandoned(struct gossip_bucket *bucket, struct bucket_probe *p
     for (size_t i = 0; i < predecessor->configuration.voters_n && rv == 0; i++)
         rv = ask_target(bucket, probe, &predecessor->configuration.voters[i], &predecessor->id);
     return rv;
+}
+
+/* A voter has passed. For an encrypted volume, all voters must also name the same key in the rest of their verdicts. */
+static void count_passed(const struct gossip_bucket *bucket, struct bucket_probe *probe,
+                         const struct replica_id *voter, struct replica_pack_reader *verdict)
+{
+    struct replica_id key_id = {{0}};
+    const char *problem = NULL;
+    replica_pack_read_id(verdict, &key_id);
+    if (replica_id_is_zero(&key_id))
+        problem = "its release cannot encrypt buckets; upgrade it";
+    else if (probe->passed_n > 0 && !replica_id_equal(&key_id, &probe->key_id))
+        problem = "its bucket key differs from that of another storage node; give all of them the same "
+                  "--bucket-key file";
+    if (probe->encrypts && problem != NULL)
+        explain(bucket, probe, voter, REPLICA_E_DENIED, problem, strlen(problem));
+    probe->key_id = key_id;
+    probe->passed_n++;
 }
 
 /* A voter that does not answer is offline, and is left out like one that is known to be. */
@@ -303,7 +332,7 @@ static int on_verdict(struct gossip_bucket *bucket, void *context, const struct 
     else if (!reader.failed && code < 0 && code >= INT32_MIN)
         explain(bucket, probe, &answer->from, (int)code, reason, n);
     else if (!reader.failed && code == 0)
-        probe->passed_n++;
+        count_passed(bucket, probe, &answer->from, &reader);
     while (!replica_id_equal(&probe->waiting[at], &answer->from))
         at++;
     probe->waiting[at] = probe->waiting[--probe->waiting_n];
@@ -350,6 +379,7 @@ int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_
         return 0;
     }
     probe->token = request->token;
+    probe->encrypts = request->bucket->encrypts;
     probe->is_new_volume = replica_id_is_zero(&request->volume);
     probe->began_ms = bucket->time.now_ms;
     /* The caller should learn the cause before its own timeout ends. */

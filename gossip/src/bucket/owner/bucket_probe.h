@@ -1,7 +1,7 @@
 /* Checks an address before a volume gets it. The asking node needs no credentials of the bucket: it asks every node that
  * votes for the volume, or that may come to vote for a new one.
  *
- *   PROBE   address → [code, reason]
+ *   PROBE   address, the predecessor or zero, whether to encrypt → [code, reason, the id of the node's bucket key]
  *
  * Each of them lists the prefix, which must be empty, and writes, reads and deletes a small object. The verdict is part of
  * the payload, so that a bucket that does not answer differs from a voter that does not. */

@@ -2,6 +2,7 @@
 #include "bucket/point/bucket_point.h"
 
 #define ATTEMPTS_MAX 3 /* A point may be superseded and deleted between the LIST and the GET. */
+#define ADVICE       "restore it, or delete it to use the point before it"
 
 struct search {
     struct bucket_job job;
@@ -17,13 +18,30 @@ static void visit_point(struct gossip_bucket *bucket, void *job, const struct bu
         search->newest = listed->key;
 }
 
+static int report_encrypted(struct gossip_bucket *bucket, struct search *search,
+                            const struct gossip_bucket_encryption *encryption)
+{
+    const struct bucket_answer answer = {.code = REPLICA_E_MISMATCH,
+                                         .reason =
+                                             "the newest recovery point is encrypted, but the volume is not",
+                                         .data = (const uint8_t *)encryption,
+                                         .size = sizeof *encryption};
+    return bucket_job_finish(bucket, search, &answer);
+}
+
 static int decode_point(struct gossip_bucket *bucket, struct search *search,
                         const struct bucket_answer *answer)
 {
     const struct bucket_key_text key = bucket_key_format(&search->newest);
     struct bucket_point point = {.epoch = 0};
-    int rv = bucket_record_read_point(answer->data, answer->size, &point);
-    const struct bucket_key own_key = bucket_record_point_key(&point);
+    struct gossip_bucket_header header;
+    struct bucket_key own_key;
+    int rv = gossip_bucket_encryption_read_header(answer->data, answer->size, &header);
+    if (rv == 0)
+        return report_encrypted(bucket, search, &header.encryption);
+    if (rv != REPLICA_E_VERSION)
+        rv = bucket_record_read_point(answer->data, answer->size, &point);
+    own_key = bucket_record_point_key(&point);
     if (rv == 0 && strcmp(bucket_key_format(&own_key).text, key.text) != 0)
         rv = REPLICA_E_MISMATCH;
     if (rv == 0)
@@ -33,7 +51,7 @@ static int decode_point(struct gossip_bucket *bucket, struct search *search,
         rv = bucket_job_fail(
             bucket, search, rv, "the recovery point %s/%s %s", search->job.entry.bucket.address, key.text,
             rv == REPLICA_E_VERSION ? "was written by a newer version of Remora; upgrade this node"
-                                    : "is damaged; restore it, or delete it to use the point before it");
+                                    : "is damaged; " ADVICE);
     bucket_record_close_point(&point);
     return rv;
 }
@@ -45,6 +63,8 @@ static int on_point(struct gossip_bucket *bucket, void *job, const struct bucket
     struct search *search = job;
     if (answer->code == REPLICA_E_NOTFOUND && ++search->attempts < ATTEMPTS_MAX)
         return list_points(bucket, search);
+    if (answer->code == REPLICA_E_MISMATCH)
+        return bucket_job_fail(bucket, job, answer->code, "%s; " ADVICE, answer->reason);
     return answer->code != 0 ? bucket_job_finish(bucket, job, answer) : decode_point(bucket, search, answer);
 }
 

@@ -104,6 +104,7 @@ static int put_point(struct gossip_bucket *bucket, struct point_round *round)
     point->created_ms = entry->created_ms;
     point->history_ms = entry->history_ms;
     point->frees_history = entry->frees_history;
+    point->safeguards = entry->safeguards;
     replica_buffer_init(&record);
     bucket_record_pack_point(&record, point);
     return bucket_job_put(bucket, &round->job, &key, &record, check_owner);

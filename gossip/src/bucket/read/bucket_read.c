@@ -6,6 +6,7 @@
  *          └──a cached URL is denied */
 #include "bucket/read/bucket_read.h"
 
+#include "bucket/bucket_data_key.h"
 #include "peer/peer.h"
 
 #include <stdio.h>
@@ -285,6 +286,7 @@ static int send_batch(struct batch *batch)
     replica_pack_array(&payload, batch->n);
     for (size_t i = 0; i < batch->n; i++)
         replica_pack_id(&payload, &batch->objects[i]);
+    bucket_data_key_pack_support(bucket, &batch->volume, &payload);
     batch->is_sent = true;
     batch->asked_ms = bucket->time.now_ms;
     rv = bucket_remote_ask(bucket,

@@ -2,6 +2,8 @@
  * that a reader gets neither an unregistered upload nor anything else that the voter's credentials can reach. */
 #include "bucket/read/bucket_read.h"
 
+#include "bucket/bucket_data_key.h"
+
 #include <stdlib.h>
 
 _Static_assert(BUCKET_READ_URLS_MAX *(GOSSIP_BUCKET_URL_MAX + 32) < BUCKET_PAYLOAD_MAX, "an answer fits");
@@ -120,6 +122,8 @@ int bucket_read_urls_serve(struct gossip_bucket *bucket, struct bucket_volume *v
         replica_pack_read_id(payload, &objects[i]);
     if (payload->failed)
         return REPLICA_E_MALFORMED;
+    if (!bucket_data_key_check_support(bucket, caller, payload))
+        return 0;
     if (reads == NULL || (signing = calloc(1, sizeof *signing)) == NULL)
         return REPLICA_E_NOMEM;
     signing->caller = *caller;

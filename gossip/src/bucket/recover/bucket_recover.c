@@ -125,6 +125,16 @@ static uint64_t until_ms(const struct recovery *recovery)
     return recovery->request.has_time ? recovery->request.time_ms : REPLICA_ARCHIVE_NEWEST;
 }
 
+static bool has_older_member(const struct gossip_control *control, uint32_t features)
+{
+    struct gossip_seats members;
+    gossip_configuration_seats(gossip_control_members(control), &members);
+    for (size_t i = 0; i < members.n; i++)
+        if (control_feature_is_lacking(control, &members.stores[i], features))
+            return true;
+    return false;
+}
+
 /* Creating */
 
 static int take_created(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -156,14 +166,16 @@ static int take_created(struct gossip_bucket *bucket, void *context, const struc
 static int create(struct gossip_bucket *bucket, struct recovery *recovery)
 {
     const struct bucket_point *point = bucket_recover_replica_point(recovery->replica);
-    const struct gossip_control_request request = {
-        .kind = GOSSIP_CONTROL_CREATE,
-        .name = recovery->request.name,
-        .recovered = recovery->entry.id,
-        .version = point->version,
-        .voters_wanted = point->voters_wanted,
-        .features = point->features,
-        .settings = {.has_history = true, .history_ms = point->history_ms, .bucket = recovery->entry.bucket}};
+    const struct gossip_control_request request = {.kind = GOSSIP_CONTROL_CREATE,
+                                                   .name = recovery->request.name,
+                                                   .recovered = recovery->entry.id,
+                                                   .version = point->version,
+                                                   .voters_wanted = point->voters_wanted,
+                                                   .features = point->features,
+                                                   .settings = {.has_history = true,
+                                                                .history_ms = point->history_ms,
+                                                                .safeguards_on = point->safeguards,
+                                                                .bucket = recovery->entry.bucket}};
     return call_control(bucket, recovery, &request, take_created);
 }
 
@@ -212,6 +224,29 @@ static int begin_inventory(struct gossip_bucket *bucket, struct recovery *recove
     return bucket_inventory_start(bucket, &recovery->entry, count_missing, take_inventory, recovery);
 }
 
+/* Encryption. The header of an encrypted point names the volume's keys, and the point is then read again with these. */
+
+static bucket_done_fn take_point;
+
+static bool is_encrypted(const struct recovery *recovery)
+{
+    return gossip_bucket_encryption_is_on(&recovery->entry.bucket.encryption);
+}
+
+static int take_key(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct recovery *recovery = context;
+    return answer->code != 0 ? fail(bucket, recovery, answer->code, "%s", answer->reason)
+                             : bucket_point_find(bucket, &recovery->entry, take_point, recovery);
+}
+
+static int adopt_encryption(struct gossip_bucket *bucket, struct recovery *recovery, const void *encryption)
+{
+    memcpy(&recovery->entry.bucket.encryption, encryption, sizeof recovery->entry.bucket.encryption);
+    return bucket_call_shell(bucket, bucket_call_new_order(GOSSIP_BUCKET_DATA_KEY, &recovery->entry, NULL),
+                             take_key, recovery);
+}
+
 /* The point */
 
 static int begin_round(struct gossip_bucket *bucket, struct recovery *recovery,
@@ -231,11 +266,27 @@ static int begin_round(struct gossip_bucket *bucket, struct recovery *recovery,
     return rv == REPLICA_E_NOSPACE ? fail(bucket, recovery, rv, "this node has too many volumes") : rv;
 }
 
+/* Why the volume of that point may not be recovered here, as static text; NULL: it may. */
+static const char *find_objection(const struct gossip_bucket *bucket, const struct recovery *recovery,
+                                  const struct bucket_point *point)
+{
+    if (recovery->request.needs_encryption && !is_encrypted(recovery))
+        return "its newest recovery point is not encrypted. If the volume was encrypted, that point is "
+               "forged, so delete it; otherwise use --allow-unencrypted";
+    if ((point->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 &&
+        !bucket->peer->principal.is_encrypted)
+        return "the volume requires encrypted storage; run the command on a node whose data directory is "
+               "encrypted";
+    if (has_older_member(bucket->peer->control, point->features))
+        return "a voter of this cluster lacks features that the volume uses; upgrade all voters first";
+    return NULL;
+}
+
 static int take_point(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     const struct bucket_point *point = (const void *)answer->data;
     struct recovery *recovery = context;
-    const char *address = recovery->request.address;
+    const char *address = recovery->request.address, *objection;
     int rv;
     if (answer->code == REPLICA_E_NOTFOUND)
         return fail(
@@ -243,11 +294,17 @@ static int take_point(struct gossip_bucket *bucket, void *context, const struct 
             "%s has no recovery point; give the volume's own prefix, which contains `points/` and `owners/`. "
             "Any S3 client can list the bucket to find it",
             address);
+    if (answer->code == REPLICA_E_MISMATCH && answer->size == sizeof(struct gossip_bucket_encryption) &&
+        recovery->replica == NULL && !is_encrypted(recovery))
+        return adopt_encryption(bucket, recovery, answer->data);
     if (answer->code != 0)
         return fail_call(bucket, recovery, answer);
     if ((point->features & ~(uint32_t)GOSSIP_FEATURES) != 0)
         return fail(bucket, recovery, REPLICA_E_VERSION,
                     "the volume in %s uses features of a newer release; upgrade Remora", address);
+    objection = find_objection(bucket, recovery, point);
+    if (objection != NULL)
+        return fail(bucket, recovery, REPLICA_E_REFUSED, "%s was not recovered: %s", address, objection);
     if (!replica_archive_import_retains(&point->archive, until_ms(recovery)))
         return fail(
             bucket, recovery, REPLICA_E_INVALID,
@@ -332,16 +389,6 @@ static bool can_vote(const struct gossip_peer *peer)
              (record.roles & GOSSIP_MEMBER_VOTE) != 0));
 }
 
-static bool has_older_member(const struct gossip_control *control)
-{
-    struct gossip_seats members;
-    gossip_configuration_seats(gossip_control_members(control), &members);
-    for (size_t i = 0; i < members.n; i++)
-        if (control_feature_is_lacking(control, &members.stores[i], GOSSIP_FEATURE_BUCKETS))
-            return true;
-    return false;
-}
-
 /* The control log would refuse the volume for these reasons, but only after the claim. */
 static int take_lookup(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
@@ -357,7 +404,7 @@ static int take_lookup(struct gossip_bucket *bucket, void *context, const struct
         return fail(bucket, recovery, answer->code, "%s", answer->reason);
     if (!can_vote(bucket->peer))
         return fail(bucket, recovery, REPLICA_E_DENIED, NOT_A_VOTER);
-    if (has_older_member(control))
+    if (has_older_member(control, GOSSIP_FEATURE_BUCKETS))
         return fail(bucket, recovery, REPLICA_E_REFUSED,
                     "a voter of this cluster runs a release without buckets; upgrade all voters first");
     if (owner != NULL && strcmp(owner->bucket.address, request->address) != 0)

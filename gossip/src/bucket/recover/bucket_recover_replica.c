@@ -173,6 +173,8 @@ static int take_part(struct gossip_bucket *bucket, void *context, const struct b
     bucket->update->again = true;
     if (answer->code == REPLICA_E_NOTFOUND)
         fail_part(download, REPLICA_E_MISMATCH, "is missing", ADVICE);
+    else if (answer->code == REPLICA_E_MISMATCH)
+        fail_part(download, answer->code, "was changed, and fails authentication", ADVICE);
     else if (answer->code != 0)
         fail_part(download, answer->code, "cannot be read: ", answer->reason);
     else if (answer->size < download->part->size)

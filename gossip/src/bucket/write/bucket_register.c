@@ -4,6 +4,7 @@
  * nonce, so only that writer can register it, and only with one value. */
 #include "bucket/write/bucket_register.h"
 
+#include "bucket/bucket_data_key.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/write/bucket_confirm.h"
 #include "peer/peer.h"
@@ -159,6 +160,8 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
     replica_pack_read_bin(payload, GOSSIP_BUCKET_DIGEST_SIZE, &digest, &n);
     if (payload->failed || n != GOSSIP_BUCKET_DIGEST_SIZE || object.index_size == 0)
         return REPLICA_E_MALFORMED;
+    if (!bucket_data_key_check_support(bucket, caller, payload))
+        return 0;
     registration =
         refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, 0);
     if (registration == NULL)
@@ -324,6 +327,12 @@ int bucket_register_receive(struct gossip_bucket *bucket, struct bucket_volume *
 
 /* COPY */
 
+bool bucket_register_can_copy(const struct gossip_volume *origin, const struct gossip_volume *target)
+{
+    return !gossip_bucket_encryption_is_on(&origin->bucket.encryption) &&
+           !gossip_bucket_encryption_is_on(&target->bucket.encryption);
+}
+
 static int on_copied(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     return has_failed(bucket, context, answer) ? 0 : check_size(bucket, context);
@@ -369,6 +378,11 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
         !gossip_principal_may(&bucket->peer->principal, origin->name, false)) {
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "the source volume has no bucket, or this node or the voter may not read it");
+        return 0;
+    }
+    if (!bucket_register_can_copy(origin, bucket_entry(bucket, volume))) {
+        bucket_remote_fail(bucket, caller, REPLICA_E_REFUSED,
+                           "the server cannot copy from or to an encrypted bucket");
         return 0;
     }
     registration =

@@ -335,10 +335,12 @@ static int add_copy(struct gossip_bucket *bucket, struct upload *upload)
 {
     const struct replica_location *first = &upload->plan.reused[upload->reused];
     struct replica_volume *origin = gossip_peer_volume(bucket->peer, &upload->plan.origin);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &upload->plan.origin);
     struct replica_object source;
     uint64_t needed = 0;
     size_t n = 0;
-    int rv = origin == NULL
+    int rv = origin == NULL || entry == NULL ||
+                     !bucket_register_can_copy(entry, bucket_entry(bucket, upload->volume))
                  ? REPLICA_E_NOTFOUND
                  : replica_catalog_object(replica_volume_map(origin),
                                           replica_volume_state(origin)->applied_seq, &first->object, &source);

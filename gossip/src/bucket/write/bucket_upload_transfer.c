@@ -3,9 +3,10 @@
  *   FETCHING ─▶ DIGESTING ─▶ ASKING ─▶ PUTTING ─▶ REGISTERING
  *
  * A copied object has only COPYING, and inherited locations have only REGISTERING. After a failure, a new object starts
- * again under a new id, so that a name never gets two bodies. */
+ * again under a new id, so that a name never gets two bodies. It also gets a new digest, and thus a new salt. */
 #include "bucket/write/bucket_upload_transfer.h"
 
+#include "bucket/bucket_data_key.h"
 #include "peer/peer.h"
 
 #include <stdlib.h>
@@ -263,6 +264,8 @@ static int put(struct gossip_bucket *bucket, struct transfer *transfer, const st
         replica_buffer_append(&order->url, url, url_size);
         order->has_digest = true;
         memcpy(order->digest, transfer->digest, sizeof order->digest);
+        memcpy(order->salt, transfer->salt, sizeof order->salt);
+        memset(transfer->salt, 0, sizeof transfer->salt);
     }
     return bucket_call_shell(bucket, order, on_put, transfer);
 }
@@ -296,17 +299,20 @@ static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
     replica_pack_uint(&payload, transfer->object.size);
     replica_pack_uint(&payload, transfer->object.index_size);
     replica_pack_bin(&payload, transfer->digest, sizeof transfer->digest);
+    bucket_data_key_pack_support(bucket, &transfer->upload->volume->id, &payload);
     return ask(bucket, transfer, BUCKET_METHOD_WRITE_URL, &payload, on_url);
 }
 
 static int on_digest(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct transfer *transfer = context;
+    const size_t salt_size = answer->size > sizeof transfer->digest ? sizeof transfer->salt : 0;
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
-    if (answer->size != sizeof transfer->digest)
+    if (answer->size != sizeof transfer->digest + salt_size)
         return REPLICA_E_CORRUPT;
-    memcpy(transfer->digest, answer->data, answer->size);
+    memcpy(transfer->digest, answer->data, sizeof transfer->digest);
+    memcpy(transfer->salt, answer->data + sizeof transfer->digest, salt_size);
     transfer->upload->digested++;
     bucket->update->again = true;
     return ask_for_url(bucket, transfer);

@@ -49,7 +49,7 @@ struct transfer {
     size_t fetches;     /* in flight */
     bool has_fetched;   /* It holds space in the store until its PUT ends. */
     bool lacks_derived; /* The shell could not produce a piece of a derived content. */
-    uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE];
+    uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE], salt[GOSSIP_BUCKET_SALT_SIZE];
     struct replica_id nonce;
 };
 

@@ -27,27 +27,36 @@ class BucketStatus:
     recovery_point: datetime | None  # the time of the newest state that can be recovered
     fenced: bool  # another volume has taken over the prefix, so this one is read-only
     error: str | None  # why the voters cannot write to the bucket
+    encrypted: bool = False
 
 
-def parameters(socket: str, choice: Choice) -> dict[str, Any]:
-    """Returns the parameters of volume.create and volume.clone. Fails if the node would ignore a URL."""
+def _encryption(socket: str, encrypt: bool) -> dict[str, Any]:
+    if encrypt and "safeguards" not in call(socket, "node.info").get("features", ()):
+        raise Conflict("the node runs a version of Remora that cannot encrypt buckets; upgrade it first")
+    return {"encrypt": True} if encrypt else {}
+
+
+def parameters(socket: str, choice: Choice, encrypt: bool) -> dict[str, Any]:
+    """Returns the parameters of volume.create and volume.clone. Fails if the node would ignore them."""
     if choice is None:
-        return {}
+        return _encryption(socket, encrypt)
     if choice is not False and not isinstance(choice, str):
         raise Invalid(f"bucket must be a URL such as s3://BUCKET/PREFIX, or False, not {choice!r}")
     if choice is not False and "buckets" not in call(socket, "node.info").get("features", ()):
         raise Conflict("the node runs a version of Remora that has no buckets; upgrade it first")
-    return {"bucket": choice}
+    return {"bucket": choice, **_encryption(socket, encrypt)}
 
 
-def bucket(self: Volume, url: str | None = None, *, wait: bool = False) -> BucketStatus:
+def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt: bool = False) -> BucketStatus:
     """Returns the status of the volume's [bucket](buckets.md): `url`, `size`, `objects`, `backlog`, `lag`,
-    `lag_commits`, `recovery_point`, `fenced` and `error`. With `url`, it first gives the volume that bucket. With
+    `lag_commits`, `recovery_point`, `fenced`, `encrypted` and `error`. With `url`, it first gives the volume that
+    bucket, which is [encrypted](buckets.md#encryption) if `encrypt` is true. With
     `wait`, it returns once every earlier commit can be recovered from the bucket. Raises Invalid if there is no bucket.
 
         volume.bucket("s3://acme-remora/weights", wait=True)
     """
-    status = call(self._socket, "volume.bucket", name=volume_of(self.name), url=url, wait=wait)
+    wanted = _encryption(self._socket, encrypt)
+    status = call(self._socket, "volume.bucket", name=volume_of(self.name), url=url, wait=wait, **wanted)
     point_ms = status["recovery_point_ms"]
     return BucketStatus(
         url=status["url"],
@@ -59,4 +68,5 @@ def bucket(self: Volume, url: str | None = None, *, wait: bool = False) -> Bucke
         recovery_point=None if point_ms is None else datetime.fromtimestamp(point_ms / 1000, timezone.utc),
         fenced=status["fenced"],
         error=status["error"],
+        encrypted=status.get("encrypted", False),
     )

@@ -78,17 +78,18 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
         return _copy(target, source, [(str(path), str(path))], merge=False, message=message)
 
 
-def clone(self: Volume, name: str, *, bucket: buckets.Choice = None) -> Volume:
+def clone(self: Volume, name: str, *, bucket: buckets.Choice = None, encrypt: bool = False) -> Volume:
     """Creates a volume with the files of this volume or version, and returns it. The clone gets the same voters if
     they are online, so no file data is transferred. It has neither the history nor the tags of its source. If the
-    source has a bucket, the clone gets a prefix beside it, unless `bucket` is a URL or False.
+    source has a bucket, the clone gets a prefix beside it, unless `bucket` is a URL or False. The clone's bucket
+    is encrypted if that of the source is, or if `encrypt` is true.
 
         experiment = remora.Volume.from_name("weights@v1").clone("experiment")
     """
     with _source(self, self) as source:
         source_id = source.attach()[1]
         try:
-            call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(self._socket, bucket))
+            call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(self._socket, bucket, encrypt))
         except Gone:
             raise Indeterminate(f"the node stopped while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
     return type(self)(name, self._socket)

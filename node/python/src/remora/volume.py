@@ -85,12 +85,12 @@ class Volume:
     @staticmethod
     def from_name(
         name: str, *, create_if_missing: bool = False, version: int | None = None, bucket: buckets.Choice = None,
-        socket: str | None = None,
+        encrypt: bool = False, socket: str | None = None,
     ) -> Volume:
         """Returns the volume with this name. Raises FileNotFoundError if the volume does not exist and
         `create_if_missing` is false, and Conflict if it has a different `version`. `socket=PATH` selects the node's
         socket, here and in every call that needs no volume object. The default is REMORA_SOCKET, or else the default
-        socket. `bucket` applies with `create_if_missing`, as in `objects.create`.
+        socket. `bucket` and `encrypt` apply with `create_if_missing`, as in `objects.create`.
 
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
@@ -99,9 +99,9 @@ class Volume:
         path = socket or default_socket()
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
-            known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket))
-        elif bucket is not None:
-            raise Invalid("`bucket` needs create_if_missing=True; to give a volume a bucket, call volume.bucket(url)")
+            known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket, encrypt))
+        elif bucket is not None or encrypt:
+            raise Invalid("`bucket` and `encrypt` need create_if_missing=True; to give a volume a bucket, call volume.bucket(url)")
         else:
             known = call(path, "volume.info", name=volume_of(name), local=True)
             check_version(path, name)
@@ -560,16 +560,16 @@ class VolumeObjects:
     def create(
         self, name: str, *, version: int | None = None, allow_existing: bool = False,
         history: settings.History = None, free_history: bool | None = None, bucket: buckets.Choice = None,
-        socket: str | None = None,
+        encrypt: bool = False, socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
         `bucket` is the URL of its [bucket](buckets.md), or False for none even if the node has a default. Raises Conflict
-        if an existing volume does not have that URL.
+        if an existing volume does not have that URL. `encrypt` [encrypts](buckets.md#encryption) the bucket.
 
         remora.Volume.objects.create("weights")
         """
         path = socket or default_socket()
-        wanted = {**settings.parameters(path, history, free_history), **buckets.parameters(path, bucket)}
+        wanted = {**settings.parameters(path, history, free_history), **buckets.parameters(path, bucket, encrypt)}
         call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted)
 
     @method

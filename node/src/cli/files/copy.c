@@ -138,7 +138,7 @@ int cli_verb_volume_clone(struct cli *cli)
         code = cli_copy_open_source(cli, cli->args.words[0], &source);
     if (code != 0)
         return code;
-    begin_params(cli, &source, 2, &params);
+    begin_params(cli, &source, 3, &params);
     cli_bucket_pack_options(cli, &params);
     replica_pack_cstr(&params, "name");
     replica_pack_cstr(&params, cli->args.words[1]);

@@ -8,19 +8,30 @@
 
 #define TEXT_MAX 1280 /* of a URL or an error */
 
+/* An older node would ignore --encrypt. */
+static int connect_to_node(struct cli *cli)
+{
+    const int code = cli_connect(cli);
+    return code != 0 || !cli_flag(cli, "encrypt")
+               ? code
+               : cli_settings_require_feature(cli, "safeguards", "encrypted buckets");
+}
+
 int cli_bucket_check_options(struct cli *cli)
 {
     int code;
     if (cli_text(cli, "bucket") == NULL)
-        return 0;
+        return cli_flag(cli, "encrypt") ? connect_to_node(cli) : 0;
     if (cli_flag(cli, "no-bucket"))
         return cli_fail(CLI_REFUSED, "--bucket and --no-bucket cannot be combined");
-    code = cli_connect(cli);
+    code = connect_to_node(cli);
     return code != 0 ? code : cli_settings_require_feature(cli, "buckets", "buckets");
 }
 
 void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params)
 {
+    replica_pack_cstr(params, "encrypt");
+    replica_pack_bool(params, cli_flag(cli, "encrypt"));
     replica_pack_cstr(params, "bucket");
     if (cli_text(cli, "bucket") != NULL)
         replica_pack_cstr(params, cli_text(cli, "bucket"));
@@ -40,7 +51,11 @@ static void print_text(const char *label, const struct replica_pack_reader *map,
 
 static void print_address(const struct replica_pack_reader *bucket)
 {
+    char id[2 * REPLICA_ID_SIZE + 1];
     print_text("bucket", bucket, "url");
+    cli_result_label(bucket, "key_id", id, sizeof id);
+    if (id[0] != '\0')
+        printf("encrypted     with the bucket key %s\n", id);
     if (cli_result_bool(bucket, "fenced"))
         printf("fenced        the volume is read-only, because another volume has taken over its prefix\n");
 }
@@ -115,7 +130,9 @@ void cli_bucket_tell_deleted(const struct cli *cli, const char *name,
 static void pack_params(const struct cli *cli, struct replica_buffer *params)
 {
     replica_buffer_init(params);
-    replica_pack_map(params, 4);
+    replica_pack_map(params, 5);
+    replica_pack_cstr(params, "encrypt");
+    replica_pack_bool(params, cli_flag(cli, "encrypt"));
     replica_pack_cstr(params, "name");
     replica_pack_cstr(params, cli->args.words[0]);
     replica_pack_cstr(params, "url");
@@ -135,7 +152,7 @@ int cli_verb_volume_bucket(struct cli *cli)
     struct replica_buffer params;
     struct cli_result result;
     struct cli_json json;
-    int code = cli_connect(cli);
+    int code = connect_to_node(cli);
     if (code != 0)
         return code;
     pack_params(cli, &params);

@@ -1,12 +1,12 @@
-/* The bucket of a volume on the command line: --bucket and --no-bucket, and how the bucket is shown. */
+/* The bucket of a volume on the command line: --bucket, --no-bucket and --encrypt, and how the bucket is shown. */
 #ifndef CLI_VOLUME_BUCKET_H
 #define CLI_VOLUME_BUCKET_H
 
 #include "cli/cli.h"
 
-/* Connects, and fails if the options contradict each other or the node would ignore --bucket. Returns 0 or an exit code. */
+/* Connects, and fails if the options contradict each other or the node would ignore them. Returns 0 or an exit code. */
 int cli_bucket_check_options(struct cli *cli);
-/* Adds the key `bucket` to a map of parameters. */
+/* Adds the keys `bucket` and `encrypt` to a map of parameters. */
 void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params);
 /* Prints the lines of `volume info` for the bucket of a volume, if it has one. */
 void cli_bucket_print(const struct replica_pack_reader *volume);

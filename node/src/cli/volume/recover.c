@@ -7,13 +7,15 @@
 static void pack_params(const struct cli *cli, struct replica_buffer *params)
 {
     const char *at = cli_text(cli, "at");
-    replica_pack_map(params, 4 + (at != NULL));
+    replica_pack_map(params, 5 + (at != NULL));
     replica_pack_cstr(params, "name");
     replica_pack_cstr(params, cli->args.words[0]);
     replica_pack_cstr(params, "from");
     replica_pack_cstr(params, cli_text(cli, "from"));
     replica_pack_cstr(params, "force");
     replica_pack_bool(params, cli_flag(cli, "force"));
+    replica_pack_cstr(params, "allow_unencrypted");
+    replica_pack_bool(params, cli_flag(cli, "allow-unencrypted"));
     replica_pack_cstr(params, "timeout_ms");
     replica_pack_uint(params, cli->timeout_ms);
     if (at == NULL)

@@ -68,7 +68,7 @@ int cli_verb_volume_create(struct cli *cli)
         code = cli_settings_check_node(cli, &settings);
     if (code != 0)
         return code;
-    begin_params(&params, 6 + CLI_SETTINGS_KEYS);
+    begin_params(&params, 7 + CLI_SETTINGS_KEYS);
     cli_bucket_pack_options(cli, &params);
     cli_settings_pack(&settings, &params);
     pack_text(&params, "name", name);

@@ -11,7 +11,7 @@ function describe(status, now) {
   const point = status.recovery_point_ms === null ? "no recovery point yet" : `recovery point ${ago(status.recovery_point_ms, now)}`;
   const requests = `${plural(status.this_node.requests, "request")} from this node, ${count(status.this_node.errors)} failed`;
   const error = status.error ?? status.this_node.error;
-  return `${bytes(status.size)} in ${plural(status.objects, "object")}, ${lag}, ${point}, ${requests}${error === null ? "" : `. Error: ${shown(error)}`}`;
+  return `${bytes(status.size)} in ${plural(status.objects, status.encrypted ? "encrypted object" : "object")}, ${lag}, ${point}, ${requests}${error === null ? "" : `. Error: ${shown(error)}`}`;
 }
 
 /** @param {import("./main.js").Store} store @param {string} name */

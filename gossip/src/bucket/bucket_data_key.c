@@ -1,0 +1,176 @@
+#include "bucket/bucket_data_key.h"
+
+#include "bucket/bucket_job.h"
+#include "peer/peer.h"
+
+#include <stdlib.h>
+
+struct bucket_data_key {
+    struct bucket_volume *volume;
+    bool is_known;
+    uint8_t bytes[GOSSIP_BUCKET_SECRET_SIZE];
+    /* While there are any, a voter is being asked. Each part limits its own orders. */
+    struct gossip_bucket_order **waiting;
+    size_t waiting_n, waiting_capacity;
+    size_t next_voter; /* to ask after a failure */
+};
+
+/* The voter */
+
+int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                          const struct bucket_caller *caller, const struct gossip_principal *from,
+                          struct replica_pack_reader *payload)
+{
+    struct bucket_job *job = bucket_job_serve(bucket, sizeof *job, volume, caller);
+    (void)from;
+    (void)payload;
+    if (job == NULL)
+        return REPLICA_E_NOMEM;
+    if (!gossip_bucket_encryption_is_on(&job->entry.bucket.encryption))
+        return bucket_job_fail(bucket, job, REPLICA_E_INVALID, "the volume's bucket is not encrypted");
+    return bucket_call_shell(bucket, bucket_call_new_order(GOSSIP_BUCKET_DATA_KEY, &job->entry, NULL),
+                             bucket_job_finish, job);
+}
+
+/* Nodes of earlier releases */
+
+static bool is_encrypted(const struct gossip_bucket *bucket, const struct replica_id *volume)
+{
+    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, volume);
+    return entry != NULL && gossip_bucket_encryption_is_on(&entry->bucket.encryption);
+}
+
+void bucket_data_key_pack_support(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                                  struct replica_buffer *payload)
+{
+    if (is_encrypted(bucket, volume))
+        replica_pack_bool(payload, true);
+}
+
+bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
+                                   struct replica_pack_reader *payload)
+{
+    bool has_support = false;
+    if (!is_encrypted(bucket, &caller->volume) ||
+        (replica_pack_read_bool(payload, &has_support) == 0 && has_support))
+        return true;
+    bucket_remote_fail(
+        bucket, caller, REPLICA_E_VERSION,
+        "the bucket is encrypted, and this node's release cannot use it directly; upgrade the node");
+    return false;
+}
+
+/* Other nodes */
+
+static void send_with_key(struct gossip_bucket *bucket, const struct bucket_data_key *key,
+                          struct gossip_bucket_order *order)
+{
+    order->has_data_key = key->is_known;
+    memcpy(order->data_key, key->bytes, sizeof order->data_key);
+    gossip_update_order(bucket->update, order);
+}
+
+/* Sends the waiting orders, or fails them if the answer has a code. Callbacks may add orders, which ask again. */
+static int end_waiting(struct gossip_bucket *bucket, struct bucket_data_key *key,
+                       const struct bucket_answer *answer)
+{
+    struct gossip_bucket_order **orders = key->waiting;
+    const size_t n = key->waiting_n;
+    int rv = 0;
+    key->waiting = NULL;
+    key->waiting_n = key->waiting_capacity = key->next_voter = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct gossip_bucket_result result = {
+            .token = orders[i]->token, .code = answer->code, .reason = answer->reason};
+        if (answer->code == 0 && bucket_call_is_awaited(bucket, result.token)) {
+            send_with_key(bucket, key, orders[i]);
+        } else {
+            gossip_bucket_order_destroy(&orders[i]);
+            rv = rv != 0 ? rv : bucket_call_result(bucket, &result);
+        }
+    }
+    free(orders);
+    return rv;
+}
+
+static bucket_done_fn on_key;
+
+/* voter: zero stands for any. */
+static int ask_for_key(struct gossip_bucket *bucket, struct bucket_data_key *key, struct replica_id voter)
+{
+    const struct bucket_question question = {
+        .volume = key->volume->id, .to = voter, .method = BUCKET_METHOD_DATA_KEY};
+    return bucket_remote_ask(bucket, &question, on_key, key);
+}
+
+/* One voter may have the wrong key file, so the others are asked after a refusal. */
+static int on_key(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    static const struct bucket_answer MALFORMED = {.code = REPLICA_E_MALFORMED,
+                                                   .reason = "a voter's answer could not be decoded"};
+    struct bucket_data_key *key = context;
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, key->volume)->configuration;
+    while (answer->code == REPLICA_E_DENIED && key->next_voter < configuration->voters_n) {
+        const struct replica_id *voter = &configuration->voters[key->next_voter++];
+        if (!replica_id_equal(voter, &answer->from) && gossip_member_is_alive(bucket->peer->member, voter))
+            return ask_for_key(bucket, key, *voter);
+    }
+    key->is_known = answer->code == 0 && answer->size == sizeof key->bytes;
+    if (key->is_known)
+        memcpy(key->bytes, answer->data, sizeof key->bytes);
+    return end_waiting(bucket, key, answer->code != 0 || key->is_known ? answer : &MALFORMED);
+}
+
+static bool needs_key(const struct gossip_bucket_order *order)
+{
+    return gossip_bucket_encryption_is_on(&order->encryption) &&
+           (order->url.size > 0 || order->operation == GOSSIP_BUCKET_DIGEST);
+}
+
+/* NULL without memory. */
+static struct bucket_data_key *open_key(struct bucket_volume *volume)
+{
+    if (volume->data_key == NULL && (volume->data_key = calloc(1, sizeof *volume->data_key)) != NULL)
+        volume->data_key->volume = volume;
+    return volume->data_key;
+}
+
+int bucket_data_key_send_order(struct gossip_bucket *bucket, struct gossip_bucket_order *order)
+{
+    struct bucket_volume *volume = needs_key(order) ? bucket_find(bucket, &order->volume) : NULL;
+    struct bucket_data_key *key;
+    if (volume == NULL) {
+        gossip_update_order(bucket->update, order);
+        return 0;
+    }
+    key = open_key(volume);
+    if (key != NULL && key->is_known) {
+        send_with_key(bucket, key, order);
+        return 0;
+    }
+    if (key == NULL || replica_grow(&key->waiting, key->waiting_n, &key->waiting_capacity,
+                                    sizeof(struct gossip_bucket_order *)) != 0) {
+        gossip_bucket_order_destroy(&order);
+        return REPLICA_E_NOMEM;
+    }
+    key->waiting[key->waiting_n++] = order;
+    return key->waiting_n > 1 ? 0 : ask_for_key(bucket, key, (struct replica_id){{0}});
+}
+
+/* No callback may run here. So the shell gets the waiting orders, and fails them for lack of the key. */
+static void close_key(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_data_key *key = volume->data_key;
+    if (key == NULL)
+        return;
+    bucket_call_forget(bucket, key);
+    if (bucket->update != NULL)
+        (void)end_waiting(bucket, key, &(struct bucket_answer){.reason = ""});
+    for (size_t i = 0; i < key->waiting_n; i++)
+        gossip_bucket_order_destroy(&key->waiting[i]);
+    free(key->waiting);
+    free(key);
+    volume->data_key = NULL;
+}
+
+const struct bucket_part bucket_data_key_part = {.close = close_key};

@@ -1,0 +1,27 @@
+/* The data key of an encrypted volume, on nodes that use presigned URLs.
+ *
+ *   DATA_KEY   nothing → the key
+ *
+ * The shell of a voter derives the key from its key file. Any other node asks the voters when its first order needs the
+ * key, and keeps it in memory while the volume is attached. The registry never has a secret. */
+#ifndef GOSSIP_SRC_BUCKET_DATA_KEY_H
+#define GOSSIP_SRC_BUCKET_DATA_KEY_H
+
+#include "bucket/bucket.h"
+
+extern const struct bucket_part bucket_data_key_part;
+
+/* Takes an order that has its token, and passes it to the shell, with the data key if it needs that. If no voter supplies
+ * the key, the order's call fails. Errors: NOMEM. */
+int bucket_data_key_send_order(struct gossip_bucket *bucket, struct gossip_bucket_order *order);
+/* BUCKET_METHOD_DATA_KEY */
+bucket_method_fn bucket_data_key_serve;
+
+/* A request for a presigned URL of an encrypted volume ends with `true`. A node of an earlier release omits that, and must
+ * get no URL, because it would upload plaintext. The second function returns false after it has answered such a caller. */
+void bucket_data_key_pack_support(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                                  struct replica_buffer *payload);
+bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
+                                   struct replica_pack_reader *payload);
+
+#endif

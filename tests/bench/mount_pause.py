@@ -11,18 +11,8 @@ from recovery import fill
 from restarts import Service
 
 FILES = 1_000_000
-CHECKPOINT_DELTAS = 1000  # as in gossip/src/replication/apply.c
 STOPS = signal.SIGKILL, signal.SIGTERM
 GOAL_S = 1
-
-
-def force_checkpoint(node):
-    """Without a checkpoint of the map, each start would apply the last large commits again."""
-    with node.api() as api:
-        view = api.view("v")
-        for i in range(CHECKPOINT_DELTAS):
-            api.write(view, "counter", b"%d" % i)
-            api.commit(view)
 
 
 def pause(service, top, stop):
@@ -45,7 +35,6 @@ def mount_pause(bench):
         service = Service(node)
         node.cli("volume", "create", "v")
         fill(node, bench.scaled(FILES), 1)
-        force_checkpoint(node)
         node.cli("mount", "v", top)
         few = pauses(bench, service, top)
         subprocess.run(["find", top, "-type", "f", "-empty"], check=True)

@@ -9,9 +9,10 @@
 
 /* Applied since the last checkpoint: what a restart applies again, before anybody reads. That much of the map
  * is written in a second or two */
-#define CHECKPOINT_DELTAS 1000
-#define CHECKPOINT_BYTES  ((uint64_t)32 << 20)
-#define ORDER_MAX         200 /* places given in one step */
+#define CHECKPOINT_DELTAS     1000
+#define CHECKPOINT_BYTES      ((uint64_t)32 << 20)
+#define CHECKPOINT_IDLE_BYTES ((uint64_t)2 << 20) /* once there is nothing left to apply */
+#define ORDER_MAX             200                 /* places given in one step */
 /* After which an op list may have been let go of by all, its delta having left their logs */
 #define WANTED_MS 3000
 
@@ -53,9 +54,13 @@ static uint64_t checkpoint_age(const struct attached_volume *attached)
     return state->applied_seq - state->checkpoint_seq;
 }
 
-static bool checkpoint_is_due(const struct attached_volume *attached)
+/* A checkpoint in the middle of a delta would not cover the bytes that were counted for it. */
+static bool checkpoint_is_due(const struct attached_volume *attached, bool has_finished_delta)
 {
-    return checkpoint_age(attached) >= CHECKPOINT_DELTAS || attached->applied_bytes >= CHECKPOINT_BYTES;
+    if (!attached->applying && attached->applied_bytes >= CHECKPOINT_IDLE_BYTES)
+        return true;
+    return checkpoint_age(attached) >= CHECKPOINT_DELTAS ||
+           (has_finished_delta && attached->applied_bytes >= CHECKPOINT_BYTES);
 }
 
 int apply_checkpoint(struct gossip_replication *replication, struct attached_volume *attached,
@@ -77,6 +82,7 @@ int apply_committed(struct gossip_replication *replication, const struct gossip_
 {
     for (size_t i = 0; i < replication->table->n; i++) {
         struct attached_volume *attached = replication->table->items[i];
+        uint64_t age;
         int rv;
         if (!attached->applying)
             continue;
@@ -85,11 +91,12 @@ int apply_committed(struct gossip_replication *replication, const struct gossip_
             update->again = true;
             return 0;
         }
+        age = checkpoint_age(attached);
         rv = apply_some(attached, event, update);
         if (rv != 0)
             return rv;
         attached->applied_bytes += update->map.bytes.size;
-        if (checkpoint_is_due(attached))
+        if (checkpoint_is_due(attached, checkpoint_age(attached) > age))
             rv = apply_checkpoint(replication, attached, update);
         if (rv != 0)
             return rv;
@@ -103,6 +110,18 @@ bool apply_sync_map(struct gossip_replication *replication, struct gossip_update
         return false;
     replication->map_syncing = update->map_sync = true;
     return true;
+}
+
+/* The last commit of a burst may have been applied while the map was being synced. */
+static int checkpoint_postponed(struct gossip_replication *replication, struct gossip_update *update)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < replication->table->n; i++) {
+        struct attached_volume *attached = replication->table->items[i];
+        if (!image_is_coming(attached) && checkpoint_is_due(attached, false))
+            rv = apply_checkpoint(replication, attached, update);
+    }
+    return rv;
 }
 
 int apply_map_synced(struct gossip_replication *replication, struct gossip_update *update)
@@ -121,5 +140,5 @@ int apply_map_synced(struct gossip_replication *replication, struct gossip_updat
         if (rv != 0)
             return rv;
     }
-    return 0;
+    return checkpoint_postponed(replication, update);
 }

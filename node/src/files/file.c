@@ -1,11 +1,12 @@
 /* Changing drafts, and their end at a commit.
  *
  * Files that are being written are kept in a group for each view, with the generation in which it names their
- * drafts. A freeze raises the view's generation; the step in which it does is followed by a look at the
+ * drafts. The step in which a commit takes that generation is followed by a look at the
  * groups, before anything that the step has ordered is carried out. */
 #include "files/files_internal.h"
 
 #include "replica/error.h"
+#include "replica/view_generation.h"
 #include "shell/node.h"
 
 #include <assert.h>
@@ -155,7 +156,7 @@ static void freeze(struct file_group *group)
 static bool is_frozen(struct replica_views *views, const struct file_group *group)
 {
     const struct replica_view *view = replica_view_find(views, &group->view);
-    return view == NULL || replica_view_info(view)->generation != group->generation;
+    return view == NULL || !replica_view_generation_is_dirty(view, group->generation);
 }
 
 void node_files_stepped(struct node_files *files)

@@ -4,6 +4,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/view_generation.h"
 
 #include <assert.h>
 
@@ -15,6 +16,11 @@ void view_part_begin_generation(struct replica_view *view)
     view->generation = view->stage > view->generation ? view->stage + 1 : view->generation + 1;
     view->info.generation = view->generation;
     view->written = 0;
+}
+
+bool replica_view_generation_is_dirty(const struct replica_view *view, uint64_t generation)
+{
+    return generation >= view->dirty_low;
 }
 
 void view_part_limit_generation(struct replica_view *view, struct replica_kv_batch *log)

@@ -162,6 +162,7 @@ if(REMORA_FUZZ)
     add_test(NAME fuzz.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/run.sh $<TARGET_FILE:${name}>)
     set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz)
   endforeach()
+  target_link_options(fuzz_notifier PRIVATE LINKER:--wrap=geteuid)
 endif()
 
 # A node of a later protocol, for test_versions.py.

@@ -152,6 +152,7 @@ int main(int argc, char **argv)
         files.rlim_cur = files.rlim_max;
         (void)setrlimit(RLIMIT_NOFILE, &files);
     }
+    (void)signal(SIGPIPE, SIG_IGN); /* The reader of its log may end. */
     (void)signal(SIGTERM, exit_on_signal);
     (void)signal(SIGINT, exit_on_signal);
     listener = listen_at(path, &options);

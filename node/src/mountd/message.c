@@ -2,12 +2,15 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
-#define WAIT_S 10 /* A reply takes microseconds, unless the machine is thrashing. */
+#define LOGGED_MAX 60 /* refusals per minute; a client must not fill the log */
+#define WAIT_S     10 /* A reply takes microseconds, unless the machine is thrashing. */
 
 union control {
     struct cmsghdr header;
@@ -93,12 +96,27 @@ void mountd_message_reply(int socket, int32_t value)
     (void)mountd_message_send(socket, &reply);
 }
 
+static void log_refusal(uid_t user, const char *reason)
+{
+    static _Atomic time_t minute;
+    static atomic_uint count;
+    const time_t now = time(NULL) / 60;
+    unsigned n;
+    if (atomic_exchange(&minute, now) != now)
+        count = 0;
+    n = ++count;
+    if (n <= LOGGED_MAX)
+        fprintf(stderr, "remora-mountd: refused a request of user %u: %s%s\n", (unsigned)user, reason,
+                n == LOGGED_MAX ? " (further refusals in this minute are not logged)" : "");
+}
+
 void mountd_message_refuse(int socket, int error, const char *reason)
 {
     struct mountd_message reply = {.packet = {.kind = MOUNTD_REPLY, .value = -error}};
     assert(error > 0);
     snprintf(reply.packet.text, sizeof reply.packet.text, "%s", reason);
-    (void)mountd_message_send(socket, &reply);
+    if (mountd_message_send(socket, &reply) || error != EPROTO) /* Otherwise the peer has only hung up. */
+        log_refusal(mountd_message_peer(socket), reason);
 }
 
 uid_t mountd_message_peer(int socket)

@@ -24,7 +24,7 @@ enum mountd_kind {
     MOUNTD_REPLY = 1, /* value: the result, or a negative errno with the reason in text */
 
     /* The first request of a connection. Only HELLO is followed by others. Its lifeline is a pipe, whose other end is
-     * closed only when the node's process ends. */
+     * closed only when the node's process is ending. */
     MOUNTD_HELLO,   /* value: seconds to wait for the next node [data directory, mount namespace, lifeline] */
     MOUNTD_MOUNT,   /* text: path; volume; value: 1 if read-only [parent directory]. Returns [FUSE]. */
     MOUNTD_UNMOUNT, /* text: path [parent directory] */
@@ -64,7 +64,7 @@ void mountd_message_close(struct mountd_message *message);
 
 /* Replies with a result. */
 void mountd_message_reply(int socket, int32_t value);
-/* Replies with a positive errno and a reason for people. */
+/* Replies with a positive errno and a reason for people, and logs the reason on standard error. */
 void mountd_message_refuse(int socket, int error, const char *reason);
 
 /* Returns the user at the other end of a connection, or (uid_t)-1. */

@@ -7,7 +7,7 @@ list(REMOVE_ITEM NODE_SOURCES ${CLIENT_SOURCES} ${CLI_SOURCES} ${MANUAL_SOURCES}
 
 # Without libfuse3 all but mounting works.
 file(GLOB MOUNT_SOURCES CONFIGURE_DEPENDS src/mount/*.c)
-list(FILTER MOUNT_SOURCES EXCLUDE REGEX "/(acl|hidden|journal|locks|point|inodes\\w*|notifier\\w*)\\.c$")
+list(FILTER MOUNT_SOURCES EXCLUDE REGEX "/(acl|hidden|journal|locks|point|served|inodes\\w*|notifier\\w*)\\.c$")
 if(FUSE_FOUND)
   list(REMOVE_ITEM NODE_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/src/mount/without_fuse/mounts.c)
 else()
@@ -48,7 +48,7 @@ add_executable(remora-node src/main_node.c)
 target_link_libraries(remora-node PRIVATE remora_node remora_client)
 
 # The privileged helper consists of exactly these files and libc.
-set(MOUNTD_SOURCES backing.c kernel.c message.c pods.c server.c spawn.c target.c tenant.c)
+set(MOUNTD_SOURCES backing.c kernel.c message.c pods.c server.c spawn.c stuck.c target.c tenant.c)
 list(TRANSFORM MOUNTD_SOURCES PREPEND src/mountd/)
 add_executable(remora-mountd src/main_mountd.c ${MOUNTD_SOURCES})
 target_include_directories(remora-mountd PRIVATE src)

@@ -1,6 +1,7 @@
 /* A node for test_mount_resume.py. If the file $REMORA_CRASH-POINT exists when a mount reaches that point, the node deletes the
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
- * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. */
+ * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. Creating the name "abort"
+ * always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
 #include "mount/handles.h"
 #include "mount/requests.h"
 #include "mount/state.h"
@@ -9,8 +10,12 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
+
+#define FAULTING_SIZE 66666
 
 __typeof__(mount_intent_declare) __real_mount_intent_declare;
 __typeof__(mount_intent_resolve) __real_mount_intent_resolve;
@@ -31,6 +36,8 @@ void __wrap_mount_intent_declare(struct node_mount *mount, const struct record_i
 {
     __real_mount_intent_declare(mount, record, name, new_name);
     crash_at("declared");
+    if (strcmp(name, "abort") == 0)
+        abort();
 }
 
 void __wrap_mount_intent_resolve(struct node_mount *mount, bool is_written)
@@ -48,6 +55,8 @@ int __wrap_mount_handles_open(struct node_mount *mount, uint64_t id, struct moun
     const int rv = __real_mount_handles_open(mount, id, inode, is_writer);
     mount_state_commit(mount);
     crash_at("opened");
+    if (inode->found.size == FAULTING_SIZE)
+        *(volatile char *)mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) = 0;
     return rv;
 }
 

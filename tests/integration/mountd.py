@@ -60,8 +60,8 @@ class Helper:
             stack.pop_all()
         return connection
 
-    def start(self):
-        self.process = subprocess.Popen(self.command)
+    def start(self, **options):
+        self.process = subprocess.Popen(self.command, **options)
         wait_for("the helper does not listen", self.connect).close()
         return self
 

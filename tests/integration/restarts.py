@@ -12,7 +12,7 @@ CRASHING = os.path.join(os.path.dirname(REMORA), "../tests/remora-crashing")  # 
 needs_resend = unittest.skipIf(KERNEL < (6, 9), "before Linux 6.9, a crash fails the calls in progress")
 
 # The test cannot start the next node itself: its child process would close the test's files in the mount, which waits for that node.
-SUPERVISE = 'while :; do "$@"; status=$?; echo $status >> "$0"; [ $status = 0 ] || [ $status = 137 ] || exit $status; done'
+SUPERVISE = 'ulimit -c 0; while :; do "$@"; status=$?; echo $status >> "$0"; [ $status = 0 ] || [ $status = 137 ] || [ -n "$REMORA_RESTART_ALWAYS" ] || exit $status; done'
 
 
 class Service:

@@ -14,6 +14,7 @@ import sys
 import threading
 import unittest
 
+from mountd import descriptors_of, unmount_below
 from remora import READY_S, REMORA, Alone, Cluster, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 from test_mount import FUSE, mounted
@@ -52,7 +53,6 @@ def journals(pid):
     return found
 
 
-@needs_resend
 class State(ServiceTest):
     def test_unlinked_files_keep_their_data_until_they_are_closed(self):
         self.begin("--commit", "manual")
@@ -95,6 +95,7 @@ class State(ServiceTest):
         self.node.cli("reload", self.top)
         self.assertEqual(read(f"{self.top}/large"), b"third")
 
+    @needs_resend
     def test_locks_are_still_held_and_awaited(self):
         self.begin()
         holder, other = self.open("lock", "w+b"), self.open("lock")
@@ -219,6 +220,80 @@ class ExactlyOnce(ServiceTest):
         os.statvfs(self.top)
         self.assertEqual(re.findall(r"mount_resumed .* handles=(\d+)", self.node.tail())[-1], "1")
 
+    def test_a_call_that_crashes_every_node_fails_and_other_calls_go_on(self):
+        self.begin("--commit", "manual", program=CRASHING, REMORA_RESTART_ALWAYS="1")
+        self.node.cli("put", "v", "-", "fault", input=bytes(66666))
+        self.node.cli("reload", self.top)
+        holder, other = self.open("f", "w+b"), self.open("f")
+        fcntl.flock(holder, fcntl.LOCK_EX)
+        waiting = wait_for_lock(other)
+        for crashes, call, name in (3, os.mkdir, "abort"), (6, read, "fault"):  # on the loop, and on a thread of the mount
+            with self.assertRaises(OSError) as caught:
+                call(f"{self.top}/{name}")
+            self.assertEqual((caught.exception.errno, len(self.service.statuses())), (errno.EIO, crashes))
+        self.assertIn("crashed repeatedly", self.node.tail())
+        holder.write(b"still open")
+        holder.close()
+        waiting.result(READY_S)
+        self.assertEqual((uncached(other), sorted(os.listdir(self.top))), (b"still open", ["f", "fault"]))
+
+
+class Drafts(ServiceTest):
+    def test_renaming_directories_does_not_copy_an_open_file(self):
+        self.begin("--commit", "manual")
+        os.mkdir(f"{self.top}/0")
+        data = os.urandom(SIZES["large"])
+        files = [self.open(name, "w+b") for name in ("outside", "0/inside")]
+        for i in range(20):
+            for file in files:
+                file.write(b"x" if i else data)
+            os.rename(f"{self.top}/{i}", f"{self.top}/{i + 1}")
+        self.assertEqual(sum(os.path.getsize(path) >= len(data) for path in glob.glob(f"{self.node.data}/contents/draft/*")), 2)
+        for n in 19, 20:
+            self.node.cli("commit", self.top)
+            for file in files:
+                file.write(b"x")
+            self.service.restart()
+            for name in "outside", "20/inside":
+                self.assertTrue(self.node.cli("cat", "v", name).stdout == data + b"x" * n)
+
+
+class OwnMount(ServiceTest):
+    def test_a_node_ends_while_it_reads_a_file_of_its_own_mount(self):
+        self.begin("--commit", "manual")
+        file = self.open("large", "w+b")
+        for _ in range(48):
+            file.write(b"x" * (1 << 20))
+        for number in STOPS:
+            with concurrent.futures.ThreadPoolExecutor(1) as pool, self.node.api() as api:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                pool.submit(api.call, "fs.put", fds=[file.fileno()], view=api.view("v"), entries=[{"path": f"f{i}", "fd": 0} for i in range(1000)])
+                wait_for("the node has the file", lambda: file.name in descriptors_of(self.service.pid()))
+                self.service.restart(number)
+            self.assertTrue(uncached(file) == b"x" * (4 << 20))
+
+
+class Displaced(ServiceTest):
+    def test_a_moved_mount_and_a_bind_mount_are_resumed(self):
+        self.begin()
+        at = self.node.directory
+        self.addCleanup(unmount_below, at)
+        for name in "before", "bound":
+            os.mkdir(f"{at}/{name}")
+        self.node.cli("mount", "v", f"{at}/before/mnt")
+        os.rename(f"{at}/before", f"{at}/after")
+        subprocess.run(["mount", "--bind", self.top, f"{at}/bound"], check=True)
+        subprocess.run(["umount", self.top], check=True)
+        with open(f"{at}/after/mnt/a", "wb", 0) as moved, open(f"{at}/bound/b", "wb", 0) as bound:
+            for stop in STOPS:
+                self.service.restart(stop)
+                moved.write(b"a")
+                bound.write(b"b")
+        self.assertFalse(os.path.ismount(self.top))
+        self.node.cli("commit", f"{at}/after/mnt")
+        self.node.cli("mount", "v", self.top)
+        self.assertEqual([read(f"{self.top}/{name}") for name in "ab"], [b"aa", b"bb"])
+
 
 class OldKernel(ServiceTest):
     def test_a_graceful_restart_completes_a_waiting_call_and_a_crash_fails_it(self):
@@ -257,6 +332,51 @@ class WithoutANode(unittest.TestCase):
         node.cli("umount", top, "--timeout", "3600", timeout=READY_S)
         node.start()
         self.assertEqual(os.listdir(top), [])
+
+    def test_doctor_names_a_waiting_mount_and_umount_removes_it_for_good(self):
+        node, top = self.begin("--keep-mounts")
+
+        def doctor():
+            return node.cli("doctor", "--", "--data", node.data, check=None).stdout.decode()
+
+        self.assertNotIn(top, doctor())
+        for end in node.kill, lambda: node.start().stop():
+            end()
+            self.assertIn(f"no node serves the mount at {top}", doctor())
+        node.cli("umount", top)
+        self.assertNotIn(top, doctor())
+        node.start().cli("wait")
+        self.assertFalse(os.path.ismount(top))
+
+    def test_a_kept_mount_is_mounted_again_after_a_reboot(self):
+        node, top = self.begin("--keep-mounts")
+        node.stop()
+        unmount_below(node.directory)
+        write(f"{node.data}/SERVED", b"another boot" + read(f"{node.data}/SERVED"))
+        node.start().cli("wait")
+        self.assertEqual(read(f"{top}/f"), b"kept")
+
+    def test_a_start_does_not_apply_a_large_commit_again(self):
+        def starts_at_once():
+            before = node.tail(1 << 20).count("map_behind")
+            node.stop()
+            return node.start().tail(1 << 20).count("map_behind") == before
+
+        node = self.enterContext(Alone())
+        node.cli("volume", "create", "v")
+        with node.api() as api:
+            view = api.view("v")
+            api.call("fs.put", view=view, entries=[{"path": f"{i}", "kind": "symlink", "target": "x" * 3000} for i in range(1000)])
+            api.commit(view)
+        wait_for("each start applies it again", starts_at_once)
+
+    def test_wait_includes_the_mounts_that_can_be_made(self):
+        node, top = self.begin()
+        node.stop()
+        node.arguments += ["--mount", f"v:{top}/inner:ro,missing:{top}2,v:{top}3/no/parent"]
+        node.start().cli("wait")
+        self.assertEqual(read(f"{top}/inner/f"), b"kept")
+        node.stop()
 
     def test_sigint_unmounts_and_commits_despite_keep_mounts(self):
         node, top = self.begin("--keep-mounts")

@@ -217,6 +217,18 @@ class Protocol(unittest.TestCase):
         self.lifeline.close()
         wait_for(self.helper.descriptors, lambda: len(self.helper.descriptors()) == 4)  # the standard streams and the listener
 
+    def test_it_logs_refusals_up_to_a_limit(self):
+        self.helper.stop()
+        self.helper.start(stderr=subprocess.PIPE, text=True)
+        self.hello().close()
+        for _ in range(200):
+            self.about(MOUNT, self.point, OTHER)
+        self.helper.stop()
+        _, *refusals = self.helper.process.communicate()[1].splitlines()
+        self.assertTrue(60 <= len(refusals) < 200, len(refusals))
+        for line in refusals[1:]:  # The first is for the probe in start().
+            self.assertIn(f"refused a request of user {OTHER}: the directory must belong", line)
+
     def test_wrong_arguments(self):
         for words, code, text in (([], 2, "--user is required"), (["--user", "no such"], 2, "no user"), (["--user=1", "x"], 2, "not a flag"),
                                   (["--user=1", "--pods", f"{self.at}/none"], 2, "No such file"), (["--user=1"], 1, "another helper")):
@@ -253,7 +265,22 @@ class UnprivilegedNode(unittest.TestCase):
         self.assertIn("must belong to the node's user", self.mount())
         self.helper.stop()
         self.assertIn(f"does not answer at {self.helper.socket}", self.mount())
+        self.assertEqual(self.mount("2>/dev/null; echo $?"), "3\n")
         self.assertIn(b"not connected to remora-mountd", self.node.cli("doctor", check=1).stdout)
+        self.node.cli("mount", "v", self.point)  # Root needs no helper.
+
+    def test_mapped_pages_are_kept_if_the_node_stops_while_the_helper_is_down(self):
+        self.start("--keep-mounts")
+        self.node.cli("put", "v", "-", "f", input=b"old")
+        self.mount()
+        script = "import mmap, os, sys; m = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 3); m[:] = b'new'; print(flush=True); sys.stdin.read()"
+        with subprocess.Popen([sys.executable, "-c", script, f"{self.point}/f"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+            self.assertEqual(program.stdout.read(1), b"\n")
+            self.helper.stop()
+            self.node.stop()
+        self.helper.start()
+        self.node.start(prefix=as_user()).cli("wait")
+        self.assertEqual(self.shell('cat "$0/f"'), "new")
 
     @needs_6_9
     def test_calls_fail_if_no_node_returns_and_the_next_node_mounts_again(self):

@@ -31,6 +31,11 @@ def test_a_mounted_volume(volume, node, tmp_path):
     assert not os.path.ismount(data)
 
 
+def test_a_mount_verifies(volume, node, tmp_path):
+    with volume.mount(tmp_path, verify=True), node.api() as api:
+        assert [mount["verify"] for mount in api.call("mount.list")["mounts"] if mount["volume"] == volume.name] == [True]
+
+
 def test_a_mounted_volume_is_held(volume, node, tmp_path):
     def held():
         with node.api() as api:

@@ -35,7 +35,7 @@ void api_cluster_node_info(struct api_call *call)
     (void)stat("/proc/self/ns/mnt", &mount_namespace);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 13);
+    replica_pack_map(&reply, 14);
     api_pack_id(&reply, "store", &self.store);
     api_pack_cstr(&reply, "name", self.name);
     api_pack_cstr(&reply, "version", REMORA_VERSION);
@@ -46,6 +46,7 @@ void api_cluster_node_info(struct api_call *call)
     api_pack_uint(&reply, "data_device", data.st_dev);
     api_pack_uint(&reply, "data_inode", data.st_ino);
     api_pack_uint(&reply, "mount_namespace", mount_namespace.st_ino);
+    api_pack_bool(&reply, "mounting", node_mounts_are_pending(node_get_mounts(api_node(call->api))));
     api_pack_int(&reply, "pid", getpid());
     api_pack_uint(&reply, "generation", self.generation);
     api_feature_pack(&reply, self.features);

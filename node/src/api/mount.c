@@ -180,6 +180,7 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     struct replica_view *view;
     if (api_params_get_view(call, &view) != 0 || get_path(call, mounting->path) != 0 ||
         api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
+        api_params_get_bool(call, "verify", &options.verifies) != 0 ||
         get_owner(call, "uid", &options.uid) != 0 || get_owner(call, "gid", &options.gid) != 0)
         return;
     of = &replica_view_info(view)->options;
@@ -210,6 +211,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
     struct replica_pack_reader given;
     if (get_path(call, mounting->path) != 0 || api_params_get_path(call, "sub", false, &mounting->sub) != 0 ||
         api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
+        api_params_get_bool(call, "verify", &options.verifies) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owner(call, "uid", &options.uid) != 0 ||
         get_owner(call, "gid", &options.gid) != 0 || get_follow(call, &options) != 0)
         return;
@@ -293,13 +295,14 @@ static void pack_mount(struct replica_buffer *out, const struct node_mount_info 
 {
     const struct replica_view_info *view = replica_view_info(mounted);
     const struct replica_path sub = replica_view_sub_shown(&view->options);
-    replica_pack_map(out, 15);
+    replica_pack_map(out, 16);
     api_pack_cstr(out, "path", mount->path);
     api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
     api_pack_key(out, "sub");
     replica_pack_str(out, sub.text, sub.size);
     api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
+    api_pack_bool(out, "verify", mount->verifies);
     api_pack_cstr(out, "commit", mount->manual ? "manual" : "auto");
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
@@ -329,8 +332,9 @@ void api_mount_list(struct api_call *call)
         n++;
     }
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
+    replica_pack_map(&reply, 3);
     api_pack_bool(&reply, "can_follow", true);
+    api_pack_bool(&reply, "can_verify", true);
     api_pack_key(&reply, "mounts");
     replica_pack_array(&reply, n);
     replica_buffer_append(&reply, items.data, items.size);

@@ -255,6 +255,7 @@ static const struct cli_option MOUNT[] = {
      "commit every few seconds and at unmount (default), or only on `remora commit`"},
     {0, "follow", CLI_OPTIONAL, NULL,
      "reload after each commit, or when the tag moves; with --follow=warm, once the new files are local"},
+    {0, "verify", CLI_FLAG, NULL, "check every read against the file's hash, which is slower"},
     {0, "fuse-fd", CLI_NUMBER, "N", "serve this /dev/fuse descriptor, which is already mounted at DIR"},
     END,
 };
@@ -510,8 +511,8 @@ const struct cli_verb CLI_VERBS[] = {
      "read.",
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
-     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, and :follow or\n"
-     ":follow=warm.\n\n"
+     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
+     ":follow=warm, and :verify.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"

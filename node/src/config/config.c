@@ -202,7 +202,8 @@ static const struct setting SETTINGS[] = {
      "addresses of cluster nodes; host names are resolved again on each attempt"},
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
      "mount a volume at DIR while the node runs; with commit=manual, only `remora commit` publishes changes; "
-     "with follow or follow=warm, the mount reloads after each commit (repeatable)"},
+     "with follow or follow=warm, the mount reloads after each commit; with verify, it checks every read "
+     "against the file's hash (repeatable)"},
     {"mountd", SOCKET, AT(mountd), 0, 0, "PATH",
      "the socket of remora-mountd, which mounts and enables passthrough for an unprivileged node (default: "
      "none)"},

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]]"
+#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]][:verify]"
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -70,6 +70,10 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         words->read_only = false;
         return 0;
     }
+    if (n == strlen("verify") && memcmp(word, "verify", n) == 0) {
+        words->verifies = true;
+        return 0;
+    }
     value = value_of(word, n, "follow", &value_n);
     if (value != NULL)
         return read_follow(value, value_n, words, message);
@@ -85,7 +89,8 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         return refuse(message, "\"%.*s\": expected " FORM ", where sub= names the directory in the volume",
                       (int)n, word);
     if (value == NULL)
-        return refuse(message, "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual and follow[=warm]",
+        return refuse(message,
+                      "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual, follow[=warm] and verify",
                       (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;

@@ -1,5 +1,5 @@
 /* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]
- * [:follow[=warm]].
+ * [:follow[=warm]][:verify].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
 #ifndef NODE_MOUNT_WORDS_H
@@ -22,7 +22,7 @@ struct mount_words {
     struct replica_view_version version;
     char directory[PATH_MAX];       /* as it was written, but for a "~" that the shell has left there */
     char sub[REPLICA_PATH_MAX + 1]; /* canonical; "" is the whole volume */
-    bool read_only;
+    bool read_only, verifies;
     bool says_commit; /* commit= was given, and … */
     bool automatic;   /* … is auto */
     enum node_mount_follow follow;

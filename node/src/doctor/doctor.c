@@ -2,6 +2,7 @@
 
 #include "credential/credential.h"
 #include "mount/hidden.h"
+#include "mount/served.h"
 #include "mountd/client.h"
 #include "replica/error.h"
 #include "replica/pack.h"
@@ -227,8 +228,16 @@ static void report_hidden(void *report, const char *text)
     doctor_say(report, "mounts", DOCTOR_WARNING, MOUNT_HIDDEN_ADVICE, "%s", text);
 }
 
-static void look_at_mounts(struct doctor_report *report, const struct node_config *config)
+static void report_unserved(void *report, const char *path)
 {
+    doctor_say(report, "mounts", DOCTOR_WARNING, "start the node, or remove the mount with `remora umount`",
+               "no node serves the mount at %s, so calls in it wait or fail", path);
+}
+
+static void look_at_mounts(struct doctor_report *report, const struct node_config *config, bool runs)
+{
+    if (!runs)
+        mount_served_each(config->data, report_unserved, report);
     mount_hidden_each(config->data, report_hidden, report);
     if (!mountd_client_needs_connection())
         return;
@@ -247,7 +256,7 @@ void doctor_machine(struct doctor_report *report, const struct node_config *conf
     look_at_key(report, config);
     look_at_store(report, config, runs);
     look_at_disk(report, config);
-    look_at_mounts(report, config);
+    look_at_mounts(report, config, runs);
     look_at_limits(report);
     look_at_kernel(report);
     look_at_clock(report);

@@ -1,6 +1,7 @@
 /* Reading what is here. */
 #include "files/files_internal.h"
 
+#include "replica/contents_draft_verified.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -56,6 +57,8 @@ static int read_file(struct node_file *file, bool verified, void *data, size_t n
     int rv = 0;
     if (version->source == FILE_INLINE)
         read_inline(version, data, n, offset, ret_n);
+    else if (version->source == FILE_DRAFT && verified)
+        rv = replica_draft_verified_read(version->draft, data, n, offset, ret_n);
     else if (version->source == FILE_DRAFT)
         rv = replica_draft_read(version->draft, data, n, offset, ret_n);
     else

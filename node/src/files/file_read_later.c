@@ -32,7 +32,8 @@ static void run_read(struct node_job *job)
     struct later *later = (struct later *)job;
     const struct node_file_reading *reading = later->reading;
     size_t n = 0;
-    int rv = node_file_read(reading->file, reading->data, reading->n, reading->offset, &n);
+    int rv = (reading->verifies ? node_file_read_verified : node_file_read)(reading->file, reading->data,
+                                                                            reading->n, reading->offset, &n);
     if (rv != REPLICA_E_AGAIN || ++later->attempts > FILE_DAMAGES_MAX)
         end_reading(later, rv == REPLICA_E_AGAIN ? REPLICA_E_IO : rv, n);
 }

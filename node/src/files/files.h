@@ -82,6 +82,7 @@ struct node_file_reading {
     size_t n;
     uint64_t offset;
     uint32_t timeout_ms; /* as of node_file_fetching */
+    bool verifies;       /* as node_file_read_verified does */
     /* Called once, on a worker or the loop: it may take a moment, but not wait. Errors: those of
      * node_file_fetch. */
     void (*done)(struct node_file_reading *reading, int code, size_t n);

@@ -147,6 +147,7 @@ static void begun(struct node_job *job)
         return;
     }
     mount->state = MOUNT_LIVE;
+    mount_remembered_note_served(mount->mounts);
     node_log(NODE_LOG_INFO, "mounted", "path=\"%s\" volume=%s", mount->path, mount->volume_name);
     mount_follow_wake(mount);
     tell_missing_sub(mount);
@@ -238,7 +239,8 @@ static uint32_t flags_of(const struct node_mount_options *options)
 {
     return (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
            (!options->read_only && !options->manual ? REPLICA_VIEW_AUTO : 0u) |
-           (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) | mount_follow_flags(options->follow);
+           (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) |
+           (options->verifies ? REPLICA_VIEW_VERIFIES : 0u) | mount_follow_flags(options->follow);
 }
 
 static void open_view(struct node_mount *mount)
@@ -268,11 +270,10 @@ static int record_follow(void *context, struct replica_view *view, struct replic
 static void on_view_reloaded(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct node_mount *mount = context;
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_EDIT,
-        .view = mount->origin.view,
-        .edit = record_follow,
-        .context = (void *)(uintptr_t)mount_follow_flags(mount->options.follow)};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT,
+                                                .view = mount->origin.view,
+                                                .edit = record_follow,
+                                                .context = (void *)(uintptr_t)flags_of(&mount->options)};
     if (final && code == 0)
         mount->request = node_request(mount->node, &request, on_view, mount);
     else
@@ -302,7 +303,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 /* Whether the changes in that view can be shown by the mount. */
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
-    const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS;
+    const uint32_t changeable =
+        REPLICA_VIEW_HELD | REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES;
     return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);
@@ -407,12 +409,22 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                : NULL;
 }
 
+/* Returns false if a mount stays at that path. */
+static bool vacate_path(struct node_mounts *mounts, const char *path)
+{
+    struct node_mount *mount = mounts_find(mounts, path, false);
+    if (mount == NULL || !mount->is_displaced || mount->state != MOUNT_LIVE)
+        return mount == NULL;
+    mount_end_displaced(mount);
+    return true;
+}
+
 void node_mounts_add(struct node_mounts *mounts, const struct node_mount_options *options,
                      struct replica_id *ret_view, node_mount_done_fn done, void *context)
 {
     bool is_lent = !replica_id_is_zero(&options->view);
-    bool exists = is_lent ? mounts_find_view(mounts, &options->view) != NULL
-                          : mounts_find(mounts, options->path, false) != NULL;
+    bool exists =
+        is_lent ? mounts_find_view(mounts, &options->view) != NULL : !vacate_path(mounts, options->path);
     const struct mount_asker asker = {.ret_view = ret_view, .done = done, .context = context};
     struct node_mount *same = is_lent ? NULL : find_same(mounts, options);
     struct node_mount *mount;
@@ -482,6 +494,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .read_only = info->options.flags & REPLICA_VIEW_READ_ONLY,
                                          .manual = !(info->options.flags & REPLICA_VIEW_AUTO),
                                          .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,
+                                         .verifies = info->options.flags & REPLICA_VIEW_VERIFIES,
                                          .user = info->options.uid,
                                          .fd = -1};
     struct node_mount *mount;

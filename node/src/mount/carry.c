@@ -9,8 +9,7 @@
  *
  * A mount that cannot be restored is disconnected, and wanted.c mounts its path again.
  *
- * No thread of the node may make a call into a mount that the node serves. If the node were killed then, that thread would
- * wait for the next node, which would wait for the store's lock. */
+ * The node avoids calls into the mounts that it serves, because it cannot always be released from them (mountd/stuck.h). */
 #include "mount/cache.h"
 #include "mount/follow.h"
 #include "mount/handles.h"
@@ -23,7 +22,9 @@
 
 #include "config/config.h"
 #include "mountd/client.h"
+#include "mountd/stuck.h"
 #include "process/log.h"
+#include "process/thread.h"
 #include "replica/error.h"
 #include "replica/view_sub.h"
 
@@ -32,8 +33,10 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
+#define GUARD_MS         200   /* Most nodes have ended their workers by then. */
 #define RESENT_WITHIN_MS 60000 /* The kernel resends before it sends anything else, so this is ample. */
 
 struct carried {
@@ -89,6 +92,40 @@ bool mount_carry(struct node_mount *mount)
     return true;
 }
 
+/* The list of carried mounts does not change while this thread runs. */
+static struct {
+    int stop; /* an eventfd; -1: there is no thread */
+    pthread_t thread;
+} guard = {.stop = -1};
+
+static void *run_guard(void *context)
+{
+    struct pollfd stop = {.fd = guard.stop, .events = POLLIN};
+    while (poll(&stop, 1, GUARD_MS) != 1)
+        for (const struct carried *mount = carried; mount != NULL; mount = mount->next)
+            mountd_stuck_release(mount->held.fuse, getpid());
+    return context;
+}
+
+void mount_carry_guard_begin(void)
+{
+    guard.stop = carried == NULL ? -1 : eventfd(0, EFD_CLOEXEC);
+    if (guard.stop < 0 || node_thread_start("mount-guard", run_guard, NULL, &guard.thread) == 0)
+        return;
+    close(guard.stop);
+    guard.stop = -1;
+}
+
+void mount_carry_guard_end(void)
+{
+    if (guard.stop < 0)
+        return;
+    (void)eventfd_write(guard.stop, 1);
+    pthread_join(guard.thread, NULL);
+    close(guard.stop);
+    guard.stop = -1;
+}
+
 /* Restoring */
 
 static const char *reason_of(int code)
@@ -139,7 +176,7 @@ static int check_wanted(const struct node_mount *mount, int fuse)
     struct pollfd connection = {.fd = fuse};
     if (mount->saved.init.header.opcode != FUSE_INIT || poll(&connection, 1, 0) != 0)
         return REPLICA_E_CANCELLED;
-    if (!mount->saved.is_foreign && !mount_point_is_listed(mount->path))
+    if (mount->is_displaced && setting != 0) /* The setting asks for a mount at its path. */
         return REPLICA_E_NOTFOUND;
     return setting == 0 || mount_wanted_has_setting(mount->mounts->wanted, setting) ? 0 : REPLICA_E_STALE;
 }
@@ -155,6 +192,7 @@ static struct node_mount *restore_held(struct node_mounts *mounts, const struct 
         return NULL;
     }
     rv = mount_state_restore(mount, held->state, mounts->ticket);
+    mount->is_displaced = !mount->saved.is_foreign && !mount_point_is_listed(mount->path);
     if (rv == 0)
         rv = check_wanted(mount, held->fuse);
     if (rv == 0)
@@ -176,7 +214,7 @@ static void take_over(struct node_mounts *mounts, const struct mountd_held *held
             mountd_client_drop(&held->id);
         return;
     }
-    if (mount->saved.is_foreign)
+    if (mount->saved.is_foreign || mount->is_displaced) /* The node must leave its path alone. */
         mount->options.fd = held->fuse;
     if (mount->is_lent)
         mount->options.view = held->id;
@@ -197,6 +235,7 @@ void mount_carry_restore(struct node_mounts *mounts)
     }
     while (mountd_client_take(&held))
         take_over(mounts, &held, true);
+    mount_remembered_note_served(mounts);
 }
 
 /* Resuming */
@@ -250,6 +289,7 @@ void mount_carry_resume(struct node_mounts *mounts)
         log_disconnected(mount->path, rv);
         mount_session_end(mount);
         mounts_unlist(mount);
+        mount_remembered_note_served(mounts);
     }
 }
 

@@ -25,9 +25,11 @@
 /* Nobody is at its session, which is ended here: all who still have files open there are cut off. */
 static void finish(struct node_mount *mount)
 {
+    const struct node_mounts *mounts = mount->mounts;
     assert(mount->state == MOUNT_LIVE || mount->state == MOUNT_DETACHED);
     mount_session_end(mount);
     mounts_unlist(mount);
+    mount_remembered_note_served(mounts);
 }
 
 /* Behind the reason. */
@@ -145,6 +147,7 @@ static void leave(struct node_mount *mount, node_mount_done_fn done, void *conte
     assert(mounts_is_on_loop(mount));
     assert(mount->state == MOUNT_LIVE && mount->asker.done == NULL);
     mount->state = MOUNT_LEAVING;
+    mount_remembered_note_served(mount->mounts);
     mount->asker = (struct mount_asker){.done = done, .context = context};
     mount->job = (struct node_job){.run = run_detach, .done = detached};
     node_workers_submit(node_get_app_workers(mount->node), &mount->job);
@@ -153,6 +156,17 @@ static void leave(struct node_mount *mount, node_mount_done_fn done, void *conte
 void mount_end(struct node_mount *mount)
 {
     leave(mount, NULL, NULL);
+}
+
+/* Its programs are served until the new mount takes the view (take_former in begin.c). */
+void mount_end_displaced(struct node_mount *mount)
+{
+    assert(mount->is_displaced && mount->state == MOUNT_LIVE);
+    mount->state = MOUNT_DETACHED;
+    mount_carry_drop(mount);
+    mount_follow_stop(mount);
+    if (mount->resumed_ms == 0)
+        finish(mount);
 }
 
 void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
@@ -227,6 +241,25 @@ void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), 
     on_left(mounts, 0, "");
 }
 
+static void on_written_back(void *context)
+{
+    struct node_mounts *mounts = context;
+    if (--mounts->to_leave == 0 && !mounts->is_stopped)
+        mounts->left(mounts->left_context);
+}
+
+void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *context), void *context)
+{
+    assert(mounts->keeps && mounts->to_leave == 0);
+    mounts->left = done;
+    mounts->left_context = context;
+    mounts->to_leave = 1; /* this function's own */
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        if (mount->state == MOUNT_LIVE)
+            mounts->to_leave += node_mounts_flush(mounts, &mount->origin.view, on_written_back, mounts);
+    on_written_back(mounts);
+}
+
 /* A mount that is meant for the next node is never unmounted, because programs would then write beneath it. */
 static void leave_to_next(struct node_mount *mount, bool is_in_process)
 {
@@ -254,4 +287,5 @@ void node_mounts_stop(struct node_mounts *mounts)
         if (mount->state == MOUNT_LIVE && mount->options.fd < 0 && !is_followed)
             (void)mount_point_detach(mount->path, true);
     }
+    mount_carry_guard_begin();
 }

@@ -294,6 +294,7 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
                                                   .n = size,
                                                   .offset = offset,
                                                   .timeout_ms = mount_carry_fetch_timeout_ms(reading->mount),
+                                                  .verifies = reading->mount->options.verifies,
                                                   .done = on_read,
                                                   .is_abandoned = is_interrupted};
     node_file_read_later(&reading->reading);
@@ -302,13 +303,19 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
 void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t offset,
                         struct fuse_file_info *info)
 {
+    const struct node_mount *mount = fuse_req_userdata(req);
     struct node_file *file = mount_file_inode(req, number)->file;
     size_t n = 0;
     int rv;
     (void)info;
     if (size > MOUNT_DATA_MAX)
         size = MOUNT_DATA_MAX;
-    rv = file == NULL ? REPLICA_E_STALE : node_file_read(file, mount_buffer, size, (uint64_t)offset, &n);
+    if (file == NULL)
+        rv = REPLICA_E_STALE;
+    else if (mount->options.verifies)
+        rv = node_file_read_verified(file, mount_buffer, size, (uint64_t)offset, &n);
+    else
+        rv = node_file_read(file, mount_buffer, size, (uint64_t)offset, &n);
     if (rv == 0)
         fuse_reply_buf(req, mount_buffer, n);
     else if (rv == REPLICA_E_AGAIN)

@@ -109,6 +109,8 @@ struct node_mounts {
     struct node_job trim;
     struct mount_refusal *refusals; /* refused.c */
     uint64_t ticket, stamped;       /* the newest ticket (intent.h), and the newest in a batch */
+    bool follows_crash;             /* The last node crashed (crash.h). */
+    atomic_bool is_retrying;        /* A request with a strike has its turn. */
     bool is_trimming;
     bool trims_again;   /* some were still on their way out */
     bool has_run;       /* the loop */
@@ -198,9 +200,10 @@ struct node_mount {
         struct replica_id *ret_view;
         node_mount_done_fn done; /* NULL: nobody */
         void *context;
-    } asker, joined;  /* joined: asked for what the node is making by itself (is_again) */
-    bool is_again;    /* the node has made it by itself, as it was before the last end */
-    bool is_restored; /* … from the last node's journal */
+    } asker, joined;   /* joined: asked for what the node is making by itself (is_again) */
+    bool is_again;     /* the node has made it by itself, as it was before the last end */
+    bool is_restored;  /* … from the last node's journal */
+    bool is_displaced; /* … but it has been moved, or only bind mounts or open files are left */
     struct node_job job;
     int code;
     char message[MOUNT_MESSAGE_MAX];

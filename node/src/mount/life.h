@@ -17,6 +17,8 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
 void mount_end_noticed(struct node_mount *mount);
 /* Unmounts one that nobody wants any more. */
 void mount_end(struct node_mount *mount);
+/* Makes way for a new mount at the former path of a displaced one. */
+void mount_end_displaced(struct node_mount *mount);
 
 /* carry.c */
 /* Any thread. From `hold` until `drop`, the mount outlives this process. */
@@ -25,6 +27,9 @@ void mount_carry_drop(struct node_mount *mount);
 /* After the loop has stopped: leaves the mount to the next node, so that ending its session here does not disconnect it.
  * False: it cannot be left. */
 bool mount_carry(struct node_mount *mount);
+/* Between these two calls, the node's own calls into the mounts that it has left fail (mountd/stuck.h). */
+void mount_carry_guard_begin(void);
+void mount_carry_guard_end(void);
 /* Lists the mounts that the last node has left. They are LIVE, but have no picture and no threads. */
 void mount_carry_restore(struct node_mounts *mounts);
 /* Every second: starts to serve those whose views can be read. */
@@ -39,6 +44,8 @@ void mount_remembered_write(const struct node_mounts *mounts);
 char *mount_remembered_read(const struct node_mounts *mounts, size_t *ret_n);
 bool mount_remembered_has(const char *paths, size_t n, const char *path);
 void mount_remembered_forget(const struct node_mounts *mounts);
+/* Updates the list of served.h. Call it when a mount becomes LIVE or ceases to be, unless it is left to the next node. */
+void mount_remembered_note_served(const struct node_mounts *mounts);
 
 /* wanted.c */
 /* Errors: NOMEM. */

@@ -26,6 +26,8 @@
  *   pages       how the kernel drops the pages of a file
  *   carry       how it goes on when the node restarts, or reopens its store
  *   state, journal, records, handles, requests, intent    what is saved for that
+ *   crash       requests that crash the node
+ *   remembered, served                 the lists of mounts in the data directory
  *   wanted      those that the node makes by itself: as it was told to, or as they were before it was killed
  *   mounts      all of a node's
  *
@@ -66,6 +68,7 @@ struct node_mount_options {
     enum node_mount_follow follow;
     bool read_only;
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
+    bool verifies;     /* Every read is checked against the file's hash. */
     bool no_links;     /* of a volume of version 1 */
     uint32_t uid, gid; /* that all files show; NODE_MOUNT_OWNER_ANY */
     uint64_t client;   /* the API connection that has lent the view; 0: it is not lent */
@@ -87,6 +90,9 @@ int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mount
 void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), void *context);
 /* Before node_mounts_leave: the mounts are served until the loop stops, and then wait for the next node. */
 void node_mounts_keep(struct node_mounts *mounts);
+/* After `left`: has the kernel send the dirty pages of kept mounts, because their holder may end before the next node
+ * starts. Then calls done, unless the loop has stopped by then. */
+void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *context), void *context);
 /* The node ends: whoever still has files open is cut off. The loop does not run any more, the workers do. */
 void node_mounts_stop(struct node_mounts *mounts);
 void node_mounts_destroy(struct node_mounts **mounts); /* after the workers have ended */
@@ -110,13 +116,15 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, const stru
 struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
-    bool read_only, manual;
+    bool read_only, manual, verifies;
     enum node_mount_follow follow;
     const char *follow_state;   /* as docs/api.md lists them; "" unless it follows */
     const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */
 };
 /* Those that are mounted. False: there are no more. */
 bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info);
+/* Whether the node is about to make a mount of its own accord. One that has failed, or has no volume, does not count. */
+bool node_mounts_are_pending(const struct node_mounts *mounts);
 /* Where a view is mounted: then it may not be closed, as the mount would go on without it. NULL: nowhere, or only files
  * of it are open still. */
 const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view);

@@ -1,5 +1,6 @@
 /* All mounts of a node: their memory, and what is done for each of them as the node goes on. */
 #include "mount/cache.h"
+#include "mount/crash.h"
 #include "mount/follow.h"
 #include "mount/grow.h"
 #include "mount/handles.h"
@@ -161,6 +162,7 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .view = mount->origin.view,
                                              .volume = mount->origin.volume,
                                              .read_only = mount->options.read_only,
+                                             .verifies = mount->options.verifies,
                                              .manual = mount->options.manual};
         mount_follow_describe(mount, ret_info);
         return true;
@@ -430,6 +432,7 @@ int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mount
         return REPLICA_E_NOMEM;
     mountd_client_open(config->data, config->mountd, config->mount_timeout_s);
     mounts->node = node;
+    mounts->follows_crash = mount_crash_watch(config->data);
     mounts->follow_at_ms = UINT64_MAX;
     rv = mount_intent_read_ticket(log, &mounts->ticket);
     mounts->stamped = mounts->ticket;
@@ -456,6 +459,7 @@ void node_mounts_destroy(struct node_mounts **mounts)
     struct node_mounts *gone = *mounts;
     if (gone == NULL)
         return;
+    mount_carry_guard_end();
     while (gone->first != NULL) {
         struct node_mount *mount = gone->first;
         const bool is_served =

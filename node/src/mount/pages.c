@@ -24,7 +24,8 @@ void mount_pages_fill(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     size = inode->found.draft && inode->opens == 1 ? inode->found.size : 0;
     pthread_mutex_unlock(&mount->inodes.lock);
-    if (size == 0 || size > FILL_MAX || atomic_exchange(&inode->was_filled, true) ||
+    if (size == 0 || size > FILL_MAX || mount->options.verifies ||
+        atomic_exchange(&inode->was_filled, true) ||
         node_file_read(inode->file, mount_buffer, size + 1, 0, &data.buf[0].size) != 0 ||
         data.buf[0].size != size)
         return;

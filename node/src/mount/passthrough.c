@@ -22,8 +22,8 @@ _Static_assert(sizeof(struct fuse_open_out) == 16, "… and that to OPEN for the
 void passthrough_offered(struct node_mount *mount, const struct fuse_init_in *request)
 {
     const bool offered = request->flags & FUSE_INIT_EXT && request->flags2 & PASSTHROUGH;
-    atomic_store(&mount->passes,
-                 offered && mount->options.read_only && mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
+    atomic_store(&mount->passes, offered && mount->options.read_only && !mount->options.verifies &&
+                                     mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
 }
 
 void passthrough_accept(struct node_mount *mount, struct fuse_init_out *answer)

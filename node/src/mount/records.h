@@ -1,7 +1,7 @@
 /* records: the format of a mount's journal (state.h).
  *
- * The next release reads what this one has written, so any change here needs a new MOUNT_JOURNAL_VERSION and a reader
- * for the old one. So does a change to the values of the enums that are stored, to the hashes in attributes.c, or to a
+ * The next release reads what this one has written, so a change to a record needs a new MOUNT_JOURNAL_VERSION and a
+ * reader for the old one. So does a change to the values of the enums that are stored, to the hashes in attributes.c, or to a
  * feature of INIT on which the handlers rely. Integers have the machine's byte order. No structure has implicit padding. */
 #ifndef NODE_MOUNT_RECORDS_H
 #define NODE_MOUNT_RECORDS_H
@@ -26,6 +26,7 @@ enum mount_record_kind {
     RECORD_RELEASE = 32,  /* record_lock, for mount_locks_release */
     RECORD_REQUEST = 40,  /* record_request, and the request itself if the next node must replay it */
     RECORD_REPLY = 41,    /* uint64 request */
+    RECORD_STRIKES = 42,  /* record_strikes, after the RECORD_REQUEST */
     RECORD_INTENT = 50,   /* record_intent, name, 0, new name, 0 */
     RECORD_RESOLVED = 51, /* empty: the last intent was applied or abandoned */
 };
@@ -35,7 +36,8 @@ struct record_mount {
     uint32_t uid, gid, user;
     uint8_t follow, is_read_only, is_manual, has_no_links, is_lent;
     uint8_t is_foreign; /* Another process has mounted it, and unmounts it. */
-    uint8_t unused[6];
+    uint8_t verifies;
+    uint8_t unused[5];
 };
 
 enum record_inode_flag {
@@ -97,6 +99,11 @@ struct record_lock {
 
 struct record_request {
     uint64_t id, is_applied;
+};
+
+/* crash.h */
+struct record_strikes {
+    uint64_t id, strikes;
 };
 
 /* intent.h. Inodes that a kind does not use are 0. */

@@ -2,6 +2,7 @@
  * writing there, to the plain directory below. MOUNTS in the node's data directory has the paths, each with a zero byte behind it.
  * Without that file, or with a part of it, as much is not mounted again. */
 #include "mount/life.h"
+#include "mount/served.h"
 
 #include "config/config.h"
 #include "process/log.h"
@@ -74,4 +75,16 @@ void mount_remembered_forget(const struct node_mounts *mounts)
     if (ftruncate(fileno(file), 0) != 0)
         node_log(NODE_LOG_WARNING, "mount", "text=\"MOUNTS cannot be emptied: %s\"", strerror(errno));
     fclose(file);
+}
+
+void mount_remembered_note_served(const struct node_mounts *mounts)
+{
+    const bool unmounts_all = mounts->leaving && !mounts->keeps; /* including one that has only just begun */
+    struct replica_buffer paths;
+    replica_buffer_init(&paths);
+    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        if (is_remembered(mount) && !unmounts_all)
+            (void)replica_buffer_append(&paths, mount->path, strlen(mount->path) + 1);
+    mount_served_write(node_get_config(mounts->node)->data, &paths);
+    replica_buffer_close(&paths);
 }

@@ -14,6 +14,7 @@
 struct request {
     struct mount_index_entry entry;
     bool is_applied, is_restored;
+    uint64_t strikes;
     struct replica_buffer bytes; /* of a request that waits after its handler has returned */
 };
 
@@ -35,8 +36,11 @@ static struct request *find_or_add(struct node_mount *mount, uint64_t id)
 static void append_request(struct node_mount *mount, const struct request *request, size_t bytes_n)
 {
     const struct record_request record = {.id = request->entry.key, .is_applied = request->is_applied};
+    const struct record_strikes strikes = {.id = record.id, .strikes = request->strikes};
     mount_journal_append(&mount->inodes.journal, RECORD_REQUEST, &record, sizeof record, request->bytes.data,
                          bytes_n);
+    if (request->strikes > 0)
+        mount_journal_append(&mount->inodes.journal, RECORD_STRIKES, &strikes, sizeof strikes, NULL, 0);
 }
 
 static void remove_request(void *context, void *object)
@@ -107,6 +111,30 @@ bool mount_requests_is_applied(struct node_mount *mount, uint64_t id)
     is_applied = request != NULL && request->is_applied;
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_applied;
+}
+
+void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = strikes > 0 ? find_or_add(mount, id) : mount_index_find(&mount->requests, id);
+    if (request != NULL) {
+        request->strikes = strikes;
+        append_request(mount, request, 0);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_state_commit(mount);
+}
+
+uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id)
+{
+    const struct request *request;
+    uint64_t strikes;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = mount_index_find(&mount->requests, id);
+    strikes = request == NULL ? 0 : request->strikes;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return strikes;
 }
 
 static void remove_if_restored(void *mount, void *object)
@@ -186,10 +214,23 @@ static bool is_whole_request(struct mount_record bytes, uint64_t id)
            header.unique == id;
 }
 
+static int restore_strikes(struct node_mount *mount, struct mount_record *from)
+{
+    struct record_strikes record;
+    struct request *request;
+    if (!mount_journal_shift(from, &record, sizeof record) ||
+        (request = mount_index_find(&mount->requests, record.id)) == NULL)
+        return REPLICA_E_CORRUPT;
+    request->strikes = record.strikes;
+    return 0;
+}
+
 int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
 {
     struct record_request record = {0};
     struct request *request;
+    if (from->kind == RECORD_STRIKES)
+        return restore_strikes(mount, from);
     if (!mount_journal_shift(from, &record, from->kind == RECORD_REPLY ? sizeof record.id : sizeof record) ||
         record.id != mount_requests_id(record.id) || (from->size > 0 && !is_whole_request(*from, record.id)))
         return REPLICA_E_CORRUPT;

@@ -33,6 +33,10 @@ void mount_requests_end(struct node_mount *mount, uint64_t id);
 void mount_requests_set_applied(struct node_mount *mount, uint64_t id);
 bool mount_requests_is_applied(struct node_mount *mount, uint64_t id);
 
+/* crash.h. Setting them commits the journal. A request that has its reply has none. */
+void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes);
+uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id);
+
 /* Only if the kernel cannot resend, before the threads start. Calls `replay` for each saved request, and `fail` for each
  * other id that the last node may have read. */
 void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_mount *mount, uint64_t id),

@@ -1,6 +1,7 @@
 /* The session with the kernel: how it begins, the threads that answer, and how it ends. */
 #include "mount/session.h"
 #include "mount/cache.h"
+#include "mount/crash.h"
 #include "mount/life.h"
 #include "mount/notifier.h"
 #include "mount/opened.h"
@@ -43,9 +44,6 @@
 #define WAKE_US   100 /* between signals to a thread that is to stop */
 /* The notifier outwaits the holder by this time, because the holder may be the one to unblock it. */
 #define NOTIFIER_MARGIN_S 60
-
-/* FUSE_NOTIFY_RESEND of Linux 6.9: requests that were not answered come again */
-#define NOTIFY_RESEND 7
 
 /* What libfuse says, and what this file knows better */
 
@@ -250,13 +248,6 @@ static const struct fuse_lowlevel_ops OPERATIONS = {
     .removexattr = mount_xattr_on_removexattr,
 };
 
-static int notify(const struct node_mount *mount, int32_t what)
-{
-    const struct fuse_out_header header = {.len = sizeof header, .error = what};
-    return write(fuse_session_fd(mount->session), &header, sizeof header) == (ssize_t)sizeof header ? 0
-                                                                                                    : errno;
-}
-
 /* Threads */
 
 static void on_ended(void *context)
@@ -285,6 +276,16 @@ static bool reply_error(struct node_mount *mount, uint64_t unique, int error)
     return write(fuse_session_fd(mount->session), &answer, sizeof answer) >= 0;
 }
 
+static void admit_request(struct node_mount *mount, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+    const bool is_resent = header->unique != mount_requests_id(header->unique) && needs_reply(header);
+    if (!is_resent || !mount->mounts->follows_crash)
+        dispatch_request(mount, request);
+    else if (!mount_crash_retry(mount, request, dispatch_request))
+        (void)reply_error(mount, header->unique, EIO);
+}
+
 /* Returns false if the connection has ended. */
 static bool serve_request(struct mount_barrier_slot *slot, struct fuse_buf *request)
 {
@@ -296,7 +297,7 @@ static bool serve_request(struct mount_barrier_slot *slot, struct fuse_buf *requ
     header = request->mem;
     mount_barrier_mark(slot, size > 0 && header->opcode == FUSE_RELEASE);
     if (size > 0 && !atomic_load(&mount->refuses))
-        dispatch_request(mount, request);
+        admit_request(mount, request);
     else if (size > 0 && needs_reply(header))
         (void)reply_error(mount, header->unique, ENOTCONN);
     mount_barrier_mark(slot, false);
@@ -372,10 +373,11 @@ static bool connect_session(struct node_mount *mount, int fd)
  * the path of each mount for ever, unless it unmounted it itself. */
 static int attach(struct node_mount *mount)
 {
-    int fd = mount->options.fd;
-    if (fd < 0 && mountd_client_has_helper() &&
-        mountd_client_mount(mount->path, mount->volume_name, mount->options.read_only, &fd, said) != 0)
-        return complain(mount, REPLICA_E_DENIED);
+    int fd = mount->options.fd, rv = 0;
+    if (fd < 0 && mountd_client_has_helper())
+        rv = mountd_client_mount(mount->path, mount->volume_name, mount->options.read_only, &fd, said);
+    if (rv != 0)
+        return complain(mount, rv);
     if (fd < 0 && geteuid() == 0 &&
         mount_point_attach(mount->path, mount->volume_name, mount->options.read_only, &fd) != 0) {
         snprintf(said, sizeof said, "%s", strerror(errno));
@@ -470,7 +472,7 @@ static void end_visits(struct node_mount *mount)
     if (close_to_visits(mount, 0) || atomic_load(&mount->threads_n) == 0)
         return;
     atomic_store(&mount->refuses, true);
-    (void)notify(mount, NOTIFY_RESEND);
+    (void)mountd_kernel_resend(fuse_session_fd(mount->session));
     if (!close_to_visits(mount, VISITS_MS))
         node_log(NODE_LOG_WARNING, "unmount", "path=\"%s\" text=\"the kernel still waits for an answer\"",
                  mount->path);
@@ -507,7 +509,7 @@ static void fail_request(struct node_mount *mount, uint64_t id)
 static int recover_requests(struct node_mount *mount)
 {
     if (mount->can_resend)
-        return notify(mount, NOTIFY_RESEND) == 0 ? 0 : REPLICA_E_IO;
+        return mountd_kernel_resend(fuse_session_fd(mount->session)) == 0 ? 0 : REPLICA_E_IO;
     mount_buffer = malloc(MOUNT_DATA_MAX);
     if (mount_buffer == NULL)
         return REPLICA_E_NOMEM;

@@ -12,7 +12,8 @@ extern _Thread_local bool mount_takes_privileges;
 /* The same: the id of that request (requests.h). */
 extern _Thread_local uint64_t mount_request;
 /* With the kernel, on the descriptor of a mount that is made here, or was by somebody else. Not on the loop: the
- * path may lie on a file system that does not answer. Errors: DENIED, IO, NOMEM, with mount->message. */
+ * path may lie on a file system that does not answer. Errors: DENIED, UNAVAILABLE (the helper), IO, NOMEM, with
+ * mount->message. */
 int mount_session_begin(struct node_mount *mount);
 /* Around what the node itself asks of the kernel that may wait for answers to programs, as for the pages of a file that is
  * being read. Not on the loop, which gives some of these answers. False: the session ends, or is left to the next node. */

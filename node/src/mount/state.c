@@ -29,7 +29,8 @@ static void save_mount(struct node_mount *mount)
                                         .is_manual = options->manual,
                                         .has_no_links = options->no_links,
                                         .is_lent = mount->is_lent,
-                                        .is_foreign = options->fd >= 0};
+                                        .verifies = options->verifies,
+                                        .is_foreign = options->fd >= 0 && !mount->is_displaced};
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
 }
@@ -214,6 +215,7 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
     options->follow = record.follow;
     options->read_only = record.is_read_only;
     options->manual = record.is_manual;
+    options->verifies = record.verifies;
     options->no_links = record.has_no_links;
     mount->is_lent = record.is_lent;
     mount->saved.is_foreign = record.is_foreign;
@@ -282,6 +284,7 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
         return restore_lock(&mount->locks, record);
     case RECORD_REQUEST:
     case RECORD_REPLY:
+    case RECORD_STRIKES:
         return mount_requests_restore(mount, record);
     case RECORD_INTENT:
     case RECORD_RESOLVED:

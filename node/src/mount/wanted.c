@@ -1,6 +1,7 @@
 /* Mounts that the node makes by itself: those of its settings, tried until they succeed; and those that it had when it
  * ended, as they were. */
 #include "mount/life.h"
+#include "mount/served.h"
 
 #include "config/config.h"
 #include "config/mount_words.h"
@@ -33,6 +34,8 @@ struct wanted {
     bool is_dead;
     bool was_mounted; /* of an earlier life: when this node began, or when the last one ended in order */
     bool is_under_way, is_done;
+    bool
+        is_delayed; /* An attempt has failed although the volume exists, or a restored mount is at the path. */
     uint64_t again_ms, wait_ms;
     char said[MOUNT_MESSAGE_MAX]; /* in the log, last */
 };
@@ -85,6 +88,7 @@ static void put_off(struct wanted *wanted, const char *message)
 {
     char text[MOUNT_MESSAGE_MAX];
     wanted->is_under_way = false;
+    wanted->is_delayed = wanted->words == NULL || wanted->has_volume;
     wanted->wait_ms = wanted->wait_ms == 0                 ? AGAIN_MS
                       : 2 * wanted->wait_ms < AGAIN_MAX_MS ? 2 * wanted->wait_ms
                                                            : AGAIN_MAX_MS;
@@ -147,6 +151,7 @@ static void directory_found(struct node_job *job)
                                          .version = words->version,
                                          .follow = words->follow,
                                          .read_only = words->read_only,
+                                         .verifies = words->verifies,
                                          .manual = words->says_commit && !words->automatic,
                                          .uid = NODE_MOUNT_OWNER_ANY,
                                          .gid = NODE_MOUNT_OWNER_ANY,
@@ -232,6 +237,8 @@ static const struct node_mount *find_restored(struct wanted *wanted)
         const bool is_its_own = wanted->setting != 0 && mount->options.setting == wanted->setting;
         if (!mount->is_restored || mount->is_lent || !(is_its_own || is_at(wanted, mount->path)))
             continue;
+        if (wanted->setting != 0 && mount->is_displaced)
+            continue;
         if (wanted->setting != 0 && !is_its_own)
             say(wanted, "an earlier mount was resumed at this path; --mount takes effect after a stop that "
                         "unmounts it");
@@ -259,6 +266,7 @@ void mount_wanted_look(struct mount_wanted *all)
             continue;
         restored = find_restored(wanted);
         wanted->is_done = restored != NULL && restored->resumed_ms != 0;
+        wanted->is_delayed |= restored != NULL;
         if (restored != NULL)
             continue;
         wanted->is_under_way = true;
@@ -281,6 +289,15 @@ bool mount_wanted_is_looking(const struct mount_wanted *all)
 {
     for (const struct wanted *wanted = all->first; wanted != NULL; wanted = wanted->next)
         if (!wanted->is_done)
+            return true;
+    return false;
+}
+
+bool node_mounts_are_pending(const struct node_mounts *mounts)
+{
+    for (const struct wanted *wanted = mounts->wanted->first; wanted != NULL; wanted = wanted->next)
+        if (!wanted->is_done && !wanted->is_delayed && find_outer(wanted) == NULL &&
+            (wanted->words != NULL ? find_volume(wanted) != NULL : wanted->was_mounted))
             return true;
     return false;
 }
@@ -317,6 +334,7 @@ static int add_setting(struct mount_wanted *all, const char *text)
 static int add_left(struct mount_wanted *all)
 {
     struct replica_views *views = mounts_views(all->mounts);
+    const char *data = node_get_config(all->mounts->node)->data;
     uint32_t uid, gid;
     size_t n;
     char *remembered = mount_remembered_read(all->mounts, &n);
@@ -333,7 +351,8 @@ static int add_left(struct mount_wanted *all)
             continue;
         }
         wanted->view = info->options.id;
-        wanted->was_mounted = mount_point_is_listed(path) || mount_remembered_has(remembered, n, path);
+        wanted->was_mounted = mount_point_is_listed(path) || (mount_remembered_has(remembered, n, path) &&
+                                                              !mount_served_was_left(data, path));
     }
     free(remembered);
     return rv;

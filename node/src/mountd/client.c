@@ -1,5 +1,6 @@
 #include "mountd/client.h"
 #include "mountd/keeper.h"
+#include "mountd/lifeline.h"
 
 #include "process/log.h"
 #include "process/thread.h"
@@ -33,7 +34,7 @@ struct deposit {
 static struct {
     /* Constant while the client is open. */
     int store; /* -1: it is closed */
-    int lifeline[2];
+    int lifeline;
     char data[PATH_MAX];
     struct sockaddr_un helper;
     uint32_t timeout_s;
@@ -128,7 +129,7 @@ static int greet(int socket, struct mountd_message *ret_reply)
 {
     struct mountd_message hello = {
         .packet = {.kind = MOUNTD_HELLO, .value = (int32_t)client.timeout_s},
-        .fds = {client.store, open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC), client.lifeline[0]},
+        .fds = {client.store, open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC), client.lifeline},
         .fds_n = 3};
     const int rv = exchange(socket, &hello, ret_reply);
     if (hello.fds[1] >= 0)
@@ -357,7 +358,8 @@ static void inherit_from_helper(void)
 
 void mountd_client_open(const char *data, const char *helper, uint32_t timeout_s)
 {
-    if (client.store >= 0 || realpath(data, client.data) == NULL || pipe2(client.lifeline, O_CLOEXEC) != 0)
+    if (client.store >= 0 || realpath(data, client.data) == NULL ||
+        (client.lifeline = mountd_lifeline_open()) < 0)
         return;
     pthread_mutex_lock(&client.lock);
     client.store = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -396,8 +398,7 @@ void mountd_client_close(void)
         (void)remove_deposit(client.deposits->hold.packet.id);
     disconnect();
     close(client.store);
-    close(client.lifeline[0]);
-    close(client.lifeline[1]);
+    mountd_lifeline_close();
     client.store = -1;
     client.is_watched = false;
 }
@@ -439,8 +440,10 @@ static int ask_about_path(const char *path, struct mountd_message *request, stru
     if (!mountd_client_has_helper())
         return fail_with(ENOTCONN, ret_reply);
     request->fds[0] = open_parent(path, &request->packet);
-    if (request->fds[0] < 0)
-        return fail_with(errno, ret_reply);
+    if (request->fds[0] < 0) {
+        (void)fail_with(errno, ret_reply);
+        return REPLICA_E_DENIED;
+    }
     request->fds_n = 1;
     socket = connect_helper();
     rv = exchange(socket, request, ret_reply);
@@ -466,11 +469,10 @@ int mountd_client_mount(const char *path, const char *volume, bool read_only, in
         snprintf(ret_reason, MOUNTD_REASON_MAX, "remora-mountd refused to mount: %.200s", reply.packet.text);
         return rv;
     }
-    snprintf(
-        ret_reason, MOUNTD_REASON_MAX,
-        "remora-mountd does not answer at %s (%.40s); check that it runs, with --user for the node's user",
-        client.helper.sun_path, reply.packet.text);
-    return REPLICA_E_UNAVAILABLE;
+    snprintf(ret_reason, MOUNTD_REASON_MAX,
+             MOUNTD_ABSENT " at %s (%.40s); check that it runs, with --user for the node's user",
+             client.helper.sun_path, reply.packet.text);
+    return reply.packet.value == -EACCES ? REPLICA_E_DENIED : REPLICA_E_UNAVAILABLE;
 }
 
 int mountd_client_unmount(const char *path)

@@ -11,6 +11,7 @@
 #include "replica/ids.h"
 
 #define MOUNTD_REASON_MAX 256
+#define MOUNTD_ABSENT     "remora-mountd does not answer" /* begins that reason; the CLI looks for it */
 
 struct mountd_held {
     struct replica_id id;

@@ -21,6 +21,7 @@ struct backing_map {
     uint32_t flags;
     uint64_t padding;
 };
+#define NOTIFY_RESEND 7
 #define BACKING_OPEN  _IOW(FUSE_DEV_IOC_MAGIC, 1, struct backing_map)
 #define BACKING_CLOSE _IOW(FUSE_DEV_IOC_MAGIC, 2, uint32_t)
 
@@ -72,6 +73,12 @@ int mountd_kernel_tune(dev_t device)
         return -1;
     fprintf(file, "%d\n", READ_AHEAD_KB);
     return fclose(file);
+}
+
+int mountd_kernel_resend(int fuse)
+{
+    const struct fuse_out_header notice = {.len = sizeof notice, .error = NOTIFY_RESEND};
+    return write(fuse, &notice, sizeof notice) < 0 ? -1 : 0;
 }
 
 int32_t mountd_kernel_register(int fuse, int file)

@@ -19,6 +19,9 @@ int mountd_kernel_mount(const char *path, const char *volume, bool read_only, ui
 /* Raises the read-ahead of the mount with that device number. The reply to INIT would lower it again. */
 int mountd_kernel_tune(dev_t device);
 
+/* Has the kernel queue the unanswered requests again. Linux 6.9. */
+int mountd_kernel_resend(int fuse);
+
 /* Registers a file (borrowed) for passthrough, and returns its backing id. Linux 6.9. */
 int32_t mountd_kernel_register(int fuse, int file);
 int mountd_kernel_unregister(int fuse, int32_t backing);

@@ -3,6 +3,7 @@
  *
  *   server    accepts the connections of permitted users
  *   tenant    holds the mounts of one data directory, and fails their requests if no node returns
+ *   stuck     releases a dying node that waits for its own mount
  *   target    decides where a user may mount and unmount
  *   pods      finds and cleans up the mount points of Kubernetes pods
  *   backing   decides which files a user may register for passthrough

@@ -8,6 +8,7 @@
  * ends when its last mount is unmounted, or its data directory is deleted. */
 #include "mountd/kernel.h"
 #include "mountd/server.h"
+#include "mountd/stuck.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,13 +18,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#define CHECK_MS      200        /* between checks of the timeout and the data directory */
-#define REQUEST_MAX   (2u << 20) /* The kernel wants room for the largest write, which has 1 MiB. */
-#define NOTIFY_RESEND 7          /* FUSE_NOTIFY_RESEND of Linux 6.9 */
+#define CHECK_MS 200 /* between checks of the timeout and the data directory */
 
 struct held {
     uint8_t id[MOUNTD_ID_SIZE];
@@ -52,7 +52,7 @@ struct tenant {
         deadline_ms; /* 0: none. It stays until a node serves the mounts, so failing starts do not extend it. */
     struct held held[MOUNTD_HELD_MAX];
     size_t held_n;
-    uint64_t request[REQUEST_MAX / sizeof(uint64_t)]; /* untouched until EXPIRED */
+    uint64_t request[MOUNTD_REQUEST_MAX / sizeof(uint64_t)]; /* untouched until EXPIRED */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -205,13 +205,12 @@ static void watch_node(struct tenant *tenant)
 /* The requests that the node had read must fail too. If the kernel cannot resend them, only closing the descriptor does that. */
 static void expire_mounts(struct tenant *tenant)
 {
-    const struct fuse_out_header resend = {.len = sizeof resend, .error = NOTIFY_RESEND};
     tenant->state = EXPIRED;
     for (size_t i = tenant->held_n; i-- > 0;) {
         struct held *held = &tenant->held[i];
         while (held->fds_n > 1)
             close(held->fds[--held->fds_n]);
-        if (fcntl(held->fds[0], F_SETFL, O_NONBLOCK) != 0 || write(held->fds[0], &resend, sizeof resend) < 0)
+        if (fcntl(held->fds[0], F_SETFL, O_NONBLOCK) != 0 || mountd_kernel_resend(held->fds[0]) != 0)
             drop_at(tenant, i);
     }
 }
@@ -232,11 +231,26 @@ static bool fail_request(struct tenant *tenant, int fuse)
     return write(fuse, &reply, sizeof reply) > 0 || errno == ENOENT;
 }
 
+/* The connection of a dead node stays open until its last thread has ended. */
+static void await_exit(struct tenant *tenant)
+{
+    struct pollfd connection = {.fd = tenant->link.socket, .events = POLLIN};
+    struct ucred node;
+    socklen_t size = sizeof node;
+    if (poll(&connection, 1, CHECK_MS) == 1)
+        serve_request(tenant);
+    else if (getsockopt(connection.fd, SOL_SOCKET, SO_PEERCRED, &node, &size) == 0)
+        for (size_t i = 0; i < tenant->held_n; i++)
+            mountd_stuck_release(tenant->held[i].fds[0], node.pid);
+}
+
 static void watch_mounts(struct tenant *tenant)
 {
     struct pollfd fds[MOUNTD_HELD_MAX + 1];
     struct stat store;
     size_t n;
+    if (tenant->state == WAITING && tenant->link.socket >= 0)
+        await_exit(tenant);
     if (tenant->state == WAITING && monotonic_ms() >= tenant->deadline_ms)
         expire_mounts(tenant);
     n = tenant->held_n;

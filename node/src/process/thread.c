@@ -9,6 +9,11 @@ int node_thread_start(const char *name, void *(*run)(void *context), void *conte
     sigset_t all, before;
     int failed;
     sigfillset(&all);
+    /* If a fault's signal is blocked, the kernel ends the process without running the handler. */
+    sigdelset(&all, SIGBUS);
+    sigdelset(&all, SIGFPE);
+    sigdelset(&all, SIGILL);
+    sigdelset(&all, SIGSEGV);
     pthread_sigmask(SIG_BLOCK, &all, &before); /* a thread begins with the mask of its maker */
     failed = pthread_create(ret_thread, NULL, run, context);
     pthread_sigmask(SIG_SETMASK, &before, NULL);

@@ -31,8 +31,9 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#define TICK_MS          20  /* between looks whether the last commits are through */
-#define LEAVE_MS         250 /* for the last messages to leave a busy machine */
+#define TICK_MS          20    /* between looks whether the last commits are through */
+#define LEAVE_MS         250   /* for the last messages to leave a busy machine */
+#define WRITE_BACK_MS    30000 /* for the dirty pages of kept mounts */
 #define COMMIT_ROUNDS    3   /* An edit that was under way can reach its view after the first last commit. */
 #define EXIT_INTERRUPTED 130 /* as shells report SIGINT; docs/operations.md */
 
@@ -75,11 +76,11 @@ static void on_left(void *context)
 }
 
 /* The last words take a moment to go out. */
-static void leave(struct node *node)
+static void leave(void *context)
 {
+    struct node *node = context;
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_LEAVE};
-    assert(node->stopping && !node->leaving);
-    node->leaving = true;
+    assert(node->stopping && node->leaving);
     if (gossip_member_count(gossip_peer_member(node->peer)) == 1) {
         node_loop_stop(node->loop);
         return;
@@ -99,7 +100,13 @@ static void finish_commits(struct node *node)
                  "after the next start\"",
                  node->unfinished);
     node->unfinished += node_bucket_wait_end(node);
-    leave(node);
+    node->leaving = true;
+    if (!node->keeps_mounts) {
+        leave(node);
+        return;
+    }
+    node_loop_timer_set(node->left, node_now_ms() + WRITE_BACK_MS);
+    node_mounts_write_back(node->mounts, leave, node);
 }
 
 static void finish_if_done(struct node *node)
@@ -200,7 +207,8 @@ static void on_signal(void *context, uint32_t events)
                  "signal=%u text=\"received a second signal; stopping immediately\"", info.ssi_signo);
         _exit(EXIT_INTERRUPTED); /* what is not synced now was never acknowledged to anybody */
     }
-    node->keeps_mounts = info.ssi_signo == SIGTERM && node->config->keep_mounts;
+    if (!node->stopping)
+        node->keeps_mounts = info.ssi_signo == SIGTERM && node->config->keep_mounts;
     node_shutdown(node);
 }
 

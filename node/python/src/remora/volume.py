@@ -534,19 +534,21 @@ class Volume:
         return Volume(self.name, self._socket, options)
 
     @contextlib.contextmanager
-    def mount(self, path: Path, *, follow: bool | str = False) -> Iterator[str]:
+    def mount(self, path: Path, *, follow: bool | str = False, verify: bool = False) -> Iterator[str]:
         """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
         node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
         permissions. With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
-        are local.
+        are local. With `verify=True` every read is checked against the file's hash.
 
             with volume.mount("/data") as data:
                 table = pandas.read_csv(f"{data}/table.csv")
         """
         mode = changes.follow_mode(functools.partial(call, self._socket), follow)
+        if verify and not call(self._socket, "mount.list").get("can_verify"):
+            raise Conflict("the node is too old for mounts that verify; upgrade it")
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
-        call(self._socket, "mount.create", volume=self.name, path=place, **self._mount_options, **mode)
+        call(self._socket, "mount.create", volume=self.name, path=place, verify=verify, **self._mount_options, **mode)
         try:
             yield place
         finally:

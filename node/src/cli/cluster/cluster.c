@@ -494,6 +494,10 @@ static int look(struct wait *wait)
     cli_result_text(&map, "waiting", wait->lacks, sizeof wait->lacks);
     if (wait->lacks[0] != '\0')
         return REPLICA_E_UNAVAILABLE;
+    if (mounted == NULL && cli_result_bool(&map, "mounting")) {
+        snprintf(wait->lacks, sizeof wait->lacks, "the node is still mounting its volumes");
+        return REPLICA_E_UNAVAILABLE;
+    }
     if (cli_flag(wait->cli, "redundant"))
         error = try_redundant(wait);
     if (error == 0 && volume != NULL)

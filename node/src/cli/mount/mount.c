@@ -7,6 +7,7 @@
 #include "client/socket_path.h"
 #include "mount/mount.h"
 #include "mount/point.h"
+#include "mountd/client.h"
 #include "replica/plural.h"
 
 #include <errno.h>
@@ -88,18 +89,22 @@ bool cli_mount_warn(const struct cli_result *result)
     return text[0] != '\0';
 }
 
-int cli_mount_require_follow(struct cli *cli)
+int cli_mount_require(struct cli *cli, bool follows, bool verifies)
 {
     struct replica_pack_reader map;
     struct replica_buffer params;
     struct cli_result result;
     int code;
+    if (!follows && !verifies)
+        return 0;
     replica_buffer_init(&params);
     replica_pack_map(&params, 0);
     code = cli_call(cli, "mount.list", &params, NULL, &result);
     cli_result_reader(&result, &map);
-    if (code == 0 && !cli_result_bool(&map, "can_follow"))
+    if (code == 0 && follows && !cli_result_bool(&map, "can_follow"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that follow; upgrade it");
+    if (code == 0 && verifies && !cli_result_bool(&map, "can_verify"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts that verify; upgrade it");
     cli_result_close(&result);
     return code;
 }
@@ -225,7 +230,7 @@ static int create(struct cli *cli, const struct target *target, int fd)
     struct replica_buffer params;
     int error;
     replica_buffer_init(&params);
-    replica_pack_map(&params, 9u + (fd >= 0));
+    replica_pack_map(&params, 10u + (fd >= 0));
     pack_timeout(&params, cli);
     pack_text(&params, "volume", target->volume);
     pack_text(&params, "path", target->path);
@@ -234,6 +239,8 @@ static int create(struct cli *cli, const struct target *target, int fd)
     pack_text(&params, "commit", commit != NULL ? commit : "auto");
     replica_pack_cstr(&params, "read_only");
     replica_pack_bool(&params, is_read_only(cli));
+    replica_pack_cstr(&params, "verify");
+    replica_pack_bool(&params, cli_flag(cli, "verify"));
     pack_owner(&params, cli, "uid");
     pack_owner(&params, cli, "gid");
     if (fd >= 0) {
@@ -324,6 +331,13 @@ static bool is_path_error(struct cli *cli, const struct target *target, int erro
            strncmp(remora_error(cli->remora), target->path, strlen(target->path)) == 0;
 }
 
+/* Whether the node lacks the permission to mount, or its helper is down. */
+static bool needs_root(struct cli *cli, int error)
+{
+    return error == REPLICA_E_DENIED ||
+           (error == REPLICA_E_UNAVAILABLE && strstr(remora_error(cli->remora), MOUNTD_ABSENT) != NULL);
+}
+
 /* The node goes first, because it restores its own mounts after a restart, and they may propagate to other
  * containers. If the caller cannot see the result, root mounts in the caller's namespace instead. Returns an
  * error of remora.h. */
@@ -331,7 +345,7 @@ static int create_across_namespaces(struct cli *cli, const struct target *target
 {
     int error = create(cli, target, -1);
     bool is_hidden = error == 0 && !is_visible(cli, target->path);
-    bool is_unreachable = error == REPLICA_E_DENIED || is_path_error(cli, target, error);
+    bool is_unreachable = needs_root(cli, error) || is_path_error(cli, target, error);
     if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path) == 0))) {
         error = create_as_root(cli, target);
         if (error == REPLICA_E_DENIED) /* Root in a container may lack the capability. */
@@ -364,7 +378,7 @@ static int mount_target(struct cli *cli, const struct target *target)
             return fail_unreachable(cli);
     } else {
         error = create(cli, target, -1);
-        if (error == REPLICA_E_DENIED && geteuid() == 0)
+        if (needs_root(cli, error) && geteuid() == 0)
             error = create_as_root(cli, target);
     }
     if (error == REPLICA_E_DENIED && !is_read_only(cli))
@@ -382,8 +396,8 @@ int cli_verb_mount(struct cli *cli)
         code = read_follow(cli, &target);
     if (code == 0)
         code = cli_connect(cli);
-    if (code == 0 && target.follow != NODE_MOUNT_FOLLOW_OFF)
-        code = cli_mount_require_follow(cli);
+    if (code == 0)
+        code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"));
     if (code == 0)
         code = make_directory(cli, &target);
     if (code == 0)
@@ -411,8 +425,7 @@ static int unmount_silent(const char *path)
     if (mount_point_detach(path, true) != 0)
         return refuse_unmounting(path);
     cli_warn("%s: its node does not answer. The volume was unmounted anyway; its changes are kept, and "
-             "programs that have files open there wait until the node resumes or exits. A node that was "
-             "stopped with --keep-mounts mounts it again at its next start",
+             "programs that have files open there wait until the node resumes or exits",
              path);
     return 0;
 }

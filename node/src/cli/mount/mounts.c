@@ -52,6 +52,7 @@ static void read_row(const struct replica_pack_reader *mount, struct row *row)
     cli_result_label(mount, "commit", text, sizeof text);
     if (!cli_result_bool(mount, "read_only"))
         append(row->cells[MODE], ", ", cli_result_bool(mount, "held") ? "held" : text);
+    append(row->cells[MODE], ", ", cli_result_bool(mount, "verify") ? "verify" : "");
     read_follow(mount, row->cells[FOLLOW]);
     snprintf(
         row->cells[UNCOMMITTED], CELL_TEXT, "%llu",

@@ -121,7 +121,8 @@ static int open_place(struct run *run, size_t at)
     unsigned flags = (place->words.read_only ? REMORA_READ_ONLY : 0) |
                      (place->words.automatic ? REMORA_AUTO : 0) |
                      (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0);
-    int error = place->words.follow != NODE_MOUNT_FOLLOW_OFF ? cli_mount_require_follow(run->cli) : 0;
+    int error =
+        cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF, place->words.verifies);
     if (error != 0)
         return error;
     label_place(run, at);
@@ -153,7 +154,9 @@ static int serve(void *context, size_t at, int fd, bool is_alone)
     struct replica_buffer params;
     int error;
     replica_buffer_init(&params);
-    replica_pack_map(&params, is_alone ? 6 : 4);
+    replica_pack_map(&params, is_alone ? 7 : 5);
+    replica_pack_cstr(&params, "verify");
+    replica_pack_bool(&params, place->words.verifies);
     replica_pack_cstr(&params, "follow");
     replica_pack_cstr(&params, mount_words_follow_name(place->words.follow));
     pack_view(&params, &place->view);

@@ -33,6 +33,18 @@ void node_mounts_keep(struct node_mounts *mounts)
     (void)mounts;
 }
 
+void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *context), void *context)
+{
+    (void)mounts;
+    done(context);
+}
+
+bool node_mounts_are_pending(const struct node_mounts *mounts)
+{
+    (void)mounts;
+    return false;
+}
+
 void node_mounts_stamp(struct node_mounts *mounts, struct replica_kv_batch *log)
 {
     (void)mounts;

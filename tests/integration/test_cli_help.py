@@ -11,7 +11,7 @@ CALLS = {
     "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
     "volume set": ("v --history 7d",),
-    "volume clone": ("v k{n}",), "diff": ("v w",),
+    "volume clone": ("v k{n}",), "diff": ("v w",), "audit": ("",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
     "put": ("v {at}/tree /put{n}",), "get": ("v tree {at}/got{n}",), "cat": ("v tree/f",), "stat": ("v tree/f",), "du": ("v",), "mkdir": ("v d{n}",),
@@ -35,7 +35,7 @@ VALUES = {
     "log --limit": "1", "commit --label": "{label}", "reload --label": "{label}", "hold --label": "{label}", "discard --label": "{label} v -y",
     "commit --group": "g --size 1 --rank 0", "commit --size": "1 --group g --rank 0", "commit --rank": "0 --group g --size 1",
     **{f"{verb} --message": "why" for verb in ("commit", "put", "mkdir", "mv", "cp", "rm", "restore")},
-    "tag --force": "v", "tag --delete": "v",
+    "audit --limit": "1", "audit --dir": "{at}", "tag --force": "v", "tag --delete": "v",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.

@@ -18,6 +18,7 @@
 #include "bucket/write/bucket_confirm.h"
 #include "bucket/write/bucket_conflicts.h"
 #include "bucket/write/bucket_register.h"
+#include "gossip/access.h"
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 #include "swarm/swarm_table.h"
@@ -347,11 +348,15 @@ static bool is_allowed(const struct gossip_bucket *bucket, const struct bucket_v
                        const struct gossip_principal *from, enum permission permission)
 {
     const struct gossip_volume *entry;
+    bool is_permitted;
     if (permission == IS_OPERATOR)
         return gossip_bucket_address_may_choose(from);
     entry = bucket_entry(bucket, volume);
-    return permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
-                                  : gossip_principal_may(from, entry->name, permission == MAY_WRITE);
+    is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
+                                          : gossip_principal_may(from, entry->name, permission == MAY_WRITE);
+    /* Only a read URL has to fail with the audit log, and bucket_read_urls.c checks each one. */
+    return gossip_access_check_request(bucket->peer->control, &entry->id, &from->store, "bucket",
+                                       is_permitted) != REPLICA_E_DENIED;
 }
 
 static int receive_ask(struct gossip_bucket *bucket, const struct gossip_principal *from,

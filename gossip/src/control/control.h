@@ -36,6 +36,7 @@
 
 #include "control/control_registry.h"
 #include "dissent.h"
+#include "gossip/access.h"
 #include "replica/error.h"
 
 #define CONTROL_PENDING_MAX     1024         /* local requests under way; more are BUSY */
@@ -234,6 +235,8 @@ struct gossip_control {
     struct replica_kv *kv;
     const struct gossip_member *member;
     struct replica_id self;
+    gossip_auditor_fn auditor; /* may be NULL */
+    void *auditor_context;
     struct gossip_random random;
     /* of the step under way */
     uint64_t now_ms, wall_ms, batch;

@@ -532,6 +532,24 @@ static int read_proposal(const struct gossip_message *message, struct control_pr
     return control_close(&input);
 }
 
+/* Returns whether the proposal may go on. A full audit log does not stop it, because the proposer's node has recorded it too. */
+static bool admit_proposal(const struct gossip_control *control, const struct gossip_principal *from,
+                           const struct control_proposal *proposal)
+{
+    static const char *const ACTIONS[CONTROL_KINDS] = {[CONTROL_RENAME] = "rename",
+                                                       [CONTROL_DELETE] = "delete",
+                                                       [CONTROL_CHANGE] = "voters",
+                                                       [CONTROL_SET] = "set"};
+    const struct gossip_volume *volume = gossip_control_volume_by_name(control, proposal->name);
+    const char *action =
+        proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
+    const bool is_permitted = may_propose(from, proposal);
+    if (volume == NULL || action == NULL)
+        return is_permitted;
+    return gossip_access_check_request(control, &volume->id, &from->store, action, is_permitted) !=
+           REPLICA_E_DENIED;
+}
+
 static int on_propose(struct gossip_control *control, const struct gossip_message *message,
                       struct gossip_update *update)
 {
@@ -543,7 +561,7 @@ static int on_propose(struct gossip_control *control, const struct gossip_messag
         return REPLICA_E_MALFORMED;
     if (!control_is_member(control))
         return 0;
-    if (!may_propose(message->from, &proposal)) {
+    if (!admit_proposal(control, message->from, &proposal)) {
         denied.id = proposal.id;
         send_outcome(control, from, &denied, NULL, update);
         return REPLICA_E_DENIED;

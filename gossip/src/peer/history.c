@@ -5,6 +5,7 @@
  * repetition gets the result and does not start another run. */
 #include "peer/peer.h"
 
+#include "gossip/access.h"
 #include "quorum/quorum_cut.h"
 #include "replica/error.h"
 
@@ -99,6 +100,9 @@ int peer_history_receive_ask(struct gossip_peer *peer, const struct gossip_peer_
         return 0;
     if (!gossip_principal_may(event->message.from, volume->name, frees))
         return REPLICA_E_DENIED;
+    if (frees && gossip_access_check_request(peer->control, &volume->id, &event->message.from->store,
+                                             "free_history", true) != 0)
+        return 0;
     asked.state = frees ? JOB_WAITING : JOB_DONE;
     if (frees && peer->history.jobs == NULL)
         peer->history.jobs = calloc(HISTORY_JOBS_MAX, sizeof *peer->history.jobs);

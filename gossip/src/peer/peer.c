@@ -4,6 +4,7 @@
 #include "bucket/bucket.h"
 #include "bucket/check/bucket_check.h"
 #include "control/control.h"
+#include "gossip/access.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"
@@ -172,6 +173,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
     peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
+    peer->swarm->control = peer->control;
     peer->quorum.make_space = make_space_for_commit;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
@@ -202,6 +204,11 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
     }
     *ret_peer = peer;
     return 0;
+}
+
+void gossip_peer_set_auditor(struct gossip_peer *peer, gossip_auditor_fn auditor, void *context)
+{
+    gossip_access_set_auditor(peer->control, auditor, context);
 }
 
 void gossip_peer_set_principal(struct gossip_peer *peer, const struct gossip_principal *principal)

@@ -47,8 +47,8 @@ int quorum_cut_serve(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         return REPLICA_E_MALFORMED;
     if (gossip_control_volume(quorum->control, &request.volume) == NULL)
         return 0;
-    if (!replication_may_read(quorum->replication, &request.volume, from))
-        return REPLICA_E_DENIED;
+    if (!replication_admit(quorum->replication, &request.volume, from, &code))
+        return code;
     replica_buffer_init(&part);
     code = take_step(quorum, &from->store, &request, &part, update);
     if (code == REPLICA_E_CORRUPT || code == REPLICA_E_IO || code == REPLICA_E_NOMEM) {

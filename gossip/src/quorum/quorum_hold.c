@@ -5,6 +5,7 @@
  * exactly this. */
 #include "quorum/quorum_voter.h"
 
+#include "gossip/access.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replication/trim.h"
@@ -305,13 +306,17 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
     struct replica_vector target;
     struct replica_id holder;
     uint64_t round;
+    int refusal;
     replica_pack_read_uint(reader, UINT64_MAX, &round);
     replica_vector_read(reader, &target);
     replica_pack_read_id(reader, &holder);
     if (reader->failed)
         return REPLICA_E_MALFORMED;
-    if (!gossip_principal_may(event->message.from, volume->name, false)) {
-        send_refused(attached, from, round, REPLICA_E_DENIED, update);
+    refusal = gossip_access_check_metadata(
+        quorum->control, &volume->id, from,
+        replication_may_read(quorum->replication, &volume->id, event->message.from));
+    if (refusal != 0) {
+        send_refused(attached, from, round, refusal, update);
         return 0;
     }
     if (quorum->failed != 0) {

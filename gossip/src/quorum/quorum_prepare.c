@@ -3,6 +3,7 @@
  * it. */
 #include "quorum/quorum_voter.h"
 
+#include "gossip/access.h"
 #include "gossip/scope.h"
 #include "quorum/quorum_admission.h"
 #include "replica/error.h"
@@ -506,13 +507,19 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
  * CORRUPT, NOMEM. */
 static int answer_at_once(const struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                           const struct attached_volume *attached, const struct gossip_volume *volume,
-                          const struct replica_id *commit, uint64_t epoch, uint64_t phase,
+                          const struct replica_delta *proposal, uint64_t epoch, uint64_t phase,
                           struct gossip_update *update, struct verdict *ret_verdict)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     bool allowed = gossip_principal_may(event->message.from, volume->name, true);
-    *ret_verdict = (struct verdict){.verdict = QUORUM_VERDICT_REFUSED,
-                                    .code = allowed ? quorum->failed : REPLICA_E_DENIED};
+    const struct gossip_access access = {.kind = GOSSIP_ACCESS_COMMIT,
+                                         .volume = &volume->id,
+                                         .peer = &proposal->node,
+                                         .is_denied = !allowed,
+                                         .proposal = proposal};
+    const int refusal = gossip_access_check(quorum->control, &access);
+    *ret_verdict =
+        (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = refusal != 0 ? refusal : quorum->failed};
     if (ret_verdict->code == REPLICA_E_NOSPACE)
         ret_verdict->space = quorum_space_status(quorum);
     if (ret_verdict->code != 0)
@@ -523,7 +530,7 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
         return 0;
     }
     ret_verdict->verdict = QUORUM_VERDICT_KNOWN;
-    return replica_volume_find(attached->volume, &update->log, commit,
+    return replica_volume_find(attached->volume, &update->log, &proposal->commit,
                                REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held,
                                &ret_verdict->dot);
 }
@@ -540,7 +547,9 @@ static struct replica_id read_origin(const struct gossip_quorum *quorum,
         replica_pack_read_id(reader, &id) == 0) /* Earlier releases send none. */
         origin = gossip_control_volume(quorum->control, &id);
     return origin != NULL && gossip_principal_may(event->message.from, origin->name, false) &&
-                   gossip_principal_may(&quorum->self, origin->name, false)
+                   gossip_principal_may(&quorum->self, origin->name, false) &&
+                   gossip_access_check_copy(quorum->control, &id, &event->message.from->store, &volume->id) ==
+                       0
                ? origin->id
                : volume->id;
 }
@@ -569,7 +578,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
         !replica_id_equal(&delta.volume, &attached->id) ||
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
         return REPLICA_E_MALFORMED;
-    rv = answer_at_once(quorum, event, attached, volume, &delta.commit, epoch, phase, update, &verdict);
+    rv = answer_at_once(quorum, event, attached, volume, &delta, epoch, phase, update, &verdict);
     if (rv == 0)
         send_prepared(attached, &volume->configuration, &delta.commit, &delta.node, verdict, event->time,
                       update);

@@ -375,6 +375,8 @@ static void count_refusal(struct gossip_quorum *quorum, struct reload *reload,
     snprintf(reason, sizeof reason,
              code == REPLICA_E_DENIED
                  ? "this node's credential may not read the volume \"%s\", according to its voters"
+             : code == REPLICA_E_IO
+                 ? "the voters of \"%s\" cannot write their audit logs or stores; run `remora doctor` there"
                  : "no space left on the disks of the voters of \"%s\": no majority of them can answer",
              volume->name);
     quorum_reader_end_fail(quorum, reload, code, reason, update);
@@ -395,7 +397,8 @@ int quorum_reader_receive_refusal(struct gossip_quorum *quorum, const struct gos
     replica_pack_read_id(&reader, &id);
     replica_pack_read_uint(&reader, UINT64_MAX, &round);
     replica_pack_read_int(&reader, &code);
-    if (reader.failed || n < 3 || (code != REPLICA_E_DENIED && code != REPLICA_E_NOSPACE))
+    if (reader.failed || n < 3 ||
+        (code != REPLICA_E_DENIED && code != REPLICA_E_NOSPACE && code != REPLICA_E_IO))
         return REPLICA_E_MALFORMED;
     volume = gossip_control_volume(quorum->control, &id);
     seat = volume == NULL ? -1 : quorum_seat(&volume->configuration, &event->message.from->store);

@@ -172,6 +172,11 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
         describe_full_voters(quorum, commit, volume, outcome, ret_text);
+    else if (code == REPLICA_E_IO && (volume->safeguards & GOSSIP_SAFEGUARD_AUDIT) != 0)
+        snprintf(
+            ret_text, REASON_MAX,
+            "the voters of \"%s\" cannot write their audit logs or stores; %s: run `remora doctor` there",
+            volume->name, outcome);
     else if (code == REPLICA_E_BUSY)
         snprintf(ret_text, REASON_MAX, "the voters of \"%s\" hold too much uncommitted data; %s",
                  volume->name, outcome);

@@ -1,6 +1,7 @@
 /* Deltas on their way: asked for, or pushed to a few as soon as they are committed. */
 #include "replication/replication.h"
 
+#include "gossip/access.h"
 #include "replica/error.h"
 #include "replication/image.h"
 
@@ -156,15 +157,16 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
     struct attached_volume *attached;
     struct pull pull;
     bool readable;
+    int rv;
     if (read_pull(&event->message, &pull) != 0)
         return REPLICA_E_MALFORMED;
     attached = attached_volume_find(replication->table, &pull.volume);
     if (attached == NULL)
         return 0;
-    readable = replication_may_read(replication, &pull.volume, from);
+    readable = replication_admit(replication, &pull.volume, from, &rv);
     attached_volume_note_reader(attached, &from->store, readable);
     if (!readable)
-        return REPLICA_E_DENIED;
+        return rv;
     if (attached->audit.unchecked ||
         !replication_take_vectors(replication, &pull.volume, &from->store, &pull.have, NULL, update))
         return 0;
@@ -211,7 +213,8 @@ static void push_committed(struct gossip_replication *replication, const struct 
         send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, true, update);
     for (uint32_t i = 0; i < replication->options.fanout && !is_bulk; i++)
         if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
-            !replica_id_equal(&to, &writer))
+            !replica_id_equal(&to, &writer) &&
+            gossip_access_check_metadata(replication->control, &attached->id, &to, true) == 0)
             send_deltas(attached, &to, MESSAGE_PUSH, records, count, false, true, update);
 }
 

@@ -2,6 +2,7 @@
  * docs/protocol-volumes.md, "Replication". */
 #include "replication/replication.h"
 
+#include "gossip/access.h"
 #include "replica/error.h"
 #include "replication/image.h"
 #include "replication/trim.h"
@@ -48,6 +49,14 @@ bool replication_may_read(const struct gossip_replication *replication, const st
 {
     const struct gossip_volume *entry = gossip_control_volume(replication->control, volume);
     return entry != NULL && gossip_principal_may(principal, entry->name, false);
+}
+
+bool replication_admit(const struct gossip_replication *replication, const struct replica_id *volume,
+                       const struct gossip_principal *principal, int *ret_code)
+{
+    const bool is_permitted = replication_may_read(replication, volume, principal);
+    *ret_code = is_permitted ? 0 : REPLICA_E_DENIED; /* An older node is not to blame for asking. */
+    return gossip_access_check_metadata(replication->control, volume, &principal->store, is_permitted) == 0;
 }
 
 int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size_t known)
@@ -134,6 +143,7 @@ static int receive_image(struct gossip_replication *replication, const struct go
     struct replica_id volume;
     struct attached_volume *attached;
     size_t n;
+    int rv;
     replica_pack_reader_init(&reader, event->message.payload, event->message.size);
     replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
     replica_pack_read_id(&reader, &volume);
@@ -148,8 +158,8 @@ static int receive_image(struct gossip_replication *replication, const struct go
         return image_receive_offer(replication, attached, event, &reader, update);
     if (event->message.type == MESSAGE_IMAGE_PART)
         return image_receive_part(replication, attached, event, &reader, update);
-    if (!replication_may_read(replication, &volume, event->message.from))
-        return REPLICA_E_DENIED;
+    if (!replication_admit(replication, &volume, event->message.from, &rv))
+        return rv;
     return attached->audit.unchecked ? 0 : image_serve(attached, event, &reader, update);
 }
 

@@ -72,6 +72,11 @@ int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size
 bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct gossip_principal *principal);
 
+/* As replication_may_read, before metadata is served; it also audits the access. If it returns false, *ret_code is the result of the
+ * message. */
+bool replication_admit(const struct gossip_replication *replication, const struct replica_id *volume,
+                       const struct gossip_principal *principal, int *ret_code);
+
 /* pull.c: whether this node lacks something of theirs. */
 bool pull_is_needed(const struct attached_volume *attached, const struct replica_vector *theirs);
 /* Brings the volume up to its target. One seat is asked at a time: hint, which has it (NULL: not known), or

@@ -7,6 +7,7 @@
  * A PUSH to a subscriber does not wait for a sync. It has only committed deltas, which a majority has on disk already. */
 #include "replication/subscription.h"
 
+#include "gossip/access.h"
 #include "replica/error.h"
 #include "replication/replication.h"
 
@@ -109,7 +110,8 @@ static int push_some(struct gossip_replication *replication, uint64_t now_ms, st
         const struct attached_volume *attached = find_served(replication, &subscriber->volume);
         all->unvisited--;
         update->reads++;
-        if (attached != NULL && subscriber->sent_seq != replica_volume_state(attached->volume)->ordered_seq)
+        if (attached != NULL && subscriber->sent_seq != replica_volume_state(attached->volume)->ordered_seq &&
+            gossip_access_check_metadata(replication->control, &attached->id, &subscriber->store, true) == 0)
             rv = push(subscriber, attached, &backlog, update);
     }
     replica_buffer_close(&backlog.records);
@@ -204,8 +206,8 @@ int subscribers_receive(struct gossip_replication *replication, const struct gos
     attached = find_served(replication, &new.volume);
     if (attached == NULL)
         return 0;
-    if (!replication_may_read(replication, &new.volume, event->message.from))
-        return REPLICA_E_DENIED;
+    if (!replication_admit(replication, &new.volume, event->message.from, &rv))
+        return rv;
     new.sent_seq = replica_volume_state(attached->volume)->ordered_seq;
     subscriber = find_or_add(&replication->subscribers, &new);
     if (subscriber == NULL)

@@ -3,6 +3,7 @@
  * that may have it. */
 #include "swarm/swarm_import.h"
 
+#include "gossip/access.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -252,18 +253,36 @@ static int serve_missing(struct gossip_swarm *swarm, struct swarm_peer *peer, co
                : rv;
 }
 
+/* Returns 0 if the content may be served, or else the code of the refusal. */
+static int admit_item(const struct gossip_swarm *swarm, const struct gossip_principal *from,
+                      const struct swarm_item *item, struct gossip_update *update)
+{
+    const struct gossip_access access = {
+        .kind = GOSSIP_ACCESS_DATA,
+        .volume = &item->volume,
+        .peer = &from->store,
+        .content = &item->content,
+        .is_denied = !swarm_serve_is_allowed(swarm, from, &item->volume, &item->content, update)};
+    int rv;
+    /* A reader that asks for a content unknown to this node has only missed. */
+    if (access.is_denied && swarm->directory.may_read(swarm->directory.context, &item->volume, from))
+        return REPLICA_E_ABSENT;
+    rv = gossip_access_check(swarm->control, &access);
+    return rv == REPLICA_E_IO ? REPLICA_E_BUSY : rv != 0 ? REPLICA_E_ABSENT : 0;
+}
+
 /* What became of each item: queued or being fetched, ABSENT (not here, or none of the asker's business) or BUSY. */
 static void queue_items(struct gossip_swarm *swarm, const struct gossip_principal *from,
                         struct swarm_peer *peer, struct swarm_item *items, size_t n,
                         struct gossip_update *update)
 {
-    bool allowed = false;
+    int refusal = 0;
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content) ||
             !replica_id_equal(&items[i].volume, &items[i - 1].volume))
-            allowed = swarm_serve_is_allowed(swarm, from, &items[i].volume, &items[i].content, update);
-        if (!allowed)
-            items[i].code = REPLICA_E_ABSENT;
+            refusal = admit_item(swarm, from, &items[i], update);
+        if (refusal != 0)
+            items[i].code = refusal;
         else if (!has_piece(swarm, &items[i]))
             items[i].code = serve_missing(swarm, peer, &items[i], update);
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
@@ -272,7 +291,7 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
         else
             items[i].code =
                 peer == NULL ? REPLICA_E_BUSY : swarm_serve_add_upload(swarm, peer, &items[i], update);
-        if (allowed && items[i].code == REPLICA_E_ABSENT)
+        if (refusal == 0 && items[i].code == REPLICA_E_ABSENT)
             report_miss(swarm, &items[i].volume, &items[i].content, update);
     }
 }

@@ -1,5 +1,6 @@
 /* Listening, who may connect, and what exists per connection. */
 #include "api/api_internal.h"
+#include "api/audit.h"
 #include "api/methods.h"
 
 #include "api/pin_keeper.h"
@@ -245,6 +246,12 @@ static const char *describe_stranger(const struct ucred *peer)
                  "run the node and the program as mapped users";
 }
 
+static void refuse_stranger(const struct api_session *session, const struct ucred *peer)
+{
+    api_audit_call_refused(session);
+    api_connection_refuse(session->connection, "DENIED", describe_stranger(peer));
+}
+
 static void welcome(struct node_api *api, int fd)
 {
     struct ucred peer = {.uid = (uid_t)-1, .gid = (gid_t)-1};
@@ -259,10 +266,13 @@ static void welcome(struct node_api *api, int fd)
     }
     visitor = (struct node_visitor){.uid = peer.uid, .gid = peer.gid, .caller = caller_of(api, fd, &peer)};
     session = new_session(api, fd, &visitor);
-    if (session == NULL)
+    if (session == NULL) {
         close(fd);
-    else if (!known || !node_policy_admits(&session->caller))
-        api_connection_refuse(session->connection, "DENIED", describe_stranger(&peer));
+        return;
+    }
+    session->pid = peer.pid;
+    if (!known || !node_policy_admits(&session->caller))
+        refuse_stranger(session, &peer);
     else if (api->sessions_n > NODE_API_CONNECTIONS_MAX)
         api_connection_refuse(session->connection, "BUSY",
                               "the node has 1200 connections, which is its limit; close some and try again");

@@ -10,6 +10,7 @@ struct api_session {
     struct api_connection *connection;
     uid_t uid;
     gid_t gid;
+    pid_t pid; /* 0: unknown */
     struct node_caller caller;
     struct replica_id *views; /* private ones */
     size_t views_n, views_capacity;

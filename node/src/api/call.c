@@ -10,6 +10,7 @@
  * be looking at it. What a worker or the peer holds pointers to keeps it alive, also when its client has
  * gone. */
 #include "api/api_internal.h"
+#include "api/audit.h"
 
 #include "process/log.h"
 
@@ -231,6 +232,7 @@ void api_call_fail(struct api_call *call, int code, const char *format, ...)
     if (call->detached)
         node_log(NODE_LOG_WARNING, "call_failed", "method=%s error=%s text=\"%s\"", call->method->name,
                  replica_error_symbol(code), text);
+    api_audit_call_failed(call, code);
     pack_error(&reply, call->msgid, replica_error_symbol(code), text);
     send_reply(call, &reply, NULL, 0);
 }
@@ -439,7 +441,8 @@ static void admit(struct api_call *call, int space_code)
                          : node_space_refuses(api_node(call->api), effect == API_GROWS, text, sizeof text);
     if (code == 0) {
         api_call_reset_space(call);
-        call->method->run(call);
+        if (api_audit_call_admit(call) == 0)
+            call->method->run(call);
     } else if (code == REPLICA_E_NOSPACE && space_code == 0) {
         api_call_make_space(call, 0, false, admit);
     } else {

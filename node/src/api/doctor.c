@@ -1,6 +1,7 @@
 /* node.doctor: what is wrong with this node and its cluster, as it sees them, and what to do. */
 #include "doctor/doctor.h"
 #include "api/api_internal.h"
+#include "api/audit.h"
 #include "api/doctor_bucket.h"
 #include "api/methods.h"
 #include "api/pin_keeper.h"
@@ -435,6 +436,7 @@ void api_doctor(struct api_call *call)
     look_at_conflicts(call, &doctor->report);
     look_at_following(call, &doctor->report);
     api_rescue_diagnose(call, &doctor->report);
+    api_audit_diagnose(call, &doctor->report);
     look_at_clocks(call, &doctor->report);
     doctor->buckets = (struct api_doctor_buckets){.report = &doctor->report, .done = start_job};
     api_doctor_bucket_examine(call, &doctor->buckets);

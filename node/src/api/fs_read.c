@@ -1,4 +1,5 @@
 /* Looking at entries, and reading files: what that means is in files/files.h. */
+#include "api/audit.h"
 #include "api/fs.h"
 
 #include "files/file_copy.h"
@@ -421,7 +422,8 @@ static void begin_reading(struct api_call *call)
         return;
     }
     replica_version_init(&version);
-    if (api_fs_follow(call, view, &reading->path, &reading->at, &version) == 0) {
+    if (api_fs_follow(call, view, &reading->path, &reading->at, &version) == 0 &&
+        (reading->verify || api_audit_call_open(call, view, reading->path.path, reading->offset) == 0)) {
         code = open_file(call, view, &version.entry);
         if (code == 0)
             use_file(call);

@@ -1,4 +1,5 @@
 #include "api/methods.h"
+#include "api/audit.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,9 @@ static const struct api_method METHODS[] = {
     {"cluster.leave", api_cluster_leave, NODE_RIGHT_ALL, false, API_CHANGES},
     {"key.list", api_key_list, NODE_RIGHT_ALL, false, API_READS},
     {"key.revoke", api_key_revoke, NODE_RIGHT_ALL, false, API_READS}, /* It must work on a full disk. */
+    {"audit.info", api_audit_info, NODE_RIGHT_ALL, false, API_READS},
+    {"audit.heads", api_audit_heads, NODE_RIGHT_ALL, false, API_READS},
+    {"audit.nodes", api_audit_nodes, NODE_RIGHT_ALL, false, API_READS},
     {"dashboard.link", api_dashboard_link, NODE_RIGHT_NONE, false, API_READS},
     {"volume.create", api_volume_create, NODE_RIGHT_NONE, false, API_GROWS},
     {"volume.clone", api_volume_clone, NODE_RIGHT_NONE, false, API_GROWS},

@@ -1,4 +1,5 @@
 /* Reading what a call was given. Each complaint names the method and the key. */
+#include "api/audit.h"
 #include "api/call.h"
 
 #include "api/rescue.h"
@@ -234,7 +235,7 @@ static void looked_up(struct api_call *call, void *context, int code, const uint
                              code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code,
                              code == REPLICA_E_INDETERMINATE ? NULL : result,
                              code == REPLICA_E_INDETERMINATE ? 0 : n);
-    else
+    else if (api_audit_call_admit(call) == 0)
         call->method->run(call);
 }
 

@@ -1,4 +1,5 @@
 #include "cli/verbs.h"
+#include "cli/audit/audit.h"
 
 #define END                                                                                                  \
     {                                                                                                        \
@@ -296,6 +297,14 @@ static const struct cli_option RUN[] = {
     NO_JSON("--json is not supported, because standard output belongs to the program"),
     END,
 };
+static const struct cli_option AUDIT[] = {
+    {'n', "limit", CLI_NUMBER, "N", "print only the last N records"},
+    {0, "verify", CLI_FLAG, NULL, "check the hash chain against the heads that the voters have recorded"},
+    {0, "nodes", CLI_FLAG, NULL, "list the nodes whose audit logs the voters know"},
+    {0, "dir", CLI_FILE, "DIR", "use a copy of any node's log instead of this node's log"},
+    END,
+};
+
 static const struct cli_option LOG[] = {
     {'n', "limit", CLI_NUMBER, "N", "list at most N commits (default: all) or versions (default 1000)"},
     {0, "lost", CLI_FLAG, NULL, "list the versions that lost a conflict, instead of commits"},
@@ -594,6 +603,11 @@ const struct cli_verb CLI_VERBS[] = {
      "undone. Exits with 1 if a running node is too old to enforce it, and with 4 if a running node has\n"
      "not confirmed it within ten seconds. Offline nodes get it when they return.",
      KEY_REVOKE, 1, 1, cli_verb_key_revoke},
+    {"audit", "[VOL [PATH]]", "print or verify this node's audit log",
+     "`remora volume set VOL --audit` enables auditing. Each node records the accesses that it serves.\n"
+     "Records are printed oldest first, and with --json as one object per line. --verify exits with 1 if\n"
+     "records were edited or removed, and with 3 if no majority of the voters answers.",
+     AUDIT, 0, 2, cli_verb_audit},
     {"version", "", "print the version", NULL, NULL, 0, 0, cli_verb_version},
     {"help", "[COMMAND...]", "show this overview, or the help for a command", NULL, NULL, 0, 2,
      cli_verb_help},

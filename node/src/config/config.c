@@ -26,6 +26,7 @@
 #define BUCKET_PERIOD_MS_MAX                                                                                 \
     (7 * SECONDS_MAX * 1000)    /* S3 accepts no presigned URL that is valid for longer. */
 #define BUCKET_REQUESTS_MAX 256 /* Each needs a connection. */
+#define AUDIT_FILE_DEFAULT  (64ull << 20)
 #define HUB_SIZE_DEFAULT    (500ull << 30)
 #define LISTEN_DEFAULT      "tcp://127.0.0.1:7410"
 
@@ -58,6 +59,7 @@ int node_config_init(struct node_config *config)
     config->shutdown_timeout_s = 25; /* container managers kill after 30 */
     config->background_commit_s = 5;
     config->mount_timeout_s = 600; /* Kubernetes delays the restart of a container by up to 300 s. */
+    config->audit_file_size = AUDIT_FILE_DEFAULT;
     config->history_days = 7;
     config->history_percent = 10;
     config->log_level = NODE_LOG_INFO;
@@ -230,6 +232,12 @@ static const struct setting SETTINGS[] = {
      "bandwidth limit for sending file data, in bytes per second, at least 256K (default 0: unlimited)"},
     {"download-limit", BYTES, AT(download_limit), 0, 0, "SIZE",
      "bandwidth limit for receiving file data, in bytes per second, at least 256K (default 0: unlimited)"},
+    {"audit-dir", FILE_PATH, AT(audit_dir), 0, 0, "DIR",
+     "the directory of the audit log (default: audit in the data directory)"},
+    {"audit-file-size", BYTES, AT(audit_file_size), 0, 0, "SIZE",
+     "the size at which the audit log starts a new file; it also does so daily (default 64M)"},
+    {"audit-keep", DAYS, AT(audit_keep_days), 0, HISTORY_DAYS_MAX, "DAYS",
+     "how long audit records are kept; use the same value on all nodes (default 0: forever)"},
     {"history", DAYS, AT(history_days), 0, HISTORY_DAYS_MAX, "DAYS",
      "how long overwritten and deleted versions are kept (default 7)"},
     {"history-share", PERCENT, AT(history_percent), 0, HISTORY_PERCENT_MAX, "PERCENT",

@@ -218,7 +218,7 @@ static int insert_record(struct node_revoked *revoked, const struct record *reco
     if (rv == 0) {
         memmove(&revoked->records[at + 1], &revoked->records[at], (revoked->n - at) * sizeof *record);
         revoked->records[at] = *record;
-        revoked->n++;
+        revoked->records[at].revocation.arrival = revoked->n++;
     }
     pthread_mutex_unlock(&revoked->lock);
     return rv;

@@ -17,6 +17,7 @@ struct node_revocation {
     struct replica_id cluster_key, id;
     char name[NODE_CREDENTIAL_NAME_MAX + 1];
     uint64_t time_ms;
+    size_t arrival; /* the size of the set before it was added */
 };
 
 struct node_revoked;

@@ -26,6 +26,8 @@ struct node_dashboard_options {
     int (*connect)(void *context, const struct node_visitor *visitor, int *ret_fd);
     /* What --metrics serves, for who has no link. */
     void (*write_metrics)(void *context, struct replica_buffer *page);
+    /* A request was refused before it reached the API. May be NULL. */
+    void (*on_refused)(void *context, const char *reason);
     void *context;
 };
 

@@ -138,6 +138,12 @@ static void tell_session(struct node_http_request *request, const struct dashboa
     replica_buffer_close(&result);
 }
 
+static void report_refusal(const struct node_dashboard *dashboard, const char *reason)
+{
+    if (dashboard->options.on_refused != NULL)
+        dashboard->options.on_refused(dashboard->options.context, reason);
+}
+
 /* The secret of a link, which came in the part of the address that browsers keep for themselves, becomes a cookie that no
  * script can read. */
 static void begin_session(struct node_dashboard *dashboard, struct node_http_request *request)
@@ -155,6 +161,8 @@ static void begin_session(struct node_dashboard *dashboard, struct node_http_req
                  (unsigned long long)(link->ends_ms - node_now_ms()) / 1000,
                  origin != NULL && strncmp(origin, "https:", 6) == 0 ? "; Secure" : "");
         node_http_request_set(request, "Set-Cookie", cookie);
+    } else {
+        report_refusal(dashboard, "the link is unknown or has expired");
     }
     tell_session(request, link);
 }
@@ -211,6 +219,8 @@ static void serve_visitor(struct node_dashboard *dashboard, struct node_http_req
     const char *path = path_of(dashboard, request);
     const struct dashboard_link *link = link_of(dashboard, request);
     bool reads = has_method(request, "GET");
+    if (link == NULL)
+        report_refusal(dashboard, "the request has no valid link");
     if (link == NULL)
         dashboard_serve_refusal(request, 401, "DENIED",
                                 "the link is missing or has expired; `remora dashboard` prints a new one");

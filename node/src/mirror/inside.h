@@ -20,6 +20,7 @@ struct mirror_thread {
 struct mirror {
     const struct node_hub_config *config;
     const char *socket;
+    struct node_audit *audit;
     bool has_cache_group; /* Then no file is ever wholly on this node. */
     bool is_storage_node;
     int listen_fd;

@@ -99,9 +99,11 @@ int mirror_new(const struct node_config *config, struct mirror **ret_mirror, cha
     return rv;
 }
 
-int mirror_start(struct mirror *mirror)
+int mirror_start(struct mirror *mirror, struct node_audit *audit)
 {
-    int rv = mirror_spawn(&mirror->watcher, "hub-watch", watch_volume, mirror);
+    int rv;
+    mirror->audit = audit;
+    rv = mirror_spawn(&mirror->watcher, "hub-watch", watch_volume, mirror);
     if (rv == 0)
         rv = mirror_spawn(&mirror->recorder, "hub-usage", mirror_usage_record, mirror);
     if (rv == 0)

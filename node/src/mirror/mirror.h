@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 
 struct mirror;
+struct node_audit;
 
 /* Totals since the start. Any thread may read them. */
 struct mirror_counters {
@@ -27,8 +28,8 @@ struct mirror_counters {
 /* Listens at config->hub.address; config is borrowed. The caller has blocked the signals that it handles.
  * Errors: those of node_http_listen, with ret_message (malloc'ed, returned to the caller). */
 int mirror_new(const struct node_config *config, struct mirror **ret_mirror, char **ret_message);
-/* Starts serving, once the API socket exists. Errors: IO, NOMEM. */
-int mirror_start(struct mirror *mirror);
+/* Starts serving, once the API socket exists. audit is borrowed. Errors: IO, NOMEM. */
+int mirror_start(struct mirror *mirror, struct node_audit *audit);
 /* Aborts all requests and downloads, and joins their threads. The loop need not run. */
 void mirror_destroy(struct mirror **mirror);
 

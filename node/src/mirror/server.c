@@ -1,9 +1,11 @@
 /* libmicrohttpd with a thread for each connection. Unlike process/http.h, it keeps hashing and sending off the loop. */
 #include "mirror/serve.h"
 
+#include "audit/audit.h"
 #include "http/format.h"
 
 #include <microhttpd.h>
+#include <netdb.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -71,10 +73,42 @@ static struct MHD_Response *failure_response(struct mirror_exchange *exchange)
     return response;
 }
 
+/* Returns is_served, or false if the volume is audited and the request cannot be recorded. */
+static bool record_exchange(struct mirror *mirror, struct MHD_Connection *connection,
+                            struct mirror_exchange *exchange, bool is_served)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const unsigned status = exchange->failure.status;
+    struct replica_id volume;
+    struct audit_record record = {
+        .route = AUDIT_ROUTE_HUB, .event = exchange->body != NULL ? "open" : "request", .volume = &volume};
+    char address[NI_MAXHOST];
+    if (!audit_volumes_find(mirror->audit, mirror->config->volume, strlen(mirror->config->volume), false,
+                            &volume))
+        return is_served;
+    if (!is_served)
+        record.error = status == 401 || status == 403 ? REPLICA_E_DENIED
+                       : status == 404                ? REPLICA_E_NOTFOUND
+                                                      : REPLICA_E_REFUSED;
+    audit_record_begin(mirror->audit, &record);
+    audit_line_string(&record.fields, "url", exchange->target);
+    audit_line_string(&record.fields, "revision", exchange->commit);
+    if (info != NULL && getnameinfo(info->client_addr, sizeof(struct sockaddr_in6), address, sizeof address,
+                                    NULL, 0, NI_NUMERICHOST) == 0)
+        audit_line_string(&record.fields, "address", address);
+    if (audit_record_end(mirror->audit, &record) == 0)
+        return is_served;
+    replica_buffer_clear(&exchange->json);
+    exchange->content_range[0] = '\0';
+    return mirror_failure_set(&exchange->failure, 503,
+                              "the node cannot write its audit log; run `remora doctor` there");
+}
+
 static enum MHD_Result send_response(struct mirror *mirror, struct MHD_Connection *connection,
                                      struct mirror_exchange *exchange)
 {
-    const bool ok = mirror_serve(mirror, exchange);
+    const bool ok = record_exchange(mirror, connection, exchange, mirror_serve(mirror, exchange));
     const unsigned status = !ok ? exchange->failure.status : exchange->content_range[0] != '\0' ? 206 : 200;
     struct MHD_Response *response = !ok                         ? failure_response(exchange)
                                     : exchange->etag[0] != '\0' ? file_response(exchange)

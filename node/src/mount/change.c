@@ -1,4 +1,5 @@
 /* Changing what a file or directory is: its size, mode, owner, times and extended attributes. */
+#include "mount/audited.h"
 #include "mount/cache.h"
 #include "mount/draft.h"
 #include "mount/edit.h"
@@ -305,14 +306,20 @@ void mount_change_on_setattr(fuse_req_t req, fuse_ino_t number, struct stat *sta
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
-    (void)info;
+    int rv = 0;
     if (inode == NULL) {
         fuse_reply_err(req, ESTALE);
         return;
     }
+    /* With a handle, the open has been recorded. */
+    if (info == NULL &&
+        (what & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)))
+        rv = mount_audited_inode(req, inode, "set", NULL);
     if (mount_takes_privileges && mount_change_has_privileges(mount, inode))
         what |= TAKE_PRIVILEGES;
-    if (what & FUSE_SET_ATTR_SIZE)
+    if (rv != 0)
+        fuse_reply_err(req, mount_attributes_errno(rv));
+    else if (what & FUSE_SET_ATTR_SIZE)
         begin_truncating(mount, req, inode, what, status);
     else if (!leaves_entry_of_draft(mount, inode, what, status))
         set_rest(mount, req, inode, (unsigned)what, status);

@@ -2,6 +2,7 @@
  * peer calls `run` in a step, which changes the view. Once all readers see that, `done` answers the kernel, and the edit is
  * freed. Until it was handed over, whoever gives up answers and frees it. */
 #include "mount/edit.h"
+#include "mount/audited.h"
 #include "mount/requests.h"
 #include "mount/session.h"
 #include "mount/shown.h"
@@ -140,8 +141,9 @@ static void begin(void *context)
                                                 .durable = edit->durable};
     char text[256];
     int code = node_space_refuses(edit->mount->node, edit->grows, text, sizeof text);
-    if (edit->is_repeated)
-        answered(edit, 0, NULL, 0, true);
+    const int unrecorded = code == 0 && !edit->is_repeated ? mount_audited_edit(edit) : 0;
+    if (edit->is_repeated || unrecorded != 0)
+        answered(edit, unrecorded, NULL, 0, true);
     else if (code == 0)
         node_request_now(edit->mount->node, &request, answered, edit);
     else if (code != REPLICA_E_NOSPACE || !node_make_space(edit->mount->node, &edit->space_waiter))

@@ -9,6 +9,7 @@
 struct mount_edit {
     struct node_mount *mount;
     fuse_req_t req;
+    const char *event; /* for the audit log; NULL: the edit is not recorded */
     /* In a step of the peer, until it does not return AGAIN. Errors: codes of the replica library, or an errno
      * where they cannot say it. */
     int (*run)(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log);

@@ -1,5 +1,6 @@
 /* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
  * reloaded, removed or renamed. */
+#include "mount/audited.h"
 #include "mount/grow.h"
 #include "mount/handles.h"
 #include "mount/interrupt.h"
@@ -216,6 +217,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         rv = REPLICA_E_READONLY;
     if (rv == 0 && mount_file_may_write(info) && inode->standing == MOUNT_STALE)
         rv = REPLICA_E_STALE;
+    if (rv == 0)
+        rv = mount_audited_inode(req, inode, "open", mount_audited_access(info));
     if (rv == 0)
         rv = mount_file_open(mount, inode, mount_file_may_write(info));
     if (rv == 0)

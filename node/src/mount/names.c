@@ -128,6 +128,7 @@ static void made(struct mount_edit *edit, int code)
 static void begin_making(struct mount_edit *edit)
 {
     edit->grows = true;
+    edit->event = "create";
     edit->run = make;
     edit->intent =
         MOUNT_INTENT_REPLACE; /* The name may still belong to an inode that a reload has removed. */
@@ -235,6 +236,7 @@ void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, 
     if (make_file(edit) != 0)
         return;
     edit->grows = true;
+    edit->event = "create";
     edit->run = make;
     edit->intent = MOUNT_INTENT_REPLACE;
     edit->done = created;
@@ -283,6 +285,7 @@ static void begin_removing(fuse_req_t req, fuse_ino_t parent, const char *name, 
     if (edit == NULL)
         return;
     edit->flags = directory;
+    edit->event = "delete";
     edit->run = take_away;
     edit->intent = MOUNT_INTENT_REPLACE;
     edit->done = reply_status;
@@ -339,6 +342,7 @@ void mount_names_on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, 
     if (edit == NULL || !mount_edit_target(edit, new_parent, new_name))
         return;
     edit->flags = flags;
+    edit->event = "rename";
     edit->run = rename_in;
     edit->intent = MOUNT_INTENT_RENAME;
     edit->done = reply_status;
@@ -384,6 +388,7 @@ void mount_names_on_link(fuse_req_t req, fuse_ino_t number, fuse_ino_t parent, c
     if (edit == NULL || !mount_edit_target(edit, parent, name))
         return;
     edit->grows = true;
+    edit->event = "link";
     edit->run = link_in;
     edit->intent = MOUNT_INTENT_LINK;
     edit->done = linked;

@@ -334,6 +334,7 @@ void mount_xattr_on_setxattr(fuse_req_t req, fuse_ino_t number, const char *name
         return;
     }
     edit->flags = (unsigned)flags;
+    edit->event = "set";
     edit->run = run_add;
     mount_edit_begin(edit);
 }
@@ -343,6 +344,7 @@ void mount_xattr_on_removexattr(fuse_req_t req, fuse_ino_t number, const char *n
     struct mount_edit *edit = new_edit(req, number, name);
     if (edit == NULL)
         return;
+    edit->event = "set";
     edit->run = run_take_away;
     mount_edit_begin(edit);
 }

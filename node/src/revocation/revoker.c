@@ -1,5 +1,6 @@
 #include "revocation/revoker.h"
 
+#include "audit/life.h"
 #include "process/complain.h"
 #include "process/log.h"
 #include "store/record.h"
@@ -96,10 +97,19 @@ static int store_set(struct node_revoker *revoker)
     return rv;
 }
 
+static void audit_added(const struct node_revoker *revoker, size_t added)
+{
+    const size_t n = node_revoked_count(revoker->set);
+    for (size_t i = 0; i < n; i++)
+        if (node_revoked_at(revoker->set, i)->arrival >= n - added)
+            audit_events_revoked(node_get_audit(revoker->node), node_revoked_at(revoker->set, i));
+}
+
 static void enforce_and_store(struct node_revoker *revoker, size_t added)
 {
     int rv;
     node_transport_drop_revoked(node_get_transport(revoker->node));
+    audit_added(revoker, added);
     node_log(NODE_LOG_INFO, "revoked", "added=%zu total=%zu", added, node_revoked_count(revoker->set));
     rv = store_set(revoker);
     if (rv != 0)

@@ -1,6 +1,7 @@
 /* Making, running and unmaking a node: in which order its parts come to life, and in which they end. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "dashboard/dashboard.h"
 #include "lease/lease.h"
 #include "mirror/mirror.h"
@@ -55,6 +56,13 @@ static int open_store(struct node *node, char **ret_message)
     if (rv == 0)
         node->principal.store = node->store->id;
     return rv;
+}
+
+static int open_audit(struct node *node)
+{
+    const struct audit_anchor_options options = {
+        .node = node, .store = node->store->id, .log = node->store->log, .apply = node_step_apply};
+    return audit_life_new(&options, &node->audit);
 }
 
 static int start_threads(struct node *node)
@@ -121,6 +129,7 @@ static int make_peer(struct node *node, char **ret_message)
             gossip_peer_new(&options, node->store->log, node->store->map, node->store->contents, &node->peer);
     switch (rv) {
     case 0:
+        gossip_peer_set_auditor(node->peer, audit_peers_admit, node->audit);
         return 0;
     case REPLICA_E_STALE:
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,
@@ -229,6 +238,8 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_revoker_load(node->revoker, node->store->directory, ret_message);
     if (rv == 0)
+        rv = open_audit(node);
+    if (rv == 0)
         rv = node_space_init(node);
     if (rv == 0)
         rv = node_make_space_init(node);
@@ -278,7 +289,7 @@ static int build(struct node *node, char **ret_message)
         rv = node_overview_new(node, &node->overview);
     if (rv == 0)
         rv = node_api_new(node, node->config->socket, &node->api, ret_message);
-    return rv == 0 && node->mirror != NULL ? mirror_start(node->mirror) : rv;
+    return rv == 0 && node->mirror != NULL ? mirror_start(node->mirror, node->audit) : rv;
 }
 
 static int make_node(const struct node_config *config, struct node **ret_node, bool *ret_map_damaged,
@@ -384,6 +395,7 @@ static void end_threads(struct node *node)
     assert(node->ending); /* so that what they still post steps the peer no more */
     node_orders_close(node);
     node_wipe_stop(node);
+    audit_life_stop(node->audit);
     if (node->transport != NULL)
         node_transport_destroy(&node->transport);
     if (node->movers != NULL)
@@ -434,6 +446,7 @@ void node_destroy(struct node **node)
     node_overview_destroy(&gone->overview);
     node_bench_link_destroy(&gone->bench_link);
     node_revoker_destroy(&gone->revoker);
+    audit_life_destroy(&gone->audit);
     if (gone->syncer != NULL)
         node_syncer_destroy(&gone->syncer);
     sync_last(gone);
@@ -483,6 +496,11 @@ struct node_overview *node_get_overview(struct node *node)
 struct node_leases *node_get_leases(struct node *node)
 {
     return node->leases;
+}
+
+struct node_audit *node_get_audit(struct node *node)
+{
+    return node->audit;
 }
 
 struct node_revoker *node_get_revoker(struct node *node)

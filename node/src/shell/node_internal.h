@@ -373,6 +373,8 @@ void node_step_close(struct node *node);
 /* One step of the peer and all that follows from it. event's time and batches are filled in here. Never from
  * within a step. */
 void node_step(struct node *node, struct gossip_peer_event *event);
+/* Between steps: writes the log batch of an update that the peer has no part in. Its durable sends leave after the sync. */
+void node_step_apply(struct node *node, struct gossip_update *update);
 void node_step_timer(struct node *node);
 void node_step_on_synced(void *context, uint64_t batch, int code);
 /* A write or a sync failed: said once, to the peer and the operator. */

@@ -3,6 +3,7 @@
  * old links, which the peer asks for again. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "replica/error.h"
 #include "revocation/revoker.h"
 
@@ -55,6 +56,12 @@ static void on_transport_log(void *context, int level, const char *text)
              "transport", "text=\"%s\"", text);
 }
 
+static void on_hello_refused(void *node, const struct node_hello *hello, const char *address,
+                             const char *reason)
+{
+    audit_peers_refused(node_get_audit(node), hello, address, reason);
+}
+
 static int listen_at(struct node *node, const char *listen, size_t gate, char **ret_message)
 {
     const struct node_transport_options options = {
@@ -69,6 +76,7 @@ static int listen_at(struct node *node, const char *listen, size_t gate, char **
                     .on_received = node_arrivals_report,
                     .on_complaint = node_uploads_recheck,
                     .on_undelivered = node_uploads_resend,
+                    .on_refused = on_hello_refused,
                     .on_log = on_transport_log},
         .upload = node->upload_limit.bucket,
         .download = node->download_limit.bucket,
@@ -146,6 +154,7 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     node->principal = *principal;
     node->principal.store = node->store->id;
     gossip_peer_set_principal(node->peer, &node->principal);
+    audit_events_keys(node->audit);
     rv = listen_at(node, node->bound, gate, &message);
     if (rv == 0)
         rv = node_keys_speak(node, &message);

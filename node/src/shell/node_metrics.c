@@ -5,6 +5,7 @@
  * there are few. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "bucket/counters.h"
 #include "files/files.h"
 #include "gossip/bucket_status.h"
@@ -469,6 +470,19 @@ static void write_hub(struct replica_buffer *page, const struct mirror_counters 
             hub->evictions);
 }
 
+static void write_audit(struct replica_buffer *page, struct node_audit *audit)
+{
+    const struct audit_writer_status status = audit_life_status(audit);
+    const uint64_t unanchored = status.written.seq - audit_anchor_confirmed(audit_life_anchor(audit));
+    counter(page, "remora_audit_records_total", "Records written to the audit log.", status.records);
+    counter(page, "remora_audit_bytes_total", "Bytes written to the audit log.", status.bytes);
+    counter(page, "remora_audit_errors_total", "Failed attempts to write to the audit log.", status.failures);
+    gauge(page, "remora_audit_failed", "1 while the audit log cannot be written.", status.error != 0);
+    gauge(page, "remora_audit_unanchored_records",
+          "Records after the last head that a majority of the voters has stored.",
+          unanchored < status.records ? unanchored : status.records);
+}
+
 void node_metrics_write(void *context, struct replica_buffer *page)
 {
     struct node *node = context;
@@ -484,6 +498,7 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     write_cache(page, node);
     write_transfers(page, node);
     write_bucket_requests(page, node);
+    write_audit(page, node->audit);
     if (node->mirror != NULL)
         write_hub(page, mirror_get_counters(node->mirror));
     gauge(page, "remora_api_connections", "Clients connected to the API socket.",

@@ -1,6 +1,7 @@
 /* The page for browsers (--http): what the dashboard needs of the node. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "dashboard/dashboard.h"
 #include "replica/error.h"
 
@@ -13,12 +14,18 @@ static int connect_visitor(void *context, const struct node_visitor *visitor, in
     return node->api == NULL ? REPLICA_E_UNAVAILABLE : node_api_connect(node->api, visitor, ret_fd);
 }
 
+static void record_refusal(void *node, const char *reason)
+{
+    audit_events_dashboard_refused(node_get_audit(node), reason);
+}
+
 int node_page_start(struct node *node, char **ret_message)
 {
     const struct node_dashboard_options options = {.address = node->config->http,
                                                    .public_url = node->config->http_url,
                                                    .connect = connect_visitor,
                                                    .write_metrics = node_metrics_write,
+                                                   .on_refused = record_refusal,
                                                    .context = node};
     char *reason = NULL;
     int rv;

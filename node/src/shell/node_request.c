@@ -10,6 +10,7 @@
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "process/user.h"
 #include "replica/error.h"
 
@@ -303,6 +304,7 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
         count(node, *at, code);
         forget(node, at);
         if (has_committed) {
+            audit_events_committed(node->audit, &view, result, n);
             node_lost_note(node, &view, result, n);
             node_unseen_check(node, &view);
             node_uncommitted_check(node, &view);

@@ -20,6 +20,7 @@
 #include "shell/node_internal.h"
 #include "shell/node_orders.h"
 
+#include "audit/life.h"
 #include "gossip/bucket_status.h"
 #include "replica/error.h"
 
@@ -81,6 +82,7 @@ static void leave(void *context)
     struct node *node = context;
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_LEAVE};
     assert(node->stopping && node->leaving);
+    audit_life_leave(node->audit);
     if (gossip_member_count(gossip_peer_member(node->peer)) == 1) {
         node_loop_stop(node->loop);
         return;

@@ -10,6 +10,7 @@
  * Invariant: batches up to node->synced are durable, and nothing that depends on a later one has left. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 #include "shell/node_orders.h"
@@ -243,6 +244,22 @@ static void carry_out(struct node *node, bool is_edit)
     schedule(node);
 }
 
+void node_step_apply(struct node *node, struct gossip_update *update)
+{
+    int rv;
+    assert(!node->stepping);
+    if (node->failed != 0 || node->fatal != 0 || node->ending || node->reopens)
+        return;
+    rv = replica_kv_write(node->store->log, &update->log);
+    if (rv != 0) {
+        node_step_fail(node, "write", rv);
+        return;
+    }
+    node->written = ++node->batch;
+    gossip_outbox_take(&node->outbox, update, node->batch, node->synced);
+    request_sync(node);
+}
+
 void node_step_stop(struct node *node, int code)
 {
     bool log_damaged = code == REPLICA_E_CORRUPT && replica_kv_leveldb_is_damaged(node->store->log);
@@ -310,6 +327,8 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     event->synced = node->synced;
     gossip_update_clear(&node->update);
     rv = gossip_peer_step(node->peer, event, &node->update);
+    if (rv == 0 && node->audit != NULL)
+        rv = audit_volumes_refresh(node->audit);
     if (node->files != NULL)
         node_files_stepped(node->files);
     if (rv == REPLICA_E_NOSPACE) /* a module's own write */

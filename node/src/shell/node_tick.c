@@ -2,6 +2,7 @@
  * late. */
 #include "shell/node_internal.h"
 
+#include "audit/life.h"
 #include "replica/contents_files.h"
 #include "revocation/revoker.h"
 
@@ -13,6 +14,7 @@ static void on_tick(void *context)
     uint64_t now_ms = node_now_ms();
     node_notice_members(node);
     node_revoker_tick(node->revoker);
+    audit_life_tick(node->audit);
     node_alarm_look(node);
     node_history_look(node);
     node_space_look(node);

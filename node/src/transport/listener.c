@@ -128,7 +128,10 @@ static void log_refused(struct node_channel_actor *channel, struct inbound *inbo
 {
     /* Not of the first part: that one is the router's own, and came from nowhere. */
     const char *address = zmq_msg_gets(&inbound->parts[1], "Peer-Address");
+    const struct node_transport_handler *handler = &channel->transport->handler;
     char theirs[33], ours[33], store[33];
+    if (handler->on_refused != NULL)
+        handler->on_refused(handler->context, hello, address, reason);
     if (code == REPLICA_E_MISMATCH && !replica_id_is_zero(own_cluster)) {
         remember_foreigner(channel->transport, hello);
         replica_id_format(&hello->cluster, theirs);
@@ -178,7 +181,7 @@ static void on_hello(struct node_channel_actor *channel, struct inbound *inbound
 {
     struct node_transport *transport = channel->transport;
     struct gossip_principal principal;
-    struct node_hello hello;
+    struct node_hello hello = {0};
     struct replica_id own_cluster;
     uint8_t token[NODE_TOKEN_SIZE];
     const char *reason;

@@ -93,6 +93,9 @@ struct node_transport_handler {
     void (*on_undelivered)(void *context, const struct replica_id *to, const struct node_run *run);
     /* Something an operator should read: level 0 debug … 3 error. */
     void (*on_log)(void *context, int level, const char *text);
+    /* A hello was refused. It is zero unless its credential was valid, and address may be NULL. May be NULL. */
+    void (*on_refused)(void *context, const struct node_hello *hello, const char *address,
+                       const char *reason);
 };
 
 struct node_transport_options {

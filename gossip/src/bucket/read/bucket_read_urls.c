@@ -3,6 +3,8 @@
 #include "bucket/read/bucket_read.h"
 
 #include "bucket/bucket_data_key.h"
+#include "gossip/access.h"
+#include "peer/peer.h"
 
 #include <stdlib.h>
 
@@ -86,6 +88,9 @@ static int sign(struct gossip_bucket *bucket, const struct bucket_volume *volume
                 struct item *item)
 {
     static const char UNKNOWN[] = "the object is not in the volume's catalog";
+    static const char UNRECORDED[] = "the voter cannot write its audit log";
+    const struct gossip_access access = {
+        .kind = GOSSIP_ACCESS_OBJECT, .volume = &volume->id, .peer = &item->signing->caller.store, .id = id};
     const struct replica_volume *replica = bucket_replica(bucket, volume);
     char key[REPLICA_CATALOG_KEY_SIZE];
     struct gossip_bucket_order *order;
@@ -99,6 +104,10 @@ static int sign(struct gossip_bucket *bucket, const struct bucket_volume *volume
     }
     if (rv != 0)
         return rv;
+    if (gossip_access_check(bucket->peer->control, &access) != 0) {
+        pack_item(item, REPLICA_E_UNAVAILABLE, UNRECORDED, sizeof UNRECORDED - 1, 0);
+        return 0;
+    }
     replica_catalog_object_key(id, key);
     order = bucket_call_new_order(GOSSIP_BUCKET_PRESIGN_GET, bucket_entry(bucket, volume), key);
     if (order != NULL)

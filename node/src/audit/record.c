@@ -1,0 +1,145 @@
+#include "audit/inside.h"
+
+#include "process/user.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define RECORD_SIZE 512 /* enough for most, so that they need one allocation */
+#define REPEAT_MS   60000
+/* A refusal needs no permission, so without a limit anybody could fill the disk and block the audited volumes. */
+#define REFUSALS_PER_TICK 50
+
+static const char *const ROUTES[AUDIT_ROUTES] = {"node", "mount", "api", "dashboard", "hub", "peer"};
+
+static void add_user(struct node_audit *audit, struct audit_record *record)
+{
+    struct replica_user *user = &audit->users[record->uid % AUDIT_USER_SLOTS];
+    if (!user->is_known || user->uid != record->uid)
+        *user = node_user_find(record->uid);
+    audit_line_number(&record->fields, "uid", record->uid);
+    audit_line_string(&record->fields, "user", user->name);
+    if (record->pid != 0)
+        audit_line_number(&record->fields, "pid", record->pid);
+}
+
+void audit_record_begin(struct node_audit *audit, struct audit_record *record)
+{
+    const struct audit_volume *volume;
+    (void)replica_buffer_reserve(&record->fields, RECORD_SIZE);
+    pthread_mutex_lock(&audit->lock);
+    replica_buffer_append(&record->fields, audit->identity.data, audit->identity.size);
+    record->fields.failed |= audit->identity.failed;
+    if (record->has_user)
+        add_user(audit, record);
+    audit_line_string(&record->fields, "route", ROUTES[record->route]);
+    audit_line_string(&record->fields, "event", record->event);
+    if (record->volume != NULL && (volume = audit_volumes_peek(audit, record->volume)) != NULL)
+        audit_line_string(&record->fields, "volume", volume->name);
+    pthread_mutex_unlock(&audit->lock);
+    if (record->error != 0)
+        audit_line_string(&record->fields, "error", replica_error_symbol(record->error));
+}
+
+void audit_record_path(struct audit_record *record, const char *key, struct replica_path sub,
+                       struct replica_path path)
+{
+    const struct replica_path parts[] = {sub, path};
+    char text[2 * (1 + REPLICA_PATH_MAX)];
+    size_t n = 0;
+    for (size_t i = 0; i < 2; i++) {
+        const size_t size = parts[i].size < REPLICA_PATH_MAX ? parts[i].size : REPLICA_PATH_MAX;
+        if (size == 0)
+            continue;
+        text[n++] = '/';
+        memcpy(text + n, parts[i].text, size);
+        n += size;
+    }
+    audit_line_text(&record->fields, key, n > 0 ? text : "/", n > 0 ? n : 1);
+}
+
+void audit_record_next(struct audit_record *batch, const struct audit_record *common)
+{
+    if (batch->fields.size > 0)
+        replica_buffer_append(&batch->fields, "\n", 1);
+    replica_buffer_append(&batch->fields, common->fields.data, common->fields.size);
+}
+
+static bool is_suppressed(struct node_audit *audit, const struct audit_record *record)
+{
+    uint64_t count;
+    if (record->error == 0)
+        return false;
+    pthread_mutex_lock(&audit->lock);
+    count = ++audit->refusals[record->route];
+    pthread_mutex_unlock(&audit->lock);
+    return count > REFUSALS_PER_TICK;
+}
+
+static int append_record(struct node_audit *audit, const struct audit_record *record)
+{
+    return is_suppressed(audit, record) ? 0 : audit_writer_append(audit->writer, &record->fields);
+}
+
+/* The hash has a secret key, so that nobody can hide one access behind another. */
+static int append_unless_recent(struct node_audit *audit, const struct audit_record *record)
+{
+    const uint64_t now_ms = node_now_ms();
+    struct audit_recent *slot, recent;
+    uint64_t hash;
+    int error;
+    crypto_shorthash((uint8_t *)&hash, record->fields.data, record->fields.size, audit->recent_key);
+    slot = &audit->recent[hash % AUDIT_RECENT_SLOTS];
+    pthread_mutex_lock(&audit->lock);
+    recent = *slot;
+    pthread_mutex_unlock(&audit->lock);
+    if (!record->is_first_part && recent.hash == hash && now_ms < recent.until_ms)
+        return audit_writer_status(audit->writer).error;
+    if (is_suppressed(audit, record))
+        return 0;
+    if ((error = audit_writer_append(audit->writer, &record->fields)) != 0)
+        return error;
+    pthread_mutex_lock(&audit->lock);
+    *slot = (struct audit_recent){hash, now_ms + REPEAT_MS};
+    pthread_mutex_unlock(&audit->lock);
+    return 0;
+}
+
+int audit_record_end(struct node_audit *audit, struct audit_record *record)
+{
+    int error;
+    replica_buffer_append(&record->fields, "\n", 1);
+    error = record->is_repetitive && !record->fields.failed ? append_unless_recent(audit, record)
+                                                            : append_record(audit, record);
+    replica_buffer_close(&record->fields);
+    return error == 0 ? 0 : replica_error_of_errno(error);
+}
+
+void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_MAX])
+{
+    const int error = audit_writer_status(audit->writer).error;
+    snprintf(ret_text, AUDIT_PROBLEM_MAX,
+             "the volume is audited, and node %s cannot write its audit log in %.200s: %s; %s",
+             node_get_config(audit->node)->name, audit->directory,
+             audit_writer_error_text(error != 0 ? error : EIO),
+             error == ENOSPC || error == EDQUOT ? "free space on that disk, and try again"
+                                                : "repair that directory, or set --audit-dir");
+}
+
+void audit_record_tick(struct node_audit *audit)
+{
+    uint64_t refusals[AUDIT_ROUTES];
+    pthread_mutex_lock(&audit->lock);
+    memcpy(refusals, audit->refusals, sizeof refusals);
+    memset(audit->refusals, 0, sizeof audit->refusals);
+    memset(audit->users, 0, sizeof audit->users);
+    pthread_mutex_unlock(&audit->lock);
+    for (enum audit_route route = 0; route < AUDIT_ROUTES; route++) {
+        struct audit_record record = {.route = route, .event = "suppressed"};
+        if (refusals[route] <= REFUSALS_PER_TICK)
+            continue;
+        audit_record_begin(audit, &record);
+        audit_line_number(&record.fields, "count", refusals[route] - REFUSALS_PER_TICK);
+        (void)audit_record_end(audit, &record);
+    }
+}

@@ -16,6 +16,7 @@ from bucket_cluster import SHORT_PERIODS, BucketCluster
 from extract_bucket import HEADER, SEGMENT
 from http_servers import Proxy
 from test_bucket_recover import PACKAGE, cat
+from test_older import OLDER
 from test_tree_copies import info, write
 
 MIB = 1 << 20
@@ -179,11 +180,11 @@ class Encryption(unittest.TestCase):
         foreign = next(body for key, body in bodies.items() if key.startswith("meta-other/points/"))
         owners = cluster.objects("meta/owners/")
         for key in (point, part):
-            for body in (flipped(bodies[key], HEADER), bodies[key][:-1], bodies[older], foreign, self.decrypt(key), b""):
+            for body in (flipped(bodies[key], HEADER), bodies[key][:-1], bodies[older], foreign, self.decrypt(key), bodies[key][:HEADER]):
                 self.put(key, body)
                 result = heir.cli("volume", "recover", "meta", "--from", "s3://bucket/meta", check=None)
                 self.assertNotEqual(result.returncode, 0)
-                self.assertRegex(result.stderr.decode(), f"{key}.*(fails authentication|is damaged)|point is not encrypted")
+                self.assertRegex(result.stderr.decode(), f"{key}.*(fails authentication|is shorter)|point is not encrypted")
             self.put(key, bodies[key])
         self.assertEqual(cluster.objects("meta/owners/"), owners)
         heir.cli("volume", "recover", "meta", "--from", "s3://bucket/meta")
@@ -253,6 +254,20 @@ class Encryption(unittest.TestCase):
         proxy.inject("GET", "wrong_response", None, "cut_response", "cut_response")
         self.assertTrue(cat(cluster.add_cache("reader"), "faults", "file") == data)
         self.assertFalse(proxy.faults["PUT"] or proxy.faults["GET"])
+
+    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of an earlier release")
+    def test_an_older_cache_goes_through_the_voters(self):
+        cluster = self.cluster()
+        cluster.create("older", "--encrypt")
+        new, old = cluster.add_cache("new"), cluster.add("old")
+        write(new, "older", {"new": marked(5 * MIB)})
+        new.stop()
+        old.program, old.environment = OLDER, new.environment
+        old.start().wait_cluster()
+        self.assertTrue(cat(old, "older", "new") == marked(5 * MIB))
+        write(old, "older", {"old": marked(6 * MIB)})
+        cluster[1].cli("volume", "bucket", "older", "--wait")
+        self.assert_no_marks(self.download(cluster, "older/"))
 
     def test_repacking(self):
         cluster = self.cluster("--bucket-gc-grace", "2", "--bucket-url-lifetime", "2")

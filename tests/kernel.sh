@@ -21,7 +21,7 @@ build=$(cd "$1" && pwd)
 shift
 [ $# -gt 0 ] || set -- "$top"/tests/integration/test_mount*.py "$top/tests/integration/test_run.py"
 . "$top/node/packages.sh"
-install_packages cpio e2fsprogs kmod qemu-system-x86
+install_packages cpio cryptsetup-bin dmsetup e2fsprogs kmod qemu-system-x86
 
 kernel=$top/build/kernel
 mkdir -p "$top/build"

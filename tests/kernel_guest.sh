@@ -35,7 +35,7 @@ ln -s fd/0 /dev/stdin
 ln -s fd/1 /dev/stdout
 ln -s fd/2 /dev/stderr
 mount --bind "$kernel/lib/modules" /lib/modules
-modprobe -a fuse loop
+modprobe -a fuse loop dm-crypt
 chmod 666 /dev/fuse # as udev does
 hostname localhost
 /run/busybox ip link set lo up

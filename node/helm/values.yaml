@@ -55,6 +55,12 @@ bucket:
   secret: "" # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Only the voters get it.
   keySecret: "" # A Secret with the entry bucket.key, for volumes created with --encrypt. Only the voters get it.
 
+# Voters and sidecars encrypt their disks (docs/encryption.md). Set this at the first installation. Their storage classes must
+# format disks as ext4 with the feature `encrypt`.
+encryption:
+  secret: "" # A Secret with the entry disk.key, from `remora keygen --encryption disk.key`.
+  sidecarSecret: "" # A separate key for the sidecars. By default they use `secret`.
+
 # Each sidecar serves the Hugging Face Hub's protocol on its pod's loopback, and your container gets HF_ENDPOINT.
 hub:
   enabled: false

@@ -23,7 +23,7 @@ os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release
 from measure import CORES, Work, seconds
 
 # Each has ROWS: name → function(bench), whose documentation says what is measured.
-MODULES = ["one_node", "mounted", "audited", "mount_pause", "source_tree", "three_nodes", "following", "group_commits", "trees", "checkpoints", "data_sets", "cache", "object_store", "importing", "bucket", "recovery"]
+MODULES = ["one_node", "mounted", "audited", "mount_pause", "source_tree", "encryption", "three_nodes", "following", "group_commits", "trees", "checkpoints", "data_sets", "cache", "object_store", "importing", "bucket", "recovery"]
 
 
 class Bench:

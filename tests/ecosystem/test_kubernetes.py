@@ -12,7 +12,7 @@ import yaml
 
 MANIFESTS = sorted(glob.glob(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/examples/containers/kubernetes/*.yaml")))
 MANIFESTS = [path for path in MANIFESTS if not path.endswith(".patch.yaml")]
-EVERYTHING = ("bucket.url=s3://b/p,bucket.region=r,bucket.endpoint=http://s3,bucket.secret=s,hub.enabled=true,metrics.enabled=true,"
+EVERYTHING = ("bucket.url=s3://b/p,bucket.region=r,bucket.endpoint=http://s3,bucket.secret=s,encryption.secret=disk,hub.enabled=true,metrics.enabled=true,"
               "voters.replicas=5,voters.storageClass=fast,voters.settings.capacity=90G,mountd.users={1000000},imagePullSecrets[0].name=s")
 
 pytestmark = pytest.mark.skipif(not shutil.which("kube-apiserver"), reason="needs kube-apiserver, etcd and kubectl")

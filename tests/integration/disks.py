@@ -1,7 +1,9 @@
 """Real file systems of a fixed size, to be filled by somebody else than the node on them. Mounting needs root."""
 import os
+import shutil
 import subprocess
 import tempfile
+import unittest
 
 import remora
 
@@ -84,3 +86,39 @@ class Disk:
         if self.filler is not None:
             self.filler.close()
         subprocess.run(["umount", "-l", self.path], check=True)
+
+
+class Image:
+    """An ext4 file system in a file, mounted at `path` within a `with` block. It skips the test where the machine cannot provide one."""
+
+    def __init__(self, parent, name, mib, fscrypt=True):
+        self.path = os.path.join(parent, name)
+        self.file = self.path + ".image"
+        if REFUSED or shutil.which("mkfs.ext4") is None:
+            raise unittest.SkipTest(REFUSED or "needs mkfs.ext4")
+        os.makedirs(self.path)
+        with open(self.file, "wb") as file:
+            file.truncate(mib * MIB)
+        subprocess.run(["mkfs.ext4", "-qF", "-b", "4096", "-O", "encrypt" if fscrypt else "^encrypt", self.file], check=True)
+
+    def __enter__(self):
+        tried = subprocess.run(["mount", "-o", "loop", self.file, self.path], capture_output=True, text=True, check=False)
+        if tried.returncode != 0:
+            raise unittest.SkipTest("may not mount an image: " + tried.stderr)
+        if not os.path.exists("/sys/fs/ext4/features/encryption"):
+            self.__exit__()
+            raise unittest.SkipTest("the kernel has no fscrypt")
+        return self
+
+    def __exit__(self, *_):
+        subprocess.run(["umount", "--lazy", self.path], check=True)
+
+    def device(self):
+        return subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
+
+    def find(self, marks):
+        """Returns the marks that occur anywhere in the raw image, including its journal and its free blocks."""
+        subprocess.run(["sync", "--file-system", self.path], check=True)
+        with open(self.file, "rb") as file:
+            raw = file.read()
+        return {mark for mark in marks if mark.encode() in raw}

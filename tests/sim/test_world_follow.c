@@ -48,13 +48,19 @@ static void follow_all(struct scene *scene)
     world_run_for(scene->world, SETTLE_MS);
 }
 
-/* Nodes 0 to 2 vote, and node 3 writes. */
-static void begin(struct scene *scene, const struct world_options *options)
+/* Nodes 0 to 2 vote, and node 3 writes. The first `encrypted` nodes have encrypted storage. */
+static void begin(struct scene *scene, const struct world_options *options, size_t encrypted)
 {
     const size_t voters[] = {0, 1, 2};
     struct gossip_control_request request = {.kind = GOSSIP_CONTROL_VOTERS, .name = "models", .voters_n = 3};
     *scene = (struct scene){
         .world = test_world(options), .nodes = options->nodes, .writer = 3, .first_follower = 4};
+    for (size_t i = 0; i < encrypted; i++) {
+        const struct gossip_principal principal = {.role = i < 3 ? GOSSIP_ROLE_VOTER : GOSSIP_ROLE_CACHE,
+                                                   .every_volume = true,
+                                                   .is_encrypted = true};
+        world_set_principal(scene->world, i, &principal);
+    }
     for (size_t i = 0; i < options->nodes; i++)
         world_node_boot(scene->world, i);
     assert_true(world_cluster_begin(scene->world, 60000));
@@ -74,7 +80,7 @@ static void begin_small(struct scene *scene, size_t candidates)
     world_options_default(&options);
     options.nodes = NODES;
     options.candidates = candidates;
-    begin(scene, &options);
+    begin(scene, &options, 0);
     world_network_set_filter(scene->world, filter, scene);
 }
 
@@ -162,7 +168,7 @@ static void a_lost_push_is_repaired(void **state)
     world_options_default(&options);
     options.nodes = NODES;
     options.configure = without_digests;
-    begin(&scene, &options);
+    begin(&scene, &options, 0);
     world_network_set_filter(scene.world, filter, &scene);
     follow_all(&scene);
     for (int is_last = 0; is_last < 2; is_last++) {
@@ -235,7 +241,7 @@ static void older_voters_are_not_asked(void **state)
         options.nodes = NODES;
         options.configure = make_older;
         options.context = &older;
-        begin(&scene, &options);
+        begin(&scene, &options, 0);
         world_network_set_filter(scene.world, filter, &scene);
         follow_all(&scene);
         (void)commit(&scene);
@@ -273,7 +279,7 @@ static void pushes_end_with_the_lease(void **state)
     world_options_default(&options);
     options.nodes = 4;
     options.configure = no_random_pushes;
-    begin(&scene, &options);
+    begin(&scene, &options, 0);
     world_network_set_filter(scene.world, filter, &scene);
     call = follow(&scene, scene.writer);
     world_run_for(scene.world, SETTLE_MS);
@@ -343,7 +349,7 @@ static void a_thousand_followers_do_not_slow_commits(void **state)
     options.nodes = 4 + followers;
     options.link = (struct world_link){.delay = {.min_ms = 0, .max_ms = 0}, .in_order = true};
     options.disk.sync = (struct world_delay){.min_ms = 1, .max_ms = 1};
-    begin(&scene, &options);
+    begin(&scene, &options, 0);
     for (size_t i = 0; i < options.nodes; i++) {
         world_link_set_bandwidth(scene.world, i, 125000000, 125000000);
         world_link_set_message_cost(scene.world, i, 50);
@@ -365,6 +371,40 @@ static void a_thousand_followers_do_not_slow_commits(void **state)
     end(&scene);
 }
 
+/* Subscriptions and the list of recent readers outlast the change of the setting. */
+static void pushes_skip_plain_nodes_once_encryption_is_required(void **state)
+{
+    const struct gossip_control_request require = {.kind = GOSSIP_CONTROL_SET,
+                                                   .name = "models",
+                                                   .settings.safeguards_on =
+                                                       GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE};
+    const struct gossip_principal plain = {.store = {{7}}, .role = GOSSIP_ROLE_CACHE, .every_volume = true};
+    const size_t encrypted = 6;
+    struct replica_buffer payload;
+    struct world_options options;
+    struct scene scene;
+    (void)state;
+    world_options_default(&options);
+    options.nodes = NODES;
+    begin(&scene, &options, encrypted);
+    follow_all(&scene);
+    assert_int_equal(world_call_wait(scene.world, world_cluster_control(scene.world, 0, &require)), 0);
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 1);
+    replica_pack_id(&payload, &scene.volume);
+    assert_int_equal(world_say(scene.world, 0, &plain, GOSSIP_MODULE_REPLICATION, SUBSCRIBE, &payload, NULL),
+                     0);
+    replica_buffer_close(&payload);
+    world_run_for(scene.world, PROMPT_MS);
+    (void)commit(&scene);
+    world_run_for(scene.world, 10000);
+    for (size_t i = scene.first_follower; i < NODES; i++)
+        assert_int_equal(replica_volume_state(world_volume(scene.world, i, &scene.volume))->applied_seq,
+                         i < encrypted);
+    assert_int_equal(world_view_open(scene.world, NODES - 1, &scene.volume, &scene.view), REPLICA_E_DENIED);
+    end(&scene);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -376,6 +416,7 @@ int main(void)
         cmocka_unit_test(older_voters_are_not_asked),
         cmocka_unit_test(pushes_end_with_the_lease),
         cmocka_unit_test(only_a_reader_may_subscribe),
+        cmocka_unit_test(pushes_skip_plain_nodes_once_encryption_is_required),
         cmocka_unit_test(a_thousand_followers_do_not_slow_commits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -349,10 +349,34 @@ static void a_bucket_needs_an_operator_and_the_feature(void **state)
     assert_int_equal(control_net_await(net, 0, &create)->code, 0);
 }
 
+/* Only the voters of the volume need encrypted storage, and one that loses it is replaced. */
+static void required_encryption_restricts_the_voters(void **state)
+{
+    struct control_net *net = *state;
+    struct gossip_control_request request = {.kind = GOSSIP_CONTROL_CREATE,
+                                             .name = "v",
+                                             .settings.safeguards_on = GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE};
+    const struct gossip_control_request move = vote_alone(0);
+    begin(net, 1, 3, 0, 0, true);
+    assert_non_null(strstr(control_net_await(net, 0, &request)->reason, "--encrypt-key"));
+    restart_with(net, 1, GOSSIP_FEATURES | GOSSIP_MEMBER_ENCRYPTED);
+    assert_int_equal(control_net_await(net, 0, &request)->code, 0);
+    control_net_run(net, SPREAD_MS);
+    for (size_t i = 0; i < net->n; i++)
+        assert_int_equal(has_seat(&volume_on(net, 0)->configuration, i), i == 1);
+    assert_refused(net, 0, &move, 0, "no encrypted storage");
+    restart_with(net, 1, GOSSIP_FEATURES);
+    request.kind = GOSSIP_CONTROL_SET;
+    assert_refused(net, 0, &request, 1, "no encrypted storage");
+    restart_with(net, 2, GOSSIP_FEATURES | GOSSIP_MEMBER_ENCRYPTED);
+    assert_true(has_seat(&volume_on(net, 0)->configuration, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTROL_TEST(settings_reach_all_nodes),
+        CONTROL_TEST(required_encryption_restricts_the_voters),
         CONTROL_TEST(an_older_member_blocks_features),
         CONTROL_TEST(an_unknown_version_blocks_features),
         CONTROL_TEST(a_feature_and_an_older_voter_exclude_each_other),

@@ -1,10 +1,16 @@
-/* Isolation of caches whose credential is scoped to certain volumes (docs/protocol.md, "Isolation").
+/* Which nodes may use a volume, and the isolation of caches whose credential is scoped to certain volumes (docs/protocol.md, "Isolation").
  *
  * A voter is never confined, whatever its scope: it may join the control log, which has all names, and it mints commits. */
 #ifndef GOSSIP_SCOPE_H
 #define GOSSIP_SCOPE_H
 
 #include "gossip/control.h"
+
+/* Whether the principal may read the volume (write: and commit to it). Its credential must allow that, and its storage must be
+ * encrypted if the volume requires it. */
+bool gossip_scope_allows(const struct gossip_principal *principal, const struct gossip_volume *volume,
+                         bool write);
+bool gossip_scope_requires_encryption(const struct gossip_volume *volume);
 
 bool gossip_scope_confines(const struct gossip_principal *principal);
 

@@ -20,6 +20,7 @@
 #include "bucket/write/bucket_register.h"
 #include "gossip/access.h"
 #include "gossip/bucket_address.h"
+#include "gossip/scope.h"
 #include "peer/peer.h"
 #include "swarm/swarm_table.h"
 
@@ -353,7 +354,7 @@ static bool is_allowed(const struct gossip_bucket *bucket, const struct bucket_v
         return gossip_bucket_address_may_choose(from);
     entry = bucket_entry(bucket, volume);
     is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
-                                          : gossip_principal_may(from, entry->name, permission == MAY_WRITE);
+                                          : gossip_scope_allows(from, entry, permission == MAY_WRITE);
     /* Only a read URL has to fail with the audit log, and bucket_read_urls.c checks each one. */
     return gossip_access_check_request(bucket->peer->control, &entry->id, &from->store, "bucket",
                                        is_permitted) != REPLICA_E_DENIED;

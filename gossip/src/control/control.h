@@ -513,6 +513,8 @@ bool control_feature_is_supported(const struct gossip_control *control, const st
 /* Whether the store is known to lack one of them. Neither holds for a store of unknown version. */
 bool control_feature_is_lacking(const struct gossip_control *control, const struct replica_id *store,
                                 uint32_t features);
+/* The bits that a voter must announce for a volume with these features and safeguards. */
+uint32_t control_feature_of_voters(uint32_t features, uint32_t safeguards);
 uint32_t control_feature_of_volumes(const struct control_registry *registry);
 /* The features that members of the log need: those of all volumes, and of entries that are not applied yet. */
 uint32_t control_feature_of_log(const struct gossip_control *control);

@@ -281,8 +281,9 @@ static bool wants_change(const struct gossip_control *control, const struct goss
     size_t wanted =
         volume->deleted || volume->voters_wanted < now->voters_n ? now->voters_n : volume->voters_wanted;
     size_t same = 0;
-    ret_step->voters_n = control_place_next(control, &volume->id, volume->features, now->voters,
-                                            now->voters_n, wanted, ret_step->voters);
+    ret_step->voters_n = control_place_next(control, &volume->id,
+                                            control_feature_of_voters(volume->features, volume->safeguards),
+                                            now->voters, now->voters_n, wanted, ret_step->voters);
     for (size_t i = 0; i < ret_step->voters_n; i++)
         same += gossip_configuration_is_voter(now, &ret_step->voters[i]);
     return ret_step->voters_n >= now->voters_n && same < ret_step->voters_n;

@@ -2,10 +2,17 @@
  *
  * Versions are known from membership, not from the log, so the leader checks a proposal before it appends it.
  * The check sees only the registry. A proposal that enables a feature therefore waits for unapplied entries that
- * change seats, and a proposal that changes seats waits for unapplied entries that enable a feature. */
+ * change seats, and a proposal that changes seats waits for unapplied entries that enable a feature.
+ *
+ * A volume that requires encrypted storage treats it as one more feature of its voters. Members of the log do not need it. */
 #include "control/control.h"
 
 #include <stdio.h>
+
+uint32_t control_feature_of_voters(uint32_t features, uint32_t safeguards)
+{
+    return features | ((safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 ? GOSSIP_MEMBER_ENCRYPTED : 0);
+}
 
 uint32_t control_feature_of_volumes(const struct control_registry *registry)
 {
@@ -100,7 +107,8 @@ static int check_set(const struct gossip_control *control, const struct control_
                      struct replica_id *ret_older)
 {
     const struct gossip_volume *volume = control_registry_find(&control->registry, &proposal->volume);
-    int rv = volume == NULL ? 0 : check_seats(control, &volume->configuration, proposal->features, ret_older);
+    const uint32_t needed = control_feature_of_voters(proposal->features, proposal->settings.safeguards_on);
+    int rv = volume == NULL ? 0 : check_seats(control, &volume->configuration, needed, ret_older);
     if (rv == 0)
         rv = check_seats(control, &control->members, proposal->features, ret_older);
     if (rv == 0 && control->role == CONTROL_LEADING && are_seats_pending(control, volume))
@@ -116,7 +124,8 @@ static int check_voters(const struct gossip_control *control, const struct contr
         return REPLICA_E_BUSY;
     return volume == NULL
                ? 0
-               : check_stores(control, proposal->voters, proposal->voters_n, volume->features, ret_older);
+               : check_stores(control, proposal->voters, proposal->voters_n,
+                              control_feature_of_voters(volume->features, volume->safeguards), ret_older);
 }
 
 int control_feature_check(const struct gossip_control *control, const struct control_proposal *proposal,
@@ -136,6 +145,29 @@ int control_feature_check(const struct gossip_control *control, const struct con
     }
 }
 
+static bool involves_encryption(const struct gossip_control *control, const struct control_proposal *proposal)
+{
+    const struct gossip_volume *volume = control_registry_find(&control->registry, &proposal->volume);
+    return control_feature_of_voters(0, proposal->kind == CONTROL_CHANGE && volume != NULL
+                                            ? volume->safeguards
+                                            : proposal->settings.safeguards_on) != 0;
+}
+
+/* The node has the required version, so the obstacle is its storage. */
+static void explain_encryption(const struct control_proposal *proposal, const char *name,
+                               char ret_reason[CONTROL_REASON_MAX])
+{
+    if (proposal->kind == CONTROL_CREATE)
+        snprintf(ret_reason, CONTROL_REASON_MAX,
+                 "no running storage node has encrypted storage; start storage nodes with --encrypt-key or "
+                 "on dm-crypt (docs/encryption.md)");
+    else
+        snprintf(ret_reason, CONTROL_REASON_MAX,
+                 "node %s has no encrypted storage, so it cannot be a voter of a volume that requires it; "
+                 "encrypt that node, or choose others with `remora volume voters`",
+                 name);
+}
+
 void control_feature_explain(const struct gossip_control *control, const struct control_proposal *proposal,
                              const struct replica_id *older, char ret_reason[CONTROL_REASON_MAX])
 {
@@ -145,12 +177,15 @@ void control_feature_explain(const struct gossip_control *control, const struct 
     struct gossip_member_record record;
     char name[GOSSIP_NAME_MAX + 1];
     gossip_member_name(control->member, older, name);
-    if (proposal->kind == CONTROL_CHANGE)
+    const bool is_known = gossip_member_find(control->member, older, &record);
+    if (is_known && record.features == GOSSIP_FEATURES && involves_encryption(control, proposal))
+        explain_encryption(proposal, name, ret_reason);
+    else if (proposal->kind == CONTROL_CHANGE)
         snprintf(ret_reason, CONTROL_REASON_MAX,
                  "node %s cannot vote: this volume uses features that its version of Remora does not "
                  "support; upgrade %s first",
                  name, name);
-    else if (gossip_member_find(control->member, older, &record))
+    else if (is_known)
         snprintf(ret_reason, CONTROL_REASON_MAX,
                  "node %s, %s, runs a version of Remora that does not support this feature; upgrade %s first",
                  name, role, name);

@@ -3,6 +3,7 @@
  * its caller goes on asking what is still waited for, and, once that is nothing, until it is stopped: else it
  * would be given new seats. Nothing of this is on disk: a node that is started again stays. */
 #include "control/control_drive.h"
+#include "gossip/scope.h"
 #include "replica/plural.h"
 
 #include <stdio.h>
@@ -47,8 +48,9 @@ static size_t count_volumes(const struct gossip_control *control, const struct g
         gossip_configuration_seats(&volume->configuration, &seats);
         if (gossip_seats_index(&seats, &control->self) < 0)
             continue;
-        stuck = volume->configuration.phase == GOSSIP_PHASE_FINAL &&
-                !has_successor(control, &seats, volume->features);
+        stuck =
+            volume->configuration.phase == GOSSIP_PHASE_FINAL &&
+            !has_successor(control, &seats, control_feature_of_voters(volume->features, volume->safeguards));
         if (n++ == 0 || (stuck && !*ret_stuck)) {
             *ret_first = volume;
             *ret_stuck = stuck;
@@ -69,7 +71,10 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
         snprintf(ret_text, CONTROL_WAITING_MAX,
                  "no other node can replace this voter of volume %s: start one with --vote, or use `remora "
                  "volume voters --set`%s",
-                 first->name, first->features != 0 ? "; older versions of Remora cannot vote for it" : "");
+                 first->name,
+                 gossip_scope_requires_encryption(first) ? "; its voters need encrypted storage"
+                 : first->features != 0                  ? "; older versions of Remora cannot vote for it"
+                                                         : "");
     else if (volumes > 0)
         snprintf(ret_text, CONTROL_WAITING_MAX, "%zu %s to hand over, now %s", volumes,
                  replica_plural(volumes, "volume", "volumes"), first->name);

@@ -142,7 +142,8 @@ static void choose_preferred(struct candidate *candidates, size_t n, struct cont
 void control_place(const struct gossip_control *control, struct control_proposal *proposal)
 {
     struct candidate candidates[CANDIDATES_MAX];
-    size_t n = collect(control, proposal->features, candidates);
+    size_t n = collect(
+        control, control_feature_of_voters(proposal->features, proposal->settings.safeguards_on), candidates);
     weigh(&proposal->volume, candidates, n);
     choose_preferred(candidates, n, proposal);
     while (proposal->voters_n < proposal->voters_wanted &&

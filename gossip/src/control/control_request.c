@@ -242,6 +242,14 @@ static void place_recovered(const struct gossip_control *control, struct control
     proposal->voters[0] = proposal->creator;
 }
 
+static bool lacks_encrypted_voters(const struct gossip_control *control,
+                                   const struct control_proposal *placed)
+{
+    return placed->kind == CONTROL_CREATE && placed->voters_n == 0 &&
+           (placed->settings.safeguards_on & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 &&
+           control_registry_find_name(&control->registry, placed->name) == NULL;
+}
+
 /* Appends the proposal to this leader's own log. The caller is told when the entry is applied.
  * Errors: BUSY: it is tried again; REFUSED by the upgrade rule, because of *ret_older. */
 static int propose(struct gossip_control *control, const struct control_proposal *given,
@@ -266,6 +274,10 @@ static int propose(struct gossip_control *control, const struct control_proposal
         if (proposal.settings.has_frees_history && proposal.settings.frees_history)
             control_record_mark_frees_history(&proposal.volume);
         control_place(control, &proposal);
+    }
+    if (lacks_encrypted_voters(control, &proposal)) {
+        *ret_older = control->self;
+        return REPLICA_E_REFUSED;
     }
     control_replicate_append(control, &proposal, update);
     return 0;

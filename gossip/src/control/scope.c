@@ -7,6 +7,18 @@
 #define PREFIX      "hidden-"
 #define PREFIX_SIZE (sizeof PREFIX - 1)
 
+bool gossip_scope_requires_encryption(const struct gossip_volume *volume)
+{
+    return (volume->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0;
+}
+
+bool gossip_scope_allows(const struct gossip_principal *principal, const struct gossip_volume *volume,
+                         bool write)
+{
+    return (principal->is_encrypted || !gossip_scope_requires_encryption(volume)) &&
+           gossip_principal_may(principal, volume->name, write);
+}
+
 bool gossip_scope_confines(const struct gossip_principal *principal)
 {
     return principal->role != GOSSIP_ROLE_VOTER && !principal->every_volume;

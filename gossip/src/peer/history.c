@@ -6,6 +6,7 @@
 #include "peer/peer.h"
 
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "quorum/quorum_cut.h"
 #include "replica/error.h"
 
@@ -98,7 +99,7 @@ int peer_history_receive_ask(struct gossip_peer *peer, const struct gossip_peer_
     volume = gossip_control_volume(peer->control, &asked.volume);
     if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &peer->self))
         return 0;
-    if (!gossip_principal_may(event->message.from, volume->name, frees))
+    if (!gossip_scope_allows(event->message.from, volume, frees))
         return REPLICA_E_DENIED;
     if (frees && gossip_access_check_request(peer->control, &volume->id, &event->message.from->store,
                                              "free_history", true) != 0)
@@ -278,13 +279,8 @@ int peer_history_request(struct gossip_peer *peer, const struct gossip_peer_even
         quorum_answer_code(update, token, REPLICA_E_NOTFOUND, "no such volume", false);
         return 0;
     }
-    if (!gossip_principal_may(&peer->principal, volume->name, frees)) {
-        quorum_answer_code(update, token, REPLICA_E_DENIED,
-                           frees ? "this node's credential may not write to the volume"
-                                 : "this node's credential may not read the volume",
-                           false);
+    if (!quorum_may(&peer->quorum, &volume->id, frees, token, update))
         return 0;
-    }
     if (history->requests_n == REQUESTS_MAX) {
         quorum_answer_code(update, token, REPLICA_E_BUSY,
                            "too many requests about history at once; try again", false);

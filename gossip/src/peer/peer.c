@@ -5,6 +5,7 @@
 #include "bucket/check/bucket_check.h"
 #include "control/control.h"
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"
@@ -73,7 +74,7 @@ static bool may_read(void *context, const struct replica_id *volume, const struc
 {
     const struct gossip_peer *peer = context;
     const struct gossip_volume *entry = gossip_control_volume(peer->control, volume);
-    return entry != NULL && gossip_principal_may(principal, entry->name, false);
+    return entry != NULL && gossip_scope_allows(principal, entry, false);
 }
 
 static bool caches(void *context, const struct replica_id *volume)

@@ -113,11 +113,17 @@ bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *vol
                 uint64_t token, struct gossip_update *update)
 {
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, volume);
-    char reason[64 + GOSSIP_VOLUME_NAME_MAX];
-    if (entry == NULL || gossip_principal_may(&quorum->self, entry->name, write))
+    char reason[192 + GOSSIP_VOLUME_NAME_MAX];
+    if (entry == NULL || gossip_scope_allows(&quorum->self, entry, write))
         return true;
-    snprintf(reason, sizeof reason, "this node's credential may not %s the volume \"%s\"",
-             write ? "write to" : "read", entry->name);
+    if (gossip_principal_may(&quorum->self, entry->name, write))
+        snprintf(reason, sizeof reason,
+                 "volume %s requires encrypted storage, and this node's data directory is not encrypted; use "
+                 "a node with --encrypt-key or on dm-crypt (docs/encryption.md)",
+                 entry->name);
+    else
+        snprintf(reason, sizeof reason, "this node's credential may not %s the volume \"%s\"",
+                 write ? "write to" : "read", entry->name);
     quorum_answer_code(
         update, token, REPLICA_E_DENIED,
         gossip_scope_is_masked(entry) ? "this node's credential no longer covers the volume" : reason, false);

@@ -5,6 +5,7 @@
  * wait a little later. Safety does not depend on that order, because a member joins one attempt at a time. */
 #include "quorum/quorum_group.h"
 
+#include "gossip/scope.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -204,7 +205,7 @@ int quorum_group_gather_receive(struct gossip_quorum *quorum, const struct gossi
     struct group_join join = {.volume = volume->id};
     bool is_answered = false;
     int rv = quorum_group_wire_read_join(reader, &join);
-    if (rv == 0 && !gossip_principal_may(event->message.from, volume->name, true))
+    if (rv == 0 && !gossip_scope_allows(event->message.from, volume, true))
         rv = REPLICA_E_DENIED;
     for (size_t i = 0; i < quorum->groups_n && rv == 0; i++)
         rv = show(quorum, quorum->groups[i], from, &join, update, &is_answered);

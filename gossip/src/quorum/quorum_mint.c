@@ -7,6 +7,7 @@
 
 #include "replica/error.h"
 
+#include "gossip/scope.h"
 #include "replica/history.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
@@ -241,7 +242,7 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
     replica_pack_read_uint(reader, UINT64_MAX, &hlc);
     if (reader->failed || hlc == 0)
         return REPLICA_E_MALFORMED;
-    if (!gossip_principal_may(event->message.from, volume->name, true))
+    if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
     rv = replica_volume_find(attached->volume, &update->log, &commit,
                              REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);

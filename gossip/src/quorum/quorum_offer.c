@@ -256,7 +256,7 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
     replica_pack_read_array(reader, OFFER_CONTENTS_MAX, &count);
     if (reader->failed)
         return REPLICA_E_MALFORMED;
-    if (!gossip_principal_may(event->message.from, volume->name, true))
+    if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
     for (size_t i = 0; i < count; i++) {
         struct replica_content_id content;

@@ -511,7 +511,7 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
                           struct gossip_update *update, struct verdict *ret_verdict)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    bool allowed = gossip_principal_may(event->message.from, volume->name, true);
+    bool allowed = gossip_scope_allows(event->message.from, volume, true);
     const struct gossip_access access = {.kind = GOSSIP_ACCESS_COMMIT,
                                          .volume = &volume->id,
                                          .peer = &proposal->node,
@@ -546,8 +546,8 @@ static struct replica_id read_origin(const struct gossip_quorum *quorum,
     if (reader->offset < reader->size &&
         replica_pack_read_id(reader, &id) == 0) /* Earlier releases send none. */
         origin = gossip_control_volume(quorum->control, &id);
-    return origin != NULL && gossip_principal_may(event->message.from, origin->name, false) &&
-                   gossip_principal_may(&quorum->self, origin->name, false) &&
+    return origin != NULL && gossip_scope_allows(event->message.from, origin, false) &&
+                   gossip_scope_allows(&quorum->self, origin, false) &&
                    gossip_access_check_copy(quorum->control, &id, &event->message.from->store, &volume->id) ==
                        0
                ? origin->id

@@ -213,8 +213,7 @@ static void push_committed(struct gossip_replication *replication, const struct 
         send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, true, update);
     for (uint32_t i = 0; i < replication->options.fanout && !is_bulk; i++)
         if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
-            !replica_id_equal(&to, &writer) &&
-            gossip_access_check_metadata(replication->control, &attached->id, &to, true) == 0)
+            !replica_id_equal(&to, &writer) && replication_may_push(replication, &attached->id, &to))
             send_deltas(attached, &to, MESSAGE_PUSH, records, count, false, true, update);
 }
 

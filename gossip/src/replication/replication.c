@@ -3,6 +3,7 @@
 #include "replication/replication.h"
 
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "replica/error.h"
 #include "replication/image.h"
 #include "replication/trim.h"
@@ -44,11 +45,22 @@ const struct gossip_configuration *replication_configuration(const struct gossip
     return volume == NULL ? NULL : &volume->configuration;
 }
 
+bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
+                          const struct replica_id *store)
+{
+    struct gossip_member_record record;
+    if (gossip_scope_requires_encryption(gossip_control_volume(replication->control, volume)) &&
+        (!gossip_member_find(replication->member, store, &record) ||
+         (record.features & GOSSIP_MEMBER_ENCRYPTED) == 0))
+        return false;
+    return gossip_access_check_metadata(replication->control, volume, store, true) == 0;
+}
+
 bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct gossip_principal *principal)
 {
     const struct gossip_volume *entry = gossip_control_volume(replication->control, volume);
-    return entry != NULL && gossip_principal_may(principal, entry->name, false);
+    return entry != NULL && gossip_scope_allows(principal, entry, false);
 }
 
 bool replication_admit(const struct gossip_replication *replication, const struct replica_id *volume,

@@ -71,6 +71,9 @@ enum { MESSAGE_DIGEST = 1, MESSAGE_PULL = 2, MESSAGE_DELTAS = 3, MESSAGE_PUSH = 
 int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size_t known);
 bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct gossip_principal *principal);
+/* Whether deltas may be sent to a reader without a request. The volume's safeguards may have changed since its last one. */
+bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
+                          const struct replica_id *store);
 
 /* As replication_may_read, before metadata is served; it also audits the access. If it returns false, *ret_code is the result of the
  * message. */

@@ -111,7 +111,7 @@ static int push_some(struct gossip_replication *replication, uint64_t now_ms, st
         all->unvisited--;
         update->reads++;
         if (attached != NULL && subscriber->sent_seq != replica_volume_state(attached->volume)->ordered_seq &&
-            gossip_access_check_metadata(replication->control, &attached->id, &subscriber->store, true) == 0)
+            replication_may_push(replication, &attached->id, &subscriber->store))
             rv = push(subscriber, attached, &backlog, update);
     }
     replica_buffer_close(&backlog.records);

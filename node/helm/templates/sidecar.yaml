@@ -15,6 +15,10 @@
 {{- $settings = merge $settings (dict "hub" (print "127.0.0.1:" $hub.port) "hub-volume" $hub.volume "hub-upstream" $hub.upstream
                                       "hub-size" $hub.size) }}
 {{- end }}
+{{- $diskSecret := default .Values.encryption.secret .Values.encryption.sidecarSecret }}
+{{- if $diskSecret }}
+{{- $_ := set $settings "encrypt-key" "/etc/remora-disk/disk.key" }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -50,6 +54,9 @@ data:
                 - { name: remora-socket, mountPath: /run/remora }
                 - { name: remora-data, mountPath: /var/lib/remora }
                 - { name: remora-key, mountPath: /etc/remora, readOnly: true }
+                {{- if $diskSecret }}
+                - { name: remora-disk-key, mountPath: /etc/remora-disk, readOnly: true }
+                {{- end }}
                 {{- if $mounts }}
                 - { name: remora-volumes, mountPath: /volumes, mountPropagation: HostToContainer }
                 - { name: remora-mountd, mountPath: /run/remora-mountd, readOnly: true }
@@ -77,6 +84,9 @@ data:
             {{- end }}
             - name: remora-key
               secret: { secretName: {{ default .Values.voters.keySecret $sidecar.keySecret | quote }}, defaultMode: 0440 }
+            {{- with $diskSecret }}
+            - { name: remora-disk-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
+            {{- end }}
             - name: remora-data
               ephemeral:
                 volumeClaimTemplate:

@@ -11,6 +11,9 @@
 {{- if .Values.bucket.keySecret }}
 {{- $_ := set $settings "bucket-key" "/etc/remora-bucket/bucket.key" }}
 {{- end }}
+{{- if .Values.encryption.secret }}
+{{- $_ := set $settings "encrypt-key" "/etc/remora-disk/disk.key" }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if and .spec.replicas (ne (int .spec.replicas) (int $voters.replicas)) }}
 {{- fail (printf "voters.replicas cannot be changed: the cluster was bootstrapped with %d" (int .spec.replicas)) }}
@@ -101,11 +104,17 @@ spec:
             {{- if .Values.bucket.keySecret }}
             - { name: bucket-key, mountPath: /etc/remora-bucket, readOnly: true }
             {{- end }}
+            {{- if .Values.encryption.secret }}
+            - { name: disk-key, mountPath: /etc/remora-disk, readOnly: true }
+            {{- end }}
       volumes:
         - { name: socket, emptyDir: { medium: Memory } }
         - { name: key, secret: { secretName: {{ quote $voters.keySecret }}, defaultMode: 0440 } }
         {{- with .Values.bucket.keySecret }}
         - { name: bucket-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
+        {{- end }}
+        {{- with .Values.encryption.secret }}
+        - { name: disk-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }

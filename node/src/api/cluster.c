@@ -97,7 +97,7 @@ const char *api_cluster_member_state_name(enum gossip_member_state state)
 
 static void pack_member(struct replica_buffer *out, const struct gossip_member_record *record, bool self)
 {
-    replica_pack_map(out, 11);
+    replica_pack_map(out, 12);
     api_pack_id(out, "store", &record->store);
     api_pack_cstr(out, "name", record->name);
     api_pack_cstr(out, "state", api_cluster_member_state_name(record->state));
@@ -111,6 +111,7 @@ static void pack_member(struct replica_buffer *out, const struct gossip_member_r
     api_pack_cstr(out, "endpoint", record->endpoint);
     api_pack_uint(out, "generation", record->generation);
     api_pack_bool(out, "self", self);
+    api_pack_bool(out, "encrypted", (record->features & GOSSIP_MEMBER_ENCRYPTED) != 0);
     api_feature_pack(out, record->features);
 }
 

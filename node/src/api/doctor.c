@@ -11,6 +11,7 @@
 #include "revocation/roll.h"
 
 #include "gossip/group.h"
+#include "gossip/scope.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
 
@@ -277,6 +278,32 @@ static void look_at_isolation(struct api_call *call, struct doctor_report *repor
     node_roll_close(&roll);
 }
 
+/* Where the data of a volume that requires encryption is unencrypted nevertheless. */
+static void look_at_required_encryption(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (!gossip_scope_requires_encryption(volume))
+            continue;
+        const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
+        if ((self.features & GOSSIP_MEMBER_ENCRYPTED) == 0 && replica != NULL &&
+            replica_volume_state(replica)->ordered_seq > 0)
+            doctor_say(
+                report, "encryption", DOCTOR_WRONG, "see docs/encryption.md, \"Encrypting an existing node\"",
+                "this unencrypted node has data of volume %s from before that volume required encryption",
+                volume->name);
+        if (!volume->deleted && volume->bucket.address[0] != '\0' &&
+            replica_id_is_zero(&volume->bucket.encryption.key))
+            doctor_say(
+                report, "encryption", DOCTOR_WARNING,
+                "check that the server encrypts the bucket, or clone the volume into an encrypted bucket",
+                "volume %s requires encrypted storage, but Remora does not encrypt its bucket", volume->name);
+    }
+}
+
 static void look_at_group(struct api_call *call, struct doctor_report *report)
 {
     const struct gossip_member *member = gossip_peer_member(api_peer(call));
@@ -430,6 +457,7 @@ void api_doctor(struct api_call *call)
     look_at_foreigners(call, &doctor->report);
     look_at_members(call, doctor);
     look_at_isolation(call, &doctor->report);
+    look_at_required_encryption(call, &doctor->report);
     look_at_group(call, &doctor->report);
     look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);

@@ -2,6 +2,7 @@
 #include "api/fs.h"
 #include "api/message.h"
 #include "api/tree.h"
+#include "gossip/scope.h"
 
 #include <stdlib.h>
 
@@ -113,6 +114,22 @@ static int get_paths(struct api_call *call, struct copying *copying)
     return rv;
 }
 
+/* The voters of the target would fetch the data. Returns 0, or answers the call. */
+static int check_encryption(struct api_call *call, const struct replica_id *from, const struct replica_id *to)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct gossip_volume *source = gossip_control_volume(control, from),
+                               *target = gossip_control_volume(control, to);
+    if (source == NULL || target == NULL || !gossip_scope_requires_encryption(source) ||
+        gossip_scope_requires_encryption(target))
+        return 0;
+    api_call_fail(call, REPLICA_E_REFUSED,
+                  "volume %s requires encrypted storage and volume %s does not; run `remora volume set %s "
+                  "--require-encryption` first",
+                  source->name, target->name, target->name);
+    return REPLICA_E_REFUSED;
+}
+
 void api_view_copy(struct api_call *call)
 {
     const struct replica_view_options *from, *to;
@@ -127,6 +144,8 @@ void api_view_copy(struct api_call *call)
         return;
     from = &replica_view_info(source)->options;
     to = &replica_view_info(target)->options;
+    if (check_encryption(call, &from->volume, &to->volume) != 0)
+        return;
     copying->tree.source = from->id;
     copying->tree.target = to->id;
     copying->volume = to->volume;

@@ -2,6 +2,7 @@
 #include "api/api_internal.h"
 #include "api/methods.h"
 #include "api/rescue.h"
+#include "gossip/scope.h"
 #include "replica/view_sub.h"
 
 #include <assert.h>
@@ -22,6 +23,8 @@ static void reply_opened(struct api_call *call)
 {
     const struct opening *opening = call->state;
     struct replica_view *view = api_view(call, &opening->view);
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &opening->volume);
     struct replica_buffer reply;
     assert(!replica_id_is_zero(&opening->view));
     if (view == NULL) {
@@ -29,10 +32,11 @@ static void reply_opened(struct api_call *call)
         return;
     }
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
+    replica_pack_map(&reply, 5);
     api_pack_id(&reply, "view", &opening->view);
     api_pack_id(&reply, "volume_id", &opening->volume);
     api_pack_uint(&reply, "version", opening->version);
+    api_pack_bool(&reply, "require_encryption", volume != NULL && gossip_scope_requires_encryption(volume));
     api_pack_uint(&reply, "snapshot", replica_view_info(view)->options.snapshot);
     api_call_reply(call, &reply);
 }

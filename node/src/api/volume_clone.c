@@ -201,6 +201,7 @@ static void on_created(void *context, int code, const uint8_t *result, size_t n,
 static void place_like(const struct gossip_volume *source, struct gossip_control_request *request)
 {
     request->version = source->version;
+    request->settings.safeguards_on = source->safeguards;
     request->voters_wanted = source->voters_wanted;
     request->voters_n = source->configuration.voters_n;
     memcpy(request->voters, source->configuration.voters, sizeof request->voters);

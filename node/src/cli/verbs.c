@@ -1,5 +1,7 @@
 #include "cli/verbs.h"
+
 #include "cli/audit/audit.h"
+#include "cli/cluster/store.h"
 
 #define END                                                                                                  \
     {                                                                                                        \
@@ -48,6 +50,11 @@ static const struct cli_option KEYGEN[] = {
     {0, "volume", CLI_TEXT, "V[:ro]", "allow access to this volume, read-only with :ro (repeatable)"},
     {0, "expires", CLI_TEXT, "T", "expiry: 90d, 12h, 30m, or 2027-01-31[T12:00:00Z]"},
     {0, "encryption", CLI_FLAG, NULL, "create a key that encrypts data directories or buckets"},
+    END,
+};
+
+static const struct cli_option STORE_UNLOCK[] = {
+    {0, "create", CLI_FLAG, NULL, "if DIR is missing or empty, create an encrypted data directory there"},
     END,
 };
 
@@ -608,6 +615,16 @@ const struct cli_verb CLI_VERBS[] = {
      "Records are printed oldest first, and with --json as one object per line. --verify exits with 1 if\n"
      "records were edited or removed, and with 3 if no majority of the voters answers.",
      AUDIT, 0, 2, cli_verb_audit},
+    {"store rekey", "DIR OLD NEW", "rotate the key of an encrypted data directory",
+     "DIR is the node's --data. OLD and NEW are key files from `remora keygen --encryption`. The data is\n"
+     "not rewritten, and the node may keep running. Keep both files until the command has succeeded.",
+     NULL, 3, 3, cli_verb_store_rekey},
+    {"store unlock", "DIR FILE", "make the encrypted data directory of a stopped node readable",
+     "FILE is the node's --encrypt-key. The store is then readable in DIR/encrypted.", STORE_UNLOCK, 2, 2,
+     cli_verb_store_unlock},
+    {"store lock", "DIR", "remove the key of an encrypted data directory from the kernel",
+     "A node does this when it stops gracefully. Use this command after a crash or `store unlock`.", NULL, 1,
+     1, cli_verb_store_lock},
     {"version", "", "print the version", NULL, NULL, 0, 0, cli_verb_version},
     {"help", "[COMMAND...]", "show this overview, or the help for a command", NULL, NULL, 0, 2,
      cli_verb_help},

@@ -173,6 +173,8 @@ static const struct setting SETTINGS[] = {
      "the address at which peers reach this node, if it differs from --listen"},
     {"key", FILE_PATH, AT(key), 0, 0, "FILE",
      "a cluster key or credential from `remora keygen`; required to connect to other machines"},
+    {"encrypt-key", FILE_PATH, AT(encrypt_key), 0, 0, "FILE",
+     "encrypt a new data directory with fscrypt, or unlock it, with a key from `remora keygen --encryption`"},
     {"allow", ALLOW, AT(allow), 0, 0, "RULES",
      "give other local users access to volumes: \"uid:1000=weights:ro,logs gid:100=*:ro\" (default: only the "
      "node's user and group)"},

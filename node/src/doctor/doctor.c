@@ -9,6 +9,7 @@
 #include "replica/plural.h"
 #include "shell/node.h"
 #include "store/store.h"
+#include "store/vault.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -104,22 +105,24 @@ static void look_at_key(struct doctor_report *report, const struct node_config *
 
 /* The store and its disk */
 
-static void look_at_store(struct doctor_report *report, const struct node_config *config, bool runs)
+static void look_at_store(struct doctor_report *report, const char *path, bool runs)
 {
     char *message = NULL;
-    int rv = node_store_examine(config->data, &message);
+    int rv = node_store_examine(path, &message);
     if (rv == REPLICA_E_BUSY && runs)
         rv = 0;
     if (rv == REPLICA_E_NOTFOUND)
         doctor_say(report, "store", DOCTOR_WELL, "",
-                   "%s does not exist yet; the node creates it at its first start", config->data);
+                   "%s does not exist yet; the node creates it at its first start", path);
     else if (rv != 0)
-        doctor_say(report, "store", DOCTOR_WRONG, "see docs/troubleshooting.md, \"A damaged store\"", "%s",
-                   message != NULL ? message : replica_error_text(rv));
+        doctor_say(report, "store", DOCTOR_WRONG,
+                   node_vault_exists(path) ? "see docs/encryption.md"
+                                           : "see docs/troubleshooting.md, \"A damaged store\"",
+                   "%s", message != NULL ? message : replica_error_text(rv));
     else
         doctor_say(report, "store", DOCTOR_WELL, "",
                    "%s has a supported format and a valid identity; the log is checked when the node starts",
-                   config->data);
+                   path);
     free(message);
 }
 
@@ -234,11 +237,12 @@ static void report_unserved(void *report, const char *path)
                "no node serves the mount at %s, so calls in it wait or fail", path);
 }
 
-static void look_at_mounts(struct doctor_report *report, const struct node_config *config, bool runs)
+static void look_at_mounts(struct doctor_report *report, const struct node_config *config, const char *store,
+                           bool runs)
 {
     if (!runs)
-        mount_served_each(config->data, report_unserved, report);
-    mount_hidden_each(config->data, report_hidden, report);
+        mount_served_each(store, report_unserved, report);
+    mount_hidden_each(store, report_hidden, report);
     if (!mountd_client_needs_connection())
         return;
     if (config->mountd != NULL)
@@ -253,10 +257,12 @@ static void look_at_mounts(struct doctor_report *report, const struct node_confi
 
 void doctor_machine(struct doctor_report *report, const struct node_config *config, bool runs)
 {
+    char store[PATH_MAX];
     look_at_key(report, config);
-    look_at_store(report, config, runs);
+    if (doctor_encryption(report, config, runs, store))
+        look_at_store(report, store, runs);
     look_at_disk(report, config);
-    look_at_mounts(report, config, runs);
+    look_at_mounts(report, config, store, runs);
     look_at_limits(report);
     look_at_kernel(report);
     look_at_clock(report);

@@ -27,6 +27,10 @@ void doctor_say(struct doctor_report *report, const char *check, enum doctor_sta
  * in use. Blocks on the disk. */
 void doctor_machine(struct doctor_report *report, const struct node_config *config, bool runs);
 
+/* A part of doctor_machine. Returns whether the store can be examined, and its directory in ret_store. */
+bool doctor_encryption(struct doctor_report *report, const struct node_config *config, bool runs,
+                       char ret_store[PATH_MAX]);
+
 struct doctor_peer {
     char endpoint[GOSSIP_ENDPOINT_MAX + 1]; /* "tcp://host:port": control; data is on the next port */
     uint16_t bulk_port;                     /* 0: none is tried */

@@ -5,6 +5,7 @@
  *          └────────silence────────┘ */
 #include "lease/lease.h"
 
+#include "gossip/scope.h"
 #include "lease/table.h"
 #include "replica/error.h"
 
@@ -52,7 +53,7 @@ static void arbitrate(struct node_leases *leases, const struct gossip_principal 
 {
     const struct gossip_volume *volume = find_volume(leases, request);
     if (volume == NULL || volume->deleted ||
-        !gossip_principal_may(from, volume->name, request->action != NODE_LEASE_QUERY))
+        !gossip_scope_allows(from, volume, request->action != NODE_LEASE_QUERY))
         *ret_answer = (struct node_lease_answer){.state = NODE_LEASE_DENIED};
     else
         node_lease_table_apply(&leases->table, node_now_ms(), &from->store, request, ret_answer);

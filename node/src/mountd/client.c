@@ -382,10 +382,10 @@ void mountd_client_confirm(void)
     pthread_mutex_unlock(&client.lock);
 }
 
-void mountd_client_close(void)
+bool mountd_client_close(void)
 {
     if (client.store < 0)
-        return;
+        return false;
     sem_post(&client.stop);
     if (client.is_watched)
         pthread_join(client.watcher, NULL);
@@ -394,6 +394,7 @@ void mountd_client_close(void)
             (void)await_helper();
         reconnect();
     }
+    const bool has_mounts = client.deposits != NULL;
     while (client.deposits != NULL)
         (void)remove_deposit(client.deposits->hold.packet.id);
     disconnect();
@@ -401,6 +402,7 @@ void mountd_client_close(void)
     mountd_lifeline_close();
     client.store = -1;
     client.is_watched = false;
+    return has_mounts;
 }
 
 int mountd_client_start_notifier(int version)

@@ -25,8 +25,8 @@ struct mountd_held {
 void mountd_client_open(const char *data, const char *helper, uint32_t timeout_s);
 /* The node has started and serves its mounts, so the timeout that began with the last node's end is cancelled. */
 void mountd_client_confirm(void);
-/* Mounts that were not dropped stay with the holder. */
-void mountd_client_close(void);
+/* Mounts that were not dropped stay with the holder. Returns whether there are any. */
+bool mountd_client_close(void);
 /* Whether a holder is needed and the client has no connection to it. */
 bool mountd_client_needs_connection(void);
 

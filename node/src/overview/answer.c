@@ -1,6 +1,7 @@
 /* What other nodes are told of this one. */
 #include "overview/inside.h"
 
+#include "gossip/scope.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
@@ -14,7 +15,7 @@ bool overview_may_know(const struct node_overview *overview, const struct gossip
 {
     const struct gossip_control *control = gossip_peer_control(node_get_peer(overview->node));
     const struct gossip_volume *entry = gossip_control_volume(control, volume);
-    return entry != NULL && !entry->deleted && gossip_principal_may(principal, entry->name, false);
+    return entry != NULL && !entry->deleted && gossip_scope_allows(principal, entry, false);
 }
 
 struct reader {

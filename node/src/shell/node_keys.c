@@ -93,6 +93,8 @@ int node_keys_speak(struct node *node, char **ret_message)
                                                  .protocol_min = NODE_PROTOCOL_MIN,
                                                  .protocol_max = NODE_PROTOCOL_MAX}};
     assert(node->store != NULL && node->transport != NULL);
+    if (node->principal.is_encrypted)
+        self.hello.features |= NODE_FEATURE_ENCRYPTED;
     memcpy(self.hello.curve_public, node->store->curve_public, NODE_CURVE_KEY_SIZE);
     memcpy(self.curve_secret, node->store->curve_secret, NODE_CURVE_KEY_SIZE);
     if (node->config->advertise != NULL)
@@ -144,6 +146,7 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     struct node_keyring *before = node->keyring;
     /* Nodes that have not read the new file yet still expect this one. */
     size_t gate = node_keyring_gate_of(keyring, before);
+    const bool is_encrypted = node->principal.is_encrypted;
     bool voted = node_votes(node);
     char *message = NULL;
     int rv;
@@ -153,6 +156,7 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     node->keyring = keyring;
     node->principal = *principal;
     node->principal.store = node->store->id;
+    node->principal.is_encrypted = is_encrypted;
     gossip_peer_set_principal(node->peer, &node->principal);
     audit_events_keys(node->audit);
     rv = listen_at(node, node->bound, gate, &message);

@@ -11,6 +11,7 @@
 #include "process/log.h"
 #include "replica/error.h"
 #include "shell/node.h"
+#include "shell/node_unlock.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -135,14 +136,17 @@ static int reopen(const struct node_config *config, struct node **ret_node, char
     return rv;
 }
 
-static int run(const struct node_config *config)
+static int run(struct node_config *config)
 {
+    struct node_vault vault = {.directory = -1};
     struct node_dashboard_kept *links = NULL;
     struct node *node = NULL;
     char *message = NULL;
     size_t unfinished = 0;
     bool again = false, reopens = false;
     int rv = node_descriptors_init(&message);
+    if (rv == 0)
+        rv = node_unlock_begin(config, &vault, &message);
     if (rv == 0)
         rv = node_new(config, &node, &message);
     while (rv == 0) {
@@ -159,7 +163,7 @@ static int run(const struct node_config *config)
         rv = reopen(config, &node, &message);
     }
     node_dashboard_take_up(NULL, &links);
-    mountd_client_close();
+    node_unlock_end(&vault, mountd_client_close());
     if (rv != 0)
         fprintf(stderr, "remora node: %s\n", message != NULL ? message : replica_error_text(rv));
     free(message);

@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "store/identity.h"
+#include "store/master_key.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -56,8 +57,7 @@ static int make_one(const char *path, mode_t mode)
     return errno == EEXIST ? 0 : store_record_errno();
 }
 
-/* Missing parents are made as any directory is, the store itself for its owner alone. */
-static int make_directory(const char *path)
+int store_directory_make(const char *path)
 {
     char part[PATH_MAX];
     size_t n = strlen(path);
@@ -77,7 +77,7 @@ static int make_directory(const char *path)
 
 static int open_directory(struct node_store *store, char **ret_message)
 {
-    int rv = make_directory(store->path);
+    int rv = store_directory_make(store->path);
     if (rv == 0) {
         store->directory = open(store->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         rv = store->directory < 0 ? store_record_errno() : 0;
@@ -91,17 +91,17 @@ static int open_directory(struct node_store *store, char **ret_message)
 
 static bool is_ours(const char *name)
 {
-    static const char *const OURS[] = {".", "..", "LOCK", "FORMAT", "FORMAT.tmp", "lost+found"};
+    static const char *const OURS[] = {".",         "..", "LOCK", "FORMAT", "FORMAT.tmp", "ENCRYPTION.tmp",
+                                       "lost+found"};
     for (size_t i = 0; i < sizeof OURS / sizeof OURS[0]; i++)
         if (strcmp(name, OURS[i]) == 0)
             return true;
     return false;
 }
 
-/* A first name in the directory that no store begins with; "" if there is none. Errors: IO. */
-static int find_stranger(const struct node_store *store, char ret_name[NAME_MAX + 1])
+int store_directory_find_stranger(int directory, char ret_name[NAME_MAX + 1])
 {
-    int copy = openat(store->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int copy = openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *stream = copy < 0 ? NULL : fdopendir(copy);
     const struct dirent *entry;
     if (stream == NULL) {
@@ -127,7 +127,10 @@ static int check_directory(const struct node_store *store, char **ret_message)
     if (errno != ENOENT)
         return node_complain_once(ret_message, store_record_errno(), "data: cannot read %s/FORMAT: %s",
                                   store->path, strerror(errno));
-    rv = find_stranger(store, name);
+    if (store_directory_has(store, STORE_MASTER_KEY_FILE))
+        return node_complain_once(ret_message, REPLICA_E_DENIED,
+                                  "data: %s is encrypted; give its key file with --encrypt-key", store->path);
+    rv = store_directory_find_stranger(store->directory, name);
     if (rv != 0)
         return node_complain_once(ret_message, rv, "data: cannot list %s: %s", store->path, strerror(errno));
     if (name[0] != '\0')

@@ -6,9 +6,15 @@
 #include "store/record.h"
 #include "store/store.h"
 
+#include <limits.h>
+
 /* node_complain_once of one of its files, by what was wrong with it. */
 int store_directory_damaged(const struct node_store *store, const char *name, int code, char **ret_message);
 bool store_directory_has(const struct node_store *store, const char *name);
+/* Missing parents are made as any directory is, the store itself for its owner alone. */
+int store_directory_make(const char *path);
+/* A first name in the directory that no store begins with; "" if there is none. Errors: IO. */
+int store_directory_find_stranger(int directory, char ret_name[NAME_MAX + 1]);
 
 /* Each in its turn while a store is opened. Errors: node_store_open's. */
 int store_directory_open(struct node_store *store,

@@ -29,7 +29,7 @@ static void choose_options(const struct world *world, size_t at, struct gossip_p
     options->self.generation = node->disk.generation;
     memcpy(options->secret.bytes, node->disk.store.bytes, REPLICA_ID_SIZE); /* nobody lies here */
     options->self.roles = life_may_vote(world, at) ? GOSSIP_MEMBER_VOTE : 0;
-    options->self.features = GOSSIP_FEATURES;
+    options->self.features = GOSSIP_FEATURES | (node->principal.is_encrypted ? GOSSIP_MEMBER_ENCRYPTED : 0);
     options->self.capacity_free = WORLD_CAPACITY_FREE;
     options->contents_limit = node->cache_bytes;
     options->self.endpoint = node->endpoint;

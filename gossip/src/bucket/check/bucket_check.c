@@ -4,6 +4,7 @@
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/check/bucket_inventory.h"
 #include "bucket/owner/bucket_owner.h"
+#include "gossip/scope.h"
 #include "peer/peer.h"
 #include "replica/backlog.h"
 
@@ -414,8 +415,7 @@ int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volu
                                 .id = request.id,
                                 .target = target,
                                 .began_ms = bucket->time.now_ms,
-                                .totals.repairs = request.repairs &&
-                                                  gossip_principal_may(from, entry->name, true) &&
+                                .totals.repairs = request.repairs && gossip_scope_allows(from, entry, true) &&
                                                   !entry->deleted && !bucket_owner_is_fenced(bucket, volume)};
         memcpy((*slot)->path, request.path.text, request.path.size);
         ask_for_page(bucket, *slot, caller, 0);

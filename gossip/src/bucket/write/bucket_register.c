@@ -8,6 +8,7 @@
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/write/bucket_confirm.h"
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
@@ -374,9 +375,8 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
     if (replica_pack_read_array(payload, BUCKET_REGISTER_LOCATIONS_MAX, &n) != 0)
         return REPLICA_E_MALFORMED;
     origin = gossip_control_volume(bucket->peer->control, &origin_id);
-    if (origin == NULL || origin->bucket.address[0] == '\0' ||
-        !gossip_principal_may(from, origin->name, false) ||
-        !gossip_principal_may(&bucket->peer->principal, origin->name, false) ||
+    if (origin == NULL || origin->bucket.address[0] == '\0' || !gossip_scope_allows(from, origin, false) ||
+        !gossip_scope_allows(&bucket->peer->principal, origin, false) ||
         gossip_access_check_copy(bucket->peer->control, &origin_id, &from->store, &volume->id) != 0) {
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "the source volume has no bucket, or this node or the voter may not read it");

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from .errors import Invalid
-from .streams import copy_to_disk, open_reader
+from .streams import open_reader, spool
 from .view import View
 
 _log = logging.getLogger("remora")
@@ -128,8 +128,9 @@ class Edits:
         if entry["kind"] != "file":
             self._change(target, "fs.put", entries=[copy])
             return
+        in_memory = origin.view(source.volume).requires_encryption() or self.view(target.volume).requires_encryption()
         with open_reader(origin.view(source.volume), source.path, whole=entry["complete"]) as reader:
-            descriptor = copy_to_disk(b"", reader)
+            descriptor = spool(b"", reader, in_memory)
         try:
             self.view(target.volume).call("fs.put", [descriptor], writes=True, entries=[{**copy, "fd": 0}])
         finally:

@@ -71,6 +71,8 @@ class VolumeInfo:
     free_history: bool = False  # full voters free the oldest history before they refuse a commit
     features: list[str] = field(default_factory=list)  # what the volume's voters must support
     bucket: str | None = None  # s3://BUCKET/PREFIX
+    require_encryption: bool = False  # only nodes with encrypted storage may use it
+    audit: bool = False  # nodes record accesses in their audit logs
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -85,6 +87,8 @@ class VolumeInfo:
             warnings=list(volume.get("warnings", ())),
             history=None if volume.get("history_ms") is None else timedelta(milliseconds=volume["history_ms"]),
             free_history=volume.get("free_history", False),
+            require_encryption=volume.get("require_encryption", False),
+            audit=volume.get("audit", False),
             features=list(volume.get("features", ())),
             bucket=(volume.get("bucket") or {}).get("url"),
         )

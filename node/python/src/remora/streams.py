@@ -22,9 +22,11 @@ CHUNK = 1 << 20  # The maximum size of one read or write request.
 _TAIL = 4096  # The number of bytes by which a log is recognized after another writer has appended to it.
 
 
-def open_unnamed() -> int:
-    """Creates a temporary file on disk, so that large data takes no memory."""
-    descriptor, name = tempfile.mkstemp(prefix="remora-")
+def open_unnamed(in_memory: bool) -> int:
+    """Creates a temporary file. On disk, large data takes no memory, but it may be stored unencrypted."""
+    if in_memory and hasattr(os, "memfd_create"):
+        return os.memfd_create("remora")
+    descriptor, name = tempfile.mkstemp(prefix="remora-", dir="/dev/shm" if in_memory else None)
     os.unlink(name)
     return descriptor
 
@@ -34,9 +36,9 @@ def reader_of(descriptor: int) -> int:
     return os.open(f"/proc/self/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
 
 
-def copy_to_disk(begun: bytes, source: IO[bytes]) -> int:
+def spool(begun: bytes, source: IO[bytes], in_memory: bool) -> int:
     """Returns a descriptor of a temporary file that contains `begun` and the rest of `source`."""
-    with open(open_unnamed(), "wb") as copy:
+    with open(open_unnamed(in_memory), "wb") as copy:
         copy.write(begun)
         shutil.copyfileobj(source, copy, CHUNK)
         copy.flush()
@@ -47,7 +49,7 @@ def open_local(view: View, path: str) -> io.FileIO:
     """Fetches a whole file and opens the node's copy. Its `name` is a local path while the file is open."""
     result, descriptor = view.call("fs.open", path=path)
     if descriptor < 0:  # The node stores a small file inline.
-        descriptor = os.memfd_create("remora") if hasattr(os, "memfd_create") else open_unnamed()
+        descriptor = open_unnamed(in_memory=True)
         os.write(descriptor, result["data"])
         os.lseek(descriptor, 0, os.SEEK_SET)
     file = io.FileIO(descriptor, "rb")

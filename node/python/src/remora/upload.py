@@ -12,7 +12,7 @@ from typing import IO, Any, Callable, Union
 
 from .connection import DESCRIPTORS_MAX, Call
 from .errors import Invalid
-from .streams import copy_to_disk
+from .streams import spool
 from .twin import Call as Twin
 from .view import View
 
@@ -34,6 +34,9 @@ class _Sender:
         self._descriptors: list[int] = []
         self._bytes = 0
         self._sent: deque[Call] = deque()
+
+    def add_stream(self, entry: dict[str, Any], begun: bytes, source: IO[bytes]) -> None:
+        self.add(entry, spool(begun, source, in_memory=self._view.requires_encryption()))
 
     def add(self, entry: dict[str, Any], descriptor: int = -1) -> None:
         """Takes ownership of the descriptor."""
@@ -128,7 +131,7 @@ def _send_stream(sender: _Sender, source: IO[bytes], remote: str, mode: int | No
             sender.add({**entry, "data": data})
             return
         data += more
-    sender.add(entry, copy_to_disk(data, source))
+    sender.add_stream(entry, data, source)
 
 
 def _leads_out(directory: str, path: str) -> bool:

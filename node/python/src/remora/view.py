@@ -81,6 +81,7 @@ class View:
         self._connection: Connection | None = None  # None: the node has no view for us
         self._id = b""
         self._forgetter: Any = None
+        self._requires_encryption = False
         self._refusal: PermissionError | None = None  # of an open view: why it is read-only, though nobody asked for that
         self.changed = Collector()  # by the reloads since its last `take`
         self._writes = 0  # that were answered
@@ -136,7 +137,13 @@ class View:
             refusal = problem
             opened, _ = connection.end(connection.begin("view.open", {**self.options, "read_only": True}))
         self._refusal = refusal
+        self._requires_encryption = opened.get("require_encryption", False)
         return bytes(opened["view"])
+
+    def requires_encryption(self) -> bool:
+        """Whether the volume required encrypted storage when the view was opened."""
+        self.attach()
+        return self._requires_encryption
 
     def require_writable(self) -> None:
         """Raises PermissionError with the node's reason if the user may only read, before anything is written."""

@@ -236,7 +236,8 @@ class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed`
             raw = Modified(destination.view, destination.path, mode.letter == "a")
             io.BufferedRandom.__init__(self, raw, CHUNK)
         else:
-            io.BufferedRandom.__init__(self, _Temporary(open_unnamed(), "w+b"))
+            descriptor = open_unnamed(in_memory=destination.view.requires_encryption())
+            io.BufferedRandom.__init__(self, _Temporary(descriptor, "w+b"))
         self.destination = destination
         self.pid = os.getpid()
         self.is_abandoned = False

@@ -86,6 +86,8 @@ static void print_member(const struct replica_pack_reader *map)
         putchar('-');
     if (group[0] != '\0')
         printf("  cache-group=%s", group);
+    if (cli_result_bool(map, "encrypted"))
+        printf("  encrypted");
     print_names(map, "features", "  features=");
     puts(cli_result_bool(map, "self") ? "  (this node)" : "");
 }

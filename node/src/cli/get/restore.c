@@ -3,6 +3,7 @@
 #include "cli/get/copy.h"
 #include "cli/get/metadata.h"
 #include "replica/contents_files.h"
+#include "store/fscrypt.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -76,6 +77,9 @@ static bool share(struct cli_restore *restore, int fd, int dir, const char *name
                   const struct remora_entry *entry)
 {
     char path[PROC_TEXT];
+    /* Such a link would become unreadable whenever the node's data directory is locked. */
+    if (store_fscrypt_covers(fd) && !store_fscrypt_covers(dir))
+        return false;
     if (!may_share(restore, fd, entry) || cli_durable_add(&restore->durable, fd) != 0)
         return false;
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);

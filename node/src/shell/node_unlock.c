@@ -1,0 +1,68 @@
+#include "shell/node_unlock.h"
+
+#include "process/log.h"
+#include "replica/error.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The holder of the mounts closes its descriptors of the store a moment after the node has disconnected. */
+#define LOCK_TRIES    10
+#define LOCK_RETRY_MS 100
+
+/* A core dump would put names and data on another disk. Unlike RLIMIT_CORE, this filter also binds crash handlers. */
+static void keep_memory_out_of_core_dumps(void)
+{
+    FILE *filter = fopen("/proc/self/coredump_filter", "we");
+    if (filter == NULL)
+        return; /* This kernel writes no core dumps. */
+    fputs("0", filter);
+    fclose(filter);
+}
+
+int node_unlock_begin(struct node_config *config, struct node_vault *ret_vault, char **ret_message)
+{
+    char *store;
+    int rv;
+    ret_vault->directory = -1;
+    if (config->encrypt_key == NULL)
+        return 0;
+    keep_memory_out_of_core_dumps();
+    rv = node_vault_open(ret_vault, config->data, true, ret_message);
+    if (rv == 0)
+        rv = node_vault_unlock(ret_vault, config->encrypt_key, ret_message);
+    if (rv != 0) {
+        node_vault_close(ret_vault);
+        return rv;
+    }
+    if (asprintf(&store, "%s/" NODE_VAULT_STORE, config->data) < 0)
+        return REPLICA_E_NOMEM;
+    free(config->data);
+    config->data = store;
+    /* This rotates to the first key of the file, and repairs a damaged copy of the master key. */
+    return node_vault_rekey(ret_vault, config->encrypt_key, config->encrypt_key, ret_message);
+}
+
+static void lock(const struct node_vault *vault)
+{
+    char *message = NULL;
+    int rv = node_vault_lock(vault, &message);
+    for (int tries = 1; rv == REPLICA_E_BUSY && tries < LOCK_TRIES; tries++) {
+        free(message);
+        message = NULL;
+        poll(NULL, 0, LOCK_RETRY_MS);
+        rv = node_vault_lock(vault, &message);
+    }
+    if (rv != 0)
+        node_log(NODE_LOG_WARNING, "store_not_locked", "text=\"%s\"",
+                 message != NULL ? message : replica_error_text(rv));
+    free(message);
+}
+
+void node_unlock_end(struct node_vault *vault, bool are_mounts_kept)
+{
+    if (vault->directory >= 0 && !are_mounts_kept)
+        lock(vault);
+    node_vault_close(vault);
+}

@@ -12,6 +12,7 @@
 
 #include "replica/catalog.h"
 #include "replica/error.h"
+#include "replica/purge.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -279,6 +280,7 @@ static void note_target(struct replica_closure *closure, const struct replica_op
                is_catalog =
                    is_reserved && op->target == REPLICA_TARGET_PATH && replica_catalog_has_path(op->path);
     closure->touches_tags = closure->touches_tags || is_reserved;
+    closure->touches_purges = closure->touches_purges || (is_reserved && replica_purge_has_path(op->path));
     closure->touches_catalog = closure->touches_catalog || is_catalog;
     closure->touches_others = closure->touches_others || !is_catalog;
 }

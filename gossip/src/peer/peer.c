@@ -7,6 +7,7 @@
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
+#include "peer/purge.h"
 #include "replica/error.h"
 #include "swarm/swarm.h"
 
@@ -240,6 +241,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     peer_pins_close(*peer);
     peer_reclaim_close(&(*peer)->reclaim);
     peer_shown_close(&(*peer)->shown);
+    peer_purge_close(*peer);
     peer_history_close(&(*peer)->history);
     replica_buffer_close(&(*peer)->forget.position);
     free(*peer);

@@ -121,6 +121,13 @@ struct peer_addresses {
     struct replica_id stores[GOSSIP_CONTROL_MEMBERS_MAX];
 };
 
+/* purge.h */
+struct peer_purges {
+    struct purge_job *jobs; /* a list, with at most one for each attached volume */
+    uint64_t copies_ms;     /* when the copies that had to stay are checked next */
+    bool had_turn;          /* The last TIMER step was a job's. */
+};
+
 struct gossip_peer {
     struct gossip_principal principal;
     struct replica_id self;
@@ -150,6 +157,7 @@ struct gossip_peer {
     struct peer_usage usage;
     struct peer_pins pins;
     struct peer_forget forget;
+    struct peer_purges purges;
     struct peer_addresses addresses;
     struct peer_readiness *readiness; /* NULL: no check is running */
 };

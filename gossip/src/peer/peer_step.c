@@ -9,6 +9,7 @@
 
 #include "bucket/bucket.h"
 #include "control/control.h"
+#include "peer/purge.h"
 #include "quorum/quorum_admission.h"
 #include "replica/error.h"
 #include "replication/rescue.h"
@@ -191,6 +192,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_COMMITTED, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_COMMITTED, event, note, update);
     case GOSSIP_NOTE_APPLIED:
+        peer_purge_notify(peer, &note->volume, update);
         subscription_notify(&peer->replication, &note->volume, update);
         subscribers_wake(&peer->replication, event->time.now_ms, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_APPLIED, event, note, update);
@@ -316,7 +318,11 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    int rv = bucket_tick(peer->bucket);
+    bool ends_step;
+    int rv = peer_purge_continue(peer, event->time.now_ms, update, &ends_step);
+    if (rv != 0 || ends_step)
+        return rv;
+    rv = bucket_tick(peer->bucket);
     if (rv == 0)
         rv = peer_history_continue(peer, event->time.now_ms, update);
     if (rv == 0)

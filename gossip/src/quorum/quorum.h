@@ -355,6 +355,9 @@ int quorum_offer_event(struct gossip_quorum *quorum, const struct gossip_quorum_
                        struct gossip_update *update);
 bool quorum_offer_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                          const struct replica_content_id *content);
+/* Forgets all offers for the volume. */
+void quorum_offer_forget(struct gossip_quorum *quorum, const struct replica_id *volume,
+                         struct gossip_update *update);
 
 /* A voter said what it holds: notes it, and raises what is committed where a majority of equal (epoch, phase)
  * agrees. held: cut to what the configuration knows (gossip_configuration_take); word: as it was said. */

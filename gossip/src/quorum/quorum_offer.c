@@ -175,6 +175,14 @@ static void forget_offer(struct gossip_quorum *quorum, struct offer *offer, stru
     *offer = quorum->offers[--quorum->offers_n];
 }
 
+void quorum_offer_forget(struct gossip_quorum *quorum, const struct replica_id *volume,
+                         struct gossip_update *update)
+{
+    for (size_t i = quorum->offers_n; i > 0; i--)
+        if (replica_id_equal(&quorum->offers[i - 1].volume, volume))
+            forget_offer(quorum, &quorum->offers[i - 1], update);
+}
+
 static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                      const struct replica_id *volume, const struct replica_content_id *content,
                      struct gossip_update *update)

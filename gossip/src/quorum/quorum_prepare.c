@@ -8,6 +8,7 @@
 #include "quorum/quorum_admission.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/purge.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -351,11 +352,14 @@ static void answer_prepare(const struct attached_volume *attached, const struct 
 }
 
 /* A node of an earlier release does not know that the name of the tags is reserved. */
-static bool touches_forbidden(const struct replica_closure *closure)
+static bool touches_forbidden(const struct prepare *prepare)
 {
+    const struct replica_closure *closure = &prepare->closure;
     const enum replica_tag_action action = closure->delta.tag.action;
     if (action == REPLICA_TAG_CATALOG)
         return closure->touches_others;
+    if (closure->touches_purges)
+        return closure->touches_catalog || !prepare->may_purge;
     return closure->touches_catalog || (closure->touches_tags && action == REPLICA_TAG_NONE);
 }
 
@@ -367,7 +371,7 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     int rv;
     assert(!prepare->done);
     rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
-    if (rv == 0 && touches_forbidden(&prepare->closure))
+    if (rv == 0 && touches_forbidden(prepare))
         rv = REPLICA_E_READONLY;
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
@@ -496,6 +500,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         return 0;
     }
     prepare->role = role;
+    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
     prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);
@@ -554,6 +559,17 @@ static struct replica_id read_origin(const struct gossip_quorum *quorum,
                : volume->id;
 }
 
+/* The changes of a writer that has missed a purge may have the purged data, so they must not even be stored. The field is
+ * nil if the commit cannot be changed any more, and earlier releases send none. */
+static bool read_misses_purge(struct replica_pack_reader *reader, const struct attached_volume *attached)
+{
+    uint64_t records_n;
+    return replica_pack_peek(reader) == REPLICA_PACK_INT &&
+           replica_pack_read_uint(reader, UINT64_MAX, &records_n) == 0 &&
+           records_n < replica_purge_state(attached->volume)->records_n &&
+           !REPLICA_MUTANT(PURGE_WITHOUT_FENCE);
+}
+
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,
                            const struct gossip_volume *volume, struct gossip_update *update)
@@ -579,6 +595,12 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
         return REPLICA_E_MALFORMED;
     rv = answer_at_once(quorum, event, attached, volume, &delta, epoch, phase, update, &verdict);
+    if (rv == REPLICA_E_NOTFOUND && read_misses_purge(reader, attached)) {
+        verdict = (struct verdict){.verdict = QUORUM_VERDICT_PENDING};
+        deltas_push_records(attached, &delta.node, &(struct replica_buffer){.size = 0}, 0,
+                            update); /* It then pulls. */
+        rv = 0;
+    }
     if (rv == 0)
         send_prepared(attached, &volume->configuration, &delta.commit, &delta.node, verdict, event->time,
                       update);

@@ -44,6 +44,7 @@ struct prepare {
     bool no_space;     /* something of it does not fit here; until a piece comes in again */
     struct replica_limit_check *limit; /* NULL: within the limits */
     enum commit_role role;
+    bool may_purge; /* It is a plain commit, and its writer has a voter's credential. */
     bool done;
 };
 

@@ -299,7 +299,7 @@ static int retry(struct gossip_quorum *quorum, struct commit *commit, const stru
     if (commit->phase == COMMIT_PREPARING) {
         if (!quorum_writer_prepare_is_current(commit, volume))
             return quorum_writer_prepare_start(quorum, commit, event, update);
-        quorum_writer_prepare_send(commit, &volume->configuration, update);
+        quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
         quorum_writer_mint_ask_whether_expired(quorum, commit, &volume->configuration, update);
     } else if (commit->phase == COMMIT_MINTING) {
         if (quorum_writer_mint_choose(quorum, commit, &volume->configuration))
@@ -390,7 +390,7 @@ static void remind_voters(struct gossip_quorum *quorum, struct commit *commit, s
         memset(commit->answers, 0, sizeof commit->answers);
     }
     if (volume != NULL && commit->proposal.size > 0 && quorum_writer_prepare_is_current(commit, volume))
-        quorum_writer_prepare_send(commit, &volume->configuration, update);
+        quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
     quorum_writer_set_retry(quorum, commit, time, update);
 }
 

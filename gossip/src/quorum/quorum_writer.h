@@ -219,7 +219,8 @@ const char *quorum_writer_prepare_describe_outcome(const struct gossip_quorum *q
 /* Whether its seats were asked under the configuration that is in force. */
 bool quorum_writer_prepare_is_current(const struct commit *commit, const struct gossip_volume *volume);
 /* To all voters that are not ready. */
-void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
+void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commit *commit,
+                                const struct gossip_configuration *configuration,
                                 struct gossip_update *update);
 int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                   struct replica_pack_reader *reader, struct commit *commit,

@@ -4,6 +4,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -14,7 +15,20 @@
 /* The first retry of a copy between volumes. The voters of a clone ignore its PREPARE until they know the new volume. */
 #define NEW_VOLUME_RETRY_MS 20
 
-void quorum_writer_prepare_send(struct commit *commit, const struct gossip_configuration *configuration,
+/* How many records of purges the commit's changes respect (replica/purge.h); nil if a purge would not change them. */
+static void pack_purges(const struct gossip_quorum *quorum, const struct commit *commit,
+                        struct replica_buffer *payload)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    if (attached == NULL || commit->is_given || commit->role == COMMIT_MERGED ||
+        !replica_stamp_is_zero(&commit->stamp))
+        replica_pack_nil(payload);
+    else
+        replica_pack_uint(payload, replica_purge_state(attached->volume)->records_n);
+}
+
+void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commit *commit,
+                                const struct gossip_configuration *configuration,
                                 struct gossip_update *update)
 {
     struct replica_buffer payload;
@@ -24,7 +38,7 @@ void quorum_writer_prepare_send(struct commit *commit, const struct gossip_confi
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
     replica_buffer_init(&payload);
-    replica_pack_array(&payload, 7);
+    replica_pack_array(&payload, 8);
     replica_pack_id(&payload, &commit->volume);
     replica_pack_uint(&payload, commit->epoch);
     replica_pack_uint(&payload, commit->config_phase);
@@ -32,6 +46,7 @@ void quorum_writer_prepare_send(struct commit *commit, const struct gossip_confi
     replica_pack_uint(&payload, commit->role);
     replica_pack_bool(&payload, !replica_stamp_is_zero(&commit->stamp));
     replica_pack_id(&payload, &commit->origin);
+    pack_purges(quorum, commit, &payload);
     for (size_t i = 0; i < asked; i++)
         if (!commit->answers[i].ready)
             gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, &payload,
@@ -98,7 +113,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     commit->config_phase = volume->configuration.phase;
     memset(commit->answers, 0, sizeof commit->answers);
     commit->lacking_n = 0;
-    quorum_writer_prepare_send(commit, &volume->configuration, update);
+    quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
     quorum_writer_set_retry(quorum, commit, event->time, update);
     if (commit->is_given && !replica_id_is_zero(&commit->origin) && commit->retry_ms > NEW_VOLUME_RETRY_MS) {
         commit->retry_ms = NEW_VOLUME_RETRY_MS;

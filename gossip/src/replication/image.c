@@ -18,6 +18,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/purge.h"
 #include "replica/rewind.h"
 #include "replication/rescue.h"
 
@@ -444,7 +445,8 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
 static bool is_there(const struct attached_volume *attached, uint64_t apply_seq, uint64_t floor)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    return apply_seq <= state->applied_seq && apply_seq >= state->swept_seq && floor == state->swept_floor;
+    return apply_seq <= state->applied_seq && apply_seq >= state->swept_seq && floor == state->swept_floor &&
+           apply_seq >= replica_purge_state(attached->volume)->erased_seq;
 }
 
 int image_serve(struct attached_volume *attached, const struct gossip_replication_event *event,

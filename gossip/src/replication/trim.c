@@ -95,10 +95,8 @@ static bool is_alone(const struct gossip_replication *replication, const struct 
            replica_id_equal(&configuration->voters[0], &replication->self);
 }
 
-/* The deltas that may leave the log; NULL: all. A voter keeps those that it does not hold yet, since the log
- * says what their closures lack. It has to hold them durably, as a restart begins from what was durable. */
-static const struct replica_vector *may_leave_log(const struct gossip_replication *replication,
-                                                  const struct attached_volume *attached)
+const struct replica_vector *trim_may_leave_log(const struct gossip_replication *replication,
+                                                const struct attached_volume *attached)
 {
     return gossip_control_has_seat(replication->control, &attached->id, &replication->self)
                ? &attached->durable
@@ -113,7 +111,7 @@ static int truncate_some(struct gossip_replication *replication, struct attached
     const uint64_t bytes_max =
         alone ? replication->options.log_bytes * ALONE_LONGER : replication->options.log_bytes;
     int rv = replica_volume_truncate(attached->volume, bytes_max, alone ? 0 : past_seq,
-                                     may_leave_log(replication, attached), &update->reads, &update->log);
+                                     trim_may_leave_log(replication, attached), &update->reads, &update->log);
     assert(state->base_seq <= state->applied_seq); /* what the map does not show is only in the log */
     if (rv == REPLICA_E_AGAIN)
         update->again = true;

@@ -35,6 +35,8 @@ static const struct api_method METHODS[] = {
     {"volume.bucket", api_volume_bucket, NODE_RIGHT_READ, false, API_READS},
     {"volume.gc", api_volume_collect, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.free_history", api_volume_free_history, NODE_RIGHT_ALL, false, API_CHANGES},
+    {"volume.purge", api_volume_purge, NODE_RIGHT_ALL, false, API_CHANGES},
+    {"volume.purge_status", api_volume_purge_status, NODE_RIGHT_READ, false, API_READS},
     {"volume.rename", api_volume_rename, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.delete", api_volume_delete, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.undelete", api_volume_undelete, NODE_RIGHT_ALL, false, API_CHANGES},

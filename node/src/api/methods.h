@@ -174,6 +174,10 @@ void api_fs_put(struct api_call *call);
 void api_volume_collect(struct api_call *call);
 void api_volume_free_history(struct api_call *call);
 
+/* volume_purge.c, volume_purge_status.c */
+void api_volume_purge(struct api_call *call);
+void api_volume_purge_status(struct api_call *call);
+
 /* volume_refresh.c */
 /* Brings this node's copy of a volume up to what a majority holds (QUORUM; LOCAL: leaves it), then calls
  * done; code tells whether that worked. The call's state is taken by this: the functions below need it until

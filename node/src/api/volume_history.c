@@ -81,7 +81,7 @@ static void free_log(void *state)
     free(state);
 }
 
-static void reply_log(const struct log *log, const struct replica_volume *volume)
+static void reply_log(const struct log *log)
 {
     struct replica_buffer reply;
     api_call_reply_begin(log->call, &reply);
@@ -90,7 +90,7 @@ static void reply_log(const struct log *log, const struct replica_volume *volume
     replica_pack_array(&reply, log->n);
     replica_buffer_append(&reply, log->items.data, log->items.size);
     api_pack_bool(&reply, "more", log->more);
-    api_pack_bool(&reply, "cut", log->is_cut || (!log->more && replica_volume_state(volume)->base_seq > 0));
+    api_pack_bool(&reply, "cut", log->is_cut);
     api_pack_uint(&reply, "restorable_from", log->whole_from);
     api_call_reply(log->call, &reply);
 }
@@ -108,14 +108,17 @@ static void read_log(struct api_call *call)
     log->whole_from = replica_volume_whole_from(volume);
     log->visited_n = 0;
     code = replica_volume_commits(volume, log->before, visits_max, pack_commit, log);
-    if (code < 0) {
+    if (code == 0)
+        code = replica_volume_summaries(volume, log->before, visits_max - log->visited_n, pack_commit, log);
+    log->is_cut = log->is_cut || code == REPLICA_E_EXPIRED;
+    if (code < 0 && !log->is_cut) {
         api_call_fail(call, code, "the log cannot be read: %s", replica_error_text(code));
     } else if (code == 0 && log->visited_n == visits_max) {
         if (log->before == 0) /* The turn has ended among the pending commits, which have no place. */
             log->before = UINT64_MAX;
         api_call_later(call, 0, read_log);
     } else {
-        reply_log(log, volume);
+        reply_log(log);
     }
 }
 

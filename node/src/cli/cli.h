@@ -204,6 +204,7 @@ int cli_verb_umount(struct cli *cli);
 int cli_verb_run(struct cli *cli);
 int cli_views_discard(struct cli *cli);
 int cli_verb_restore(struct cli *cli);
+int cli_verb_purge(struct cli *cli);
 int cli_verb_tag(struct cli *cli);
 int cli_verb_warm(struct cli *cli);
 int cli_verb_pin(struct cli *cli);

@@ -58,6 +58,15 @@ static const struct cli_option STORE_UNLOCK[] = {
     END,
 };
 
+static const struct cli_option PURGE[] = {
+    {'r', "recursive", CLI_FLAG, NULL, "purge a directory and everything that it ever contained"},
+    {'f', "force", CLI_FLAG, NULL, "also purge the tags, clones and other paths that share the data"},
+    {'n', "dry-run", CLI_FLAG, NULL, "only list what would be purged"},
+    {0, "no-wait", CLI_FLAG, NULL, "do not wait for the nodes to confirm"},
+    {0, "status", CLI_FLAG, NULL, "show which nodes have confirmed the volume's purges"},
+    END,
+};
+
 static const struct cli_option KEY_REVOKE[] = {
     {0, "from", CLI_FILE, "FILE", "sign with this cluster key, if the node has only a credential"},
     {'f', "force", CLI_FLAG, NULL, "revoke even if a majority of voters may depend on it"},
@@ -592,6 +601,11 @@ const struct cli_verb CLI_VERBS[] = {
      "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"
      "again. No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
      RESTORE, 1, -1, cli_verb_restore},
+    {"purge", "VOL [PATH]", "erase a file and all its versions from all nodes and the bucket",
+     "A purge cannot be undone. If tags, other volumes or other paths have the same data, the command lists\n"
+     "them and needs --force. It waits up to ten minutes, or for --timeout, and exits with 4 unless all\n"
+     "nodes have confirmed and the bucket is clean. Offline nodes purge when they return.",
+     PURGE, 1, 2, cli_verb_purge},
     {"tag", "VOL[@X] [NAME]", "save a version of a volume under a name, or list or delete tags",
      "A tag is an immutable copy of the volume's latest committed tree, or of the version X. It copies no\n"
      "file data, and keeps its data whatever the retention. Read it as VOL@NAME, wherever a volume is "

@@ -333,7 +333,13 @@ struct node {
     struct node_lost *lost; /* node_lost.c */
     uint64_t lost_total;    /* paths with a lost version, since the start */
 
-    struct node_timer *every_second; /* node_tick.c */
+    struct node_timer *every_second; /* node_purge.c */
+    struct {
+        uint64_t wipe_ms; /* No wipe begins before this time. */
+        struct node_survey *surveys;
+    } purge;
+
+    /* node_tick.c */
     struct node_space space;
     struct node_make_space make_space;
     struct node_uncommitted uncommitted;
@@ -530,6 +536,9 @@ void node_unseen_check(struct node *node, const struct replica_id *view);
 /* Takes note of the answer of a successful commit of the view (gossip/quorum.h). result is borrowed. */
 void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n);
 void node_lost_close(struct node *node);
+
+/* node_purge.c */
+void node_purge_check(struct node *node);
 
 /* node_tick.c */
 int node_tick_start(struct node *node);

@@ -3,6 +3,7 @@
 
 #include "audit/life.h"
 #include "lease/lease.h"
+#include "purge/survey.h"
 #include "replica/error.h"
 #include "revocation/revoker.h"
 
@@ -159,7 +160,8 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
     else if (n >= FRAME_HEADER_SIZE && n <= FRAME_HEADER_SIZE + GOSSIP_MESSAGE_SIZE_MAX &&
              (bytes[0] < GOSSIP_MODULE_N || bytes[0] == NODE_MODULE_OVERVIEW ||
               bytes[0] == NODE_MODULE_BENCH || bytes[0] == NODE_MODULE_REVOCATION ||
-              bytes[0] == NODE_MODULE_LEASE || bytes[0] == NODE_MODULE_AUDIT))
+              bytes[0] == NODE_MODULE_LEASE || bytes[0] == NODE_MODULE_AUDIT ||
+              bytes[0] == NODE_MODULE_PURGE))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);
     else
         node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"the message belongs to no known module\"", n);
@@ -185,6 +187,8 @@ static void step_message(struct node *node, const struct node_message *message)
         node_revoker_receive(node->revoker, &event.message);
     else if (message->module == NODE_MODULE_AUDIT)
         audit_anchor_receive(audit_life_anchor(node->audit), &event.message);
+    else if (message->module == NODE_MODULE_PURGE)
+        node_survey_receive(node, &event.message);
     else if (message->module == NODE_MODULE_BENCH)
         node_bench_link_heard(node->bench_link, &message->from, message->type, message->payload,
                               message->size);

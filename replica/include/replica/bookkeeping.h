@@ -5,7 +5,7 @@
 
 #include "replica/volume.h"
 
-/* The volume's totals.inodes without the entries of the catalog. It costs three reads. If the map cannot be read, the
+/* The volume's totals.inodes without the entries of the catalog and the records of purges. It costs four reads. If the map cannot be read, the
  * entries count. */
 uint64_t replica_bookkeeping_inodes_without(const struct replica_volume *volume);
 /* The apply_seq after which only the catalog has changed. After a restart or an image, it may be too high. */

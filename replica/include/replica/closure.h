@@ -25,6 +25,7 @@ struct replica_closure {
         *window; /* of a long list: contents that were read and are not checked yet */
     bool scanned;
     bool touches_tags;                  /* An op that was read has a reserved target (replica/tag.h). */
+    bool touches_purges;                /* An op that was read is the record of a purge (replica/purge.h). */
     bool outside;                       /* something that it names does not travel in the record */
     struct replica_content_id *missing; /* hash set, open addressing; length UINT64_MAX: free */
     size_t missing_n, missing_capacity;

@@ -45,6 +45,12 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
 /* From this place on states are whole, with the contents that they name, as far as this node has heard
  * from the voters (replica/horizon.h). */
 uint64_t replica_volume_whole_from(const struct replica_volume *volume);
+/* Continues replica_volume_commits with the commits that have left the log; their deltas have no ops.
+ * Errors: EXPIRED (nothing is known of the next one), CORRUPT, IO, NOMEM. */
+int replica_volume_summaries(const struct replica_volume *volume, uint64_t before_seq, size_t max,
+                             int (*visit)(void *context, uint64_t apply_seq, bool committed,
+                                          const struct replica_delta *delta),
+                             void *context);
 bool replica_volume_is_sweeping(const struct replica_volume *volume);
 /* A bounded piece of it; what earlier steps wrote must be applied. ids_hlc: known ids whose stamps are not
  * above it go. AGAIN until 0. */

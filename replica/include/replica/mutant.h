@@ -183,6 +183,11 @@
     X(CLEAN_WITHOUT_POINT, "a superseded base is deleted only after another point")                          \
     X(CLAIM_WITHOUT_LIST, "a claim wins only if no rival is listed after it")                                \
     X(ANNOUNCE_WITHOUT_CHECK, "the claims are listed between an announcement and its deletion")
+#define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
+    X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
+    X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
+    X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \
+    X(PURGE_WITHOUT_FENCE, "a writer that has missed a purge cannot commit")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(ADMIT_WITHOUT_PROOF, "a scoped writer references only data that it has or may read")                   \
@@ -198,6 +203,7 @@
     REPLICA_MUTANT_TABLE_STORE(X)                                                                            \
     REPLICA_MUTANT_TABLE_BUCKET(X)                                                                           \
     REPLICA_MUTANT_TABLE_POINTS(X)                                                                           \
+    REPLICA_MUTANT_TABLE_PURGE(X)                                                                            \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

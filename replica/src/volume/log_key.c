@@ -115,6 +115,11 @@ struct replica_log_key replica_log_key_horizon(const struct replica_id *volume)
     return key_start(volume, 'z');
 }
 
+struct replica_log_key replica_log_key_purge(const struct replica_id *volume)
+{
+    return key_start(volume, 'P');
+}
+
 struct replica_log_key replica_log_key_image(const struct replica_id *volume)
 {
     return key_start(volume, 'i');

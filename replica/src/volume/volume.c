@@ -176,6 +176,8 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
         rv = load_record(volume, replica_log_key_image(&options->volume), read_image_mark);
     if (rv == 0)
         rv = load_record(volume, replica_log_key_rewound(&options->volume), read_rewound);
+    if (rv == 0)
+        rv = load_record(volume, replica_log_key_purge(&options->volume), purge_load);
     if (rv == 0 && volume->state.applied_seq > volume->state.ordered_seq)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0)
@@ -432,6 +434,24 @@ int replica_volume_commits(struct replica_volume *volume, uint64_t before_seq, s
         if (rv == 0)
             rv = visit_dot(volume, &dot, seq, true, visit, context);
     }
+    return rv;
+}
+
+int replica_volume_summaries(const struct replica_volume *volume, uint64_t before_seq, size_t max,
+                             commit_visit_fn visit, void *context)
+{
+    uint64_t seq =
+        before_seq == 0 || before_seq > volume->state.base_seq ? volume->state.base_seq : before_seq - 1;
+    struct replica_buffer record;
+    struct replica_delta delta;
+    int rv = 0;
+    replica_buffer_init(&record);
+    for (; seq > 0 && max > 0 && rv == 0; seq--, max--) {
+        rv = volume_places_read(volume, NULL, seq, &record, &delta);
+        if (rv == 0)
+            rv = visit(context, seq, true, &delta);
+    }
+    replica_buffer_close(&record);
     return rv;
 }
 

@@ -5,6 +5,7 @@
 #include "map/map.h"
 #include "replica/history.h"
 #include "replica/horizon.h"
+#include "replica/purge.h"
 #include "volume/log_key.h"
 
 /* A commit id may have several dots, as a writer that hears nothing asks another voter to mint. Whether all
@@ -32,6 +33,7 @@ struct replica_volume_job {
     struct replica_op last;       /* before offset; points into list */
     struct replica_totals totals; /* as of the ops applied so far */
     struct replica_map_run run;
+    bool is_purge; /* One of the ops so far wrote the record of a purge. */
 };
 
 struct replica_volume_mark {
@@ -80,6 +82,19 @@ struct volume_horizon {
     uint64_t voters_seq;
 };
 
+/* purge/purge.c */
+struct volume_purge {
+    struct replica_purge_state state;
+    bool is_checked; /* state.is_due accounts for all records in the map. */
+    uint64_t
+        lowest_hlc; /* of the commits that were applied since the last pass began; 0: that pass is outdated */
+};
+int purge_load(struct replica_volume *volume, const struct replica_buffer *value);
+/* A commit has been applied, or an image adopted. */
+void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purge,
+                       struct replica_kv_batch *log);
+void purge_note_image(struct replica_volume *volume, struct replica_kv_batch *log);
+
 struct replica_volume {
     struct replica_volume_state state;
     struct replica_kv *log;
@@ -110,6 +125,7 @@ struct replica_volume {
     struct replica_volume_job job;
     struct volume_places places;
     struct volume_bookkeeping bookkeeping;
+    struct volume_purge purge;
     /* All targets of the map while an archive is imported, and otherwise NULL. The volume owns it. */
     struct map_filter *imported;
 };

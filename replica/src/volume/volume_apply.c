@@ -46,6 +46,7 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     job->totals = volume->state.totals;
     job->run.any = false;
     job->run.gap_seq = 0;
+    job->is_purge = false;
     job->active = true;
     return 0;
 }
@@ -75,6 +76,7 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     replica_volume_mark_map(volume, state->applied_seq, map);
     state->totals = job->totals;
     volume_bookkeeping_note(volume, &job->delta);
+    purge_note_commit(volume, job->delta.stamp_hlc, job->is_purge, log);
     replica_volume_proposal_remove(volume, &job->delta.commit, log);
     /* The op list is needed as long as the delta is in the log: by others who pull the delta, and by this
      * store if its map should fall behind */
@@ -130,6 +132,7 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
                                                            &job->totals, &job->run, reads);
         if (rv != 0)
             return rv;
+        job->is_purge = job->is_purge || replica_purge_has_path(op.path);
         /* An imported commit was never prepared here, so its files have no need records. */
         if (volume->imported == NULL && !op.tombstone && op.entry.blob.kind == REPLICA_BLOB_CONTENT)
             replica_volume_need_remove(volume, &job->delta.commit, &op.entry.blob.content, log);

@@ -158,6 +158,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_RECOVER_BEFORE_SYNC] = "test_bucket_recover/power_is_lost_at_any_moment",
     [REPLICA_MUTANT_IMPORT_IGNORE_SNAPSHOT] = "test_archive/test_a_base_keeps_everything_twice",
     [REPLICA_MUTANT_BUCKET_RELY_ON_MISSING] = "test_bucket_confirm/the_same_data_is_stored_again",
+    [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
+    [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
+    [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =
+        "test_world_purge/an_uncommitted_rename_does_not_bring_the_data_back",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights/a_voters_word_needs_a_voters_credential",
 };

@@ -278,5 +278,7 @@ bool world_converge(struct world *world, uint64_t ms)
     bounds_end(world);
     if (!world->failed && last != WORLD_NODE_NONE)
         check_winners(world, last); /* all others have the same state, as their hashes say */
+    for (size_t i = 0; i < world->options.nodes && rest_counts_all(world); i++)
+        oracle_purge_end(world, i);
     return !world->failed;
 }

@@ -8,6 +8,7 @@
  *   reload.c     answers to reloads: nothing that had returned is missing, nothing is shown and then gone
  *   contents.c   what a node says that it has of a content
  *   bucket*.c    volumes that have a bucket: bucket.h
+ *   purge.c      purged data is gone from every node
  *   bounds.c     steps, queues and messages: all within limits, none gone without a reason
  *   control.c    Raft's safety, one configuration per epoch, one cluster
  *   rest.c       once all faults are over, everybody comes to rest, and stays so
@@ -223,6 +224,10 @@ void oracle_bucket_held(struct world *world, size_t node, size_t volume,
 void oracle_bucket_point_flushed(struct world *world, const struct world_call *call);
 /* Whether any locations cover the content. */
 bool oracle_bucket_covers(const struct replica_volume *replica, const struct replica_content_id *content);
+
+/* purge.c */
+bool oracle_purge_is_secret(struct replica_path path);
+void oracle_purge_end(struct world *world, size_t node);
 
 /* bounds.c */
 void bounds_look(struct world *world, size_t node);

@@ -63,7 +63,8 @@ static int look_at_op(void *context, const struct replica_op *op)
         !((rv == REPLICA_E_NOTFOUND || version.tombstone) && (op->tombstone || stamp->hlc <= look->floor)))
         world_fail(look->world, "node %zu shows a commit without its change of %.*s", look->node,
                    (int)op->path.size, op->path.text);
-    if (look->covered && order == 0 && version.tombstone != op->tombstone)
+    if (look->covered && order == 0 && version.tombstone != op->tombstone &&
+        !oracle_purge_is_secret(op->path))
         world_fail(look->world, "node %zu shows another change of %.*s than the commit made", look->node,
                    (int)op->path.size, op->path.text);
     if (!look->covered && order == 0)

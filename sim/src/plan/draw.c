@@ -61,7 +61,8 @@ enum stream {
     STREAM_NETWORK,
     STREAM_STORE,
     STREAM_GROUPS,
-    STREAM_BUCKET
+    STREAM_BUCKET,
+    STREAM_PURGES
 };
 
 struct drawing {
@@ -135,7 +136,7 @@ static bool is_drawn_apart(int kind)
 {
     return kind == STEP_CLONE || kind == STEP_NARROW || kind == STEP_RANGE || kind == STEP_CACHE ||
            kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC || kind == STEP_JOIN ||
-           kind == STEP_CANCEL || kind == STEP_WITHDRAW || (kind >= STEP_TAG && kind <= STEP_COLLECT) ||
+           kind == STEP_CANCEL || kind == STEP_WITHDRAW || (kind >= STEP_TAG && kind <= STEP_PURGE) ||
            plan_is_bucket_fault((enum plan_kind)kind);
 }
 
@@ -689,6 +690,33 @@ static void draw_bucket(struct drawing *drawing)
     }
 }
 
+/* Purges */
+
+#define PURGES_PERCENT 25
+
+/* Versions of the secret are committed at any time, some just before a purge. A purge needs a view without changes. */
+static void draw_purges(struct drawing *drawing)
+{
+    static const int64_t sizes[] = {100, LARGE_BYTES / 10, LARGE_BYTES};
+    const int64_t *settings = drawing->plan->settings;
+    for (int64_t n = draw(drawing, 3, 10); n > 0; n--) {
+        struct plan_step step = {.at_ms = draw_moment(drawing), .kind = STEP_SECRET};
+        step.values[FIELD_NODE] = draw(drawing, 0, settings[SETTING_NODES] - 1);
+        step.values[FIELD_BYTES] = sizes[draw(drawing, 0, 2)];
+        plan_add(drawing->plan, &step);
+        step.kind = STEP_COMMIT;
+        step.at_ms += AFTER_MS;
+        plan_add(drawing->plan, &step);
+        if (chance(drawing, 40))
+            continue;
+        step.values[FIELD_NODE] = draw(drawing, 0, settings[SETTING_FOUNDERS] - 1);
+        plan_add(drawing->plan, &step);
+        step.kind = STEP_PURGE;
+        step.at_ms += draw(drawing, 0, chance(drawing, 50) ? GAP_MS : PAUSE_MS);
+        plan_add(drawing->plan, &step);
+    }
+}
+
 /* A drawn bound gives way to a fixed one. */
 static void put_in_order(const struct plan_size *size, int64_t *settings, enum plan_setting min,
                          enum plan_setting max)
@@ -751,5 +779,8 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_BUCKET);
     if (ret_plan->settings[SETTING_BUCKET] != 0)
         draw_bucket(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_PURGES);
+    if (chance(&drawing, PURGES_PERCENT))
+        draw_purges(&drawing);
     apply_fixed(size, ret_plan);
 }

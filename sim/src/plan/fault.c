@@ -136,7 +136,8 @@ static bool damage(struct run *run, const struct plan_step *step, size_t node)
                              : step->kind == STEP_MAP ? WORLD_DAMAGE_MAP
                                                       : WORLD_DAMAGE_MISDIRECT;
     /* A map is made again from the log, unless that was cut: then it comes from other voters. */
-    bool whole_log = run->plan->settings[SETTING_LOG] == 0 && run->plan->settings[SETTING_HISTORY] == 0;
+    bool whole_log = run->plan->settings[SETTING_LOG] == 0 && run->plan->settings[SETTING_HISTORY] == 0 &&
+                     !plan_has_step(run->plan, STEP_PURGE);
     return ((kind == WORLD_DAMAGE_MAP && whole_log) || atlas_may_damage(run, node)) &&
            world_disk_damage(run->world, node, kind, (uint64_t)step->values[FIELD_PLACE]);
 }

@@ -124,6 +124,8 @@ enum plan_field {
     X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \
     X(FLUSH, "flush", "the node waits until the bucket has all commits", FIELD_NODE, FIELD_VOLUME)           \
     X(COLLECT, "collect", "the bucket's garbage is collected now", FIELD_NODE, FIELD_VOLUME)                 \
+    X(SECRET, "secret", "a file that purges erase is written", FIELD_NODE, FIELD_VOLUME, FIELD_BYTES)        \
+    X(PURGE, "purge", "that file is purged with all its versions", FIELD_NODE, FIELD_VOLUME)                 \
     /* Faults: all from here on. */                                                                          \
     X(STOP, "stop", "processes end in order, telling the others", FIELD_NODES, FIELD_FOR)                    \
     X(KILL, "kill", "processes die; their disks lose nothing", FIELD_NODES, FIELD_FOR)                       \

@@ -5,6 +5,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/tag_edit.h"
+#include "sim/purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -43,7 +44,7 @@ static void open_view(struct run *run, size_t node, size_t at)
 
 static bool needs_features(const struct plan *plan)
 {
-    return plan_has_step(plan, STEP_JOIN) || plan_has_step(plan, STEP_TAG);
+    return plan_has_step(plan, STEP_JOIN) || plan_has_step(plan, STEP_TAG) || plan_has_step(plan, STEP_PURGE);
 }
 
 void work_scope_caches(struct run *run)
@@ -200,12 +201,14 @@ static uint8_t *fill(int64_t seed, size_t n)
     return bytes;
 }
 
+/* No other step has the fill of a secret. */
 static void put(struct run *run, const struct plan_step *step, size_t node, const struct replica_id *view)
 {
+    const bool is_secret = step->kind == STEP_SECRET;
     size_t n = (size_t)step->values[FIELD_BYTES];
-    uint8_t *bytes = fill(step->values[FIELD_FILL], n);
-    run->written[node] =
-        world_edit_put_start(run->world, node, view, PLAN_PATHS[step->values[FIELD_PATH]], bytes, n);
+    uint8_t *bytes = fill(is_secret ? -1 - (step - run->plan->steps) : step->values[FIELD_FILL], n);
+    run->written[node] = world_edit_put_start(
+        run->world, node, view, is_secret ? WORLD_SECRET : PLAN_PATHS[step->values[FIELD_PATH]], bytes, n);
     free(bytes);
 }
 
@@ -276,6 +279,7 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
     struct world_call **joined = &run->views[node][step->values[FIELD_VOLUME]].joined;
     switch (step->kind) {
     case STEP_PUT:
+    case STEP_SECRET:
         if (atlas_may_write(run, node))
             put(run, step, node, view);
         break;
@@ -305,6 +309,9 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
     case STEP_TAG:
     case STEP_UNTAG:
         change_tag(run, at, node, view);
+        break;
+    case STEP_PURGE:
+        (void)world_purge_start(run->world, node, view, WORLD_SECRET);
         break;
     case STEP_FLUSH:
     case STEP_COLLECT:

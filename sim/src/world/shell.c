@@ -2,6 +2,7 @@
 #include "world/inside.h"
 
 #include "gossip/cache.h"
+#include "gossip/purge.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -302,6 +303,8 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     gossip_outbox_check_invariants(&node->outbox, node->synced);
     sync_if_needed(world, at);
     storage_after_step(world, at);
+    if (gossip_purge_begin_wipe(node->peer)) /* The oracles look only at records and contents. */
+        gossip_purge_end_wipe(node->peer, true);
     if (world->update.renew)
         life_plan_renewal(world, at);
 }

@@ -15,6 +15,7 @@ from .changes import Change, ChangedPaths, ChangeType, Watch
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
+from .purges import Purge, PurgeStatus
 from .show import CommitChange, CommitDetails
 from .trees import Difference
 from .volume import Volume
@@ -38,6 +39,8 @@ __all__ = [
     "Invalid",
     "LogEntry",
     "Pin",
+    "Purge",
+    "PurgeStatus",
     "Tag",
     "Unavailable",
     "Volume",

@@ -18,6 +18,7 @@ from typing import IO, Any, Callable, Union, cast
 from . import buckets, changes, commits, entries, groups, imports, mounts, recovery, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Invalid
+from .purges import purge, purge_status
 from .show import CommitDetails, details, message_parameters
 from .tags import at, check_version, delete_tag, tag, tags, volume_of
 from .twin import Call, iterator_method, method
@@ -491,6 +492,8 @@ class Volume:
         call(self._socket, "volume.set", name=self.name, **wanted)
 
     bucket = method(buckets.bucket)
+    purge = method(purge)
+    purge_status = method(purge_status)
 
     @method
     def free_history(self) -> int:

@@ -1,0 +1,31 @@
+/* purge: how far this node has carried out the purges of its volumes (replica/purge.h), and the part that is left to the shell.
+ *
+ * The peer deletes records and contents. Their bytes can outlive that in the store's files, so the shell then *wipes* the
+ * store. All functions are called between steps. */
+#ifndef GOSSIP_PURGE_H
+#define GOSSIP_PURGE_H
+
+#include "gossip/peer.h"
+
+/* The numbers are sent to other nodes. */
+enum gossip_purge_progress {
+    GOSSIP_PURGE_NO_REPLICA,
+    GOSSIP_PURGE_DONE,
+    GOSSIP_PURGE_STARTING, /* replica_purge_state may not name all applied purges yet. */
+    GOSSIP_PURGE_ERASING,
+    GOSSIP_PURGE_AWAITING_COMMIT, /* A commit in flight has the data. */
+    GOSSIP_PURGE_AWAITING_USE,    /* The data is being fetched, or is the base of a draft. */
+    GOSSIP_PURGE_WIPING,
+};
+enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
+                                                 const struct replica_id *volume);
+
+/* Returns true if the shell is to begin a wipe now. It calls gossip_purge_end_wipe before it asks again. */
+bool gossip_purge_begin_wipe(struct gossip_peer *peer);
+/* Whether that wipe is for a purge of the path. */
+bool gossip_purge_wipes_path(const struct gossip_peer *peer, const struct replica_id *volume,
+                             struct replica_path path);
+/* The next TIMER event records a success. After a failure, gossip_purge_begin_wipe returns true again. */
+void gossip_purge_end_wipe(struct gossip_peer *peer, bool has_succeeded);
+
+#endif

@@ -1,0 +1,74 @@
+"""Volume.purge and Volume.purge_status."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import TYPE_CHECKING
+
+from .tags import volume_of
+from .view import call
+
+if TYPE_CHECKING:
+    from .volume import Volume
+
+POLL_S = 0.25
+
+
+@dataclass(frozen=True)
+class Purge:
+    versions: int
+    size: int  # bytes of distinct file data
+    shared: list[str]  # the first 1,000 other names of the data, as VOLUME:/PATH or VOLUME@TAG:/PATH
+    unsearched: dict[str, str]  # the volumes that were not fully searched, with the reasons
+    volumes: list[str]  # in which a purge was committed
+
+
+@dataclass(frozen=True)
+class PurgeStatus:
+    complete: bool  # all nodes have confirmed, and the bucket is clean
+    confirmed: list[str]
+    pending: dict[str, str]  # the nodes that may still have the data, with the reasons
+    bucket_clean: bool | None  # None if the volume has no bucket
+
+
+def purge(
+    self: Volume, path: str | PurePosixPath, *, recursive: bool = False, force: bool = False, dry_run: bool = False
+) -> Purge:
+    """[Erases](purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
+    share the data, it raises FileExistsError, or with `force` purges them too. The result has `versions`, `size`,
+    `shared`, `unsearched` and `volumes`. The nodes erase the data in the background; see `purge_status`.
+
+        print(volume.purge("patients/4711.dcm", dry_run=True).shared)
+    """
+    answer = call(
+        self._socket, "volume.purge", name=self.name, path=str(path), recursive=recursive, force=force, dry_run=dry_run
+    )
+    return Purge(
+        versions=answer["versions"],
+        size=answer["bytes"],
+        shared=[f"{one['volume']}{'@' if one['tag'] else ''}{one['tag']}:/{one['path']}" for one in answer["shared"]],
+        unsearched={one["volume"]: one["reason"] for one in answer["unsearched"]},
+        volumes=answer["volumes"],
+    )
+
+
+def purge_status(self: Volume, *, timeout: float = 0) -> PurgeStatus:
+    """Returns how far the volume's purges are: `complete`, the `confirmed` and `pending` nodes, and `bucket_clean`.
+    It first waits up to `timeout` seconds for the running nodes and the bucket.
+
+        assert volume.purge_status(timeout=600).complete
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        status = call(self._socket, "volume.purge_status", name=volume_of(self.name))
+        if not status["running"] or time.monotonic() >= deadline:
+            break
+        time.sleep(POLL_S)
+    return PurgeStatus(
+        complete=status["complete"],
+        confirmed=[one["node"] for one in status["nodes"] if one["state"] == "confirmed"],
+        pending={one["node"]: one["reason"] for one in status["nodes"] if one["state"] not in ("confirmed", "unused")},
+        bucket_clean=None if status["bucket"] is None else status["bucket"]["clean"],
+    )

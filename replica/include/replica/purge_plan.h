@@ -1,0 +1,46 @@
+/* purge_plan: finds all versions of a path and everything that shares their data, and builds the commits that purge them
+ * (replica/purge.h).
+ *
+ * Each function scans a whole map, so a node calls it on a worker, with a reader (replica/view_reader.h) of a view of the
+ * latest state. Pure. */
+#ifndef REPLICA_PURGE_PLAN_H
+#define REPLICA_PURGE_PLAN_H
+
+#include "replica/op_list.h"
+#include "replica/view.h"
+
+/* Of all purges of a volume together. A pass keeps them in memory, with up to 128 bytes for each. */
+#define REPLICA_PURGE_DIGESTS_MAX 2000000
+
+struct replica_purge_plan;
+
+/* Collects the retained versions at path and below it, also those in tags. path is not the root, and is copied.
+ * Errors: TOOBIG, CORRUPT, IO, NOMEM. */
+int replica_purge_plan_new(struct replica_view *view, struct replica_path path,
+                           struct replica_purge_plan **ret_plan);
+void replica_purge_plan_destroy(struct replica_purge_plan **plan);
+
+struct replica_purge_totals {
+    uint64_t versions; /* outside tags */
+    uint64_t bytes;    /* of distinct file data */
+    bool is_known;     /* The volume has a trace of the path, perhaps only of its removal. */
+    bool is_directory; /* It is one, or was one. */
+};
+struct replica_purge_totals replica_purge_plan_totals(const struct replica_purge_plan *plan);
+
+/* Another name of the data. Its texts are borrowed. */
+struct replica_purge_sharer {
+    struct replica_path path;
+    const char *tag; /* empty: the path is in the volume's own tree */
+    bool is_current; /* Otherwise only the path's history has the data. */
+};
+typedef void replica_purge_sharer_fn(void *context, const struct replica_purge_sharer *sharer);
+
+/* Adds the purge of the view's volume to an empty op list, and visits each sharer in it. In another volume than the plan's, it
+ * purges only the versions with the same data, and adds nothing if there are none. id is random.
+ * Errors: TOOBIG (for one commit), LIMIT (REPLICA_PURGE_DIGESTS_MAX), CORRUPT, IO, NOMEM. */
+int replica_purge_plan_build(const struct replica_purge_plan *plan, struct replica_view *view,
+                             const struct replica_id *id, replica_purge_sharer_fn *visit, void *context,
+                             struct replica_op_list *ops);
+
+#endif

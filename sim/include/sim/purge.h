@@ -1,0 +1,17 @@
+/* Purges in a world. The oracles let only files with the name WORLD_SECRET vanish from snapshots. In world_converge they check
+ * that each purged version is gone from all nodes, for which it needs at least WORLD_SECRET_BYTES bytes that no other file has. */
+#ifndef SIM_PURGE_H
+#define SIM_PURGE_H
+
+#include "sim/world.h"
+
+#define WORLD_SECRET       "secret"
+#define WORLD_SECRET_BYTES 16
+
+/* Purges a path and all that shares its data in the view's volume. NULL: the view is missing, or its map cannot be read. */
+struct world_call *world_purge_start(struct world *world, size_t node, const struct replica_id *view,
+                                     const char *path);
+/* Whether a node that is up has a file's bytes as a content, or their beginning in any record. */
+bool world_purge_finds(const struct world *world, size_t node, const void *bytes, size_t n);
+
+#endif

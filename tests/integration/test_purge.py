@@ -1,0 +1,185 @@
+"""`remora purge`: afterwards no file of any store has the data."""
+import json
+import os
+import re
+import unittest
+
+import marks
+import remora
+
+MIB = 1 << 20
+FUSE = os.environ.get("REMORA_FUSE") == "1"
+OLDER = os.environ.get("REMORA_OLDER")
+SIZES = (100, 5000, remora.scale(3 * MIB, 100 * MIB))  # in the entry, in the delta and a pack, in a file of its own
+
+
+def put(node, path, size, volume="v"):
+    data = os.urandom(size)
+    node.cli("put", volume, "-", path, "-f", input=data)
+    return data
+
+
+def answer(node, *words, check=0):
+    return json.loads(node.cli(*words, "--json", check=check).stdout)
+
+
+def found(node, *files):
+    return marks.find_in_store(node.data, [data[at:at + 32] for data in files for at in (0, len(data) // 2, len(data) - 32)])
+
+
+def states(status):
+    return {one["node"]: one["state"] for one in status["status"]["v"]["nodes"]}
+
+
+def wait_complete(node):
+    remora.wait_for("the purge is complete", lambda: node.cli("purge", "v", "--status", check=None).returncode == 0, 120 * remora.SLOW)
+
+
+class InCluster(unittest.TestCase):
+    def test_voters_caches_and_nodes_that_were_away(self):
+        cluster = remora.Cluster(3)
+        cache, away, idle = cluster.add("cache"), cluster.add("away"), cluster.add("idle")
+        with cluster, cache.api() as api:
+            voter, holders = cluster[1], (cluster[1], cluster[2], cluster[3], cache, away)
+            voter.cli("volume", "create", "v")
+            old, secrets = put(voter, "/other", 5000), []
+            for size in SIZES:
+                secrets.append(put(cache, "/d/secret", size))
+                for node in holders:
+                    self.assertEqual(node.cli("cat", "v", "/d/secret").stdout, secrets[-1])
+                    self.assertTrue(found(node, secrets[-1]))
+            view = api.view("v")
+            put(voter, "/other", 100)
+            commits = [one["commit"] for one in answer(voter, "log", "v")["commits"]]
+            for node in (cluster[3], away):
+                self.assertEqual(node.stop(), 0)
+
+            result = answer(voter, "purge", "v", "/d/secret", check=4)
+            self.assertEqual((result["versions"], result["bytes"], result["shared"]), (3, sum(SIZES), []))
+            self.assertEqual(states(result), {"n1": "confirmed", "n2": "confirmed", "n3": "offline", "cache": "confirmed", "away": "offline",
+                                              "idle": "unused"})
+            for node in (voter, cluster[2], cache):
+                self.assertEqual(found(node, *secrets), [])
+            self.assertRaisesRegex(remora.ApiError, "NOTFOUND", api.read, view, "d/secret")
+            self.assertEqual(api.read(view, "other"), old)
+
+            for node in (cluster[3], away):
+                node.start().wait_cluster()
+            wait_complete(idle)
+            for node in (*holders, idle):
+                self.assertEqual(node.cli("cat", f"v@{commits[1]}", "/other").stdout, old)
+                node.cli("cat", f"v@{commits[1]}", "/d/secret", check=1)
+                self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
+                self.assertEqual(found(node, *secrets), [])
+            self.assertEqual([one["commit"] for one in answer(voter, "log", "v")["commits"]][1:], commits)
+            voter.cli("restore", "v", "/d/secret", check=1)
+
+            # This node got an image, so it shows the old commit through a layer.
+            self.assertIn(b"purge on one of its voters", idle.cli("purge", "v", "/other", check=2).stderr)
+            idle.cli("pin", f"v@{commits[1]}")
+            voter.cli("purge", "v", "/other")
+            self.assertEqual(found(idle, old), [])
+
+    def test_the_guide(self):
+        with open(os.path.join(os.path.dirname(__file__), "../../docs/purge.md"), encoding="utf-8") as file:
+            session = re.findall(r"^    \$ remora (.*)\n((?:    [^$].*\n)*)", file.read(), re.MULTILINE)
+        self.assertEqual(len(session), 3)
+        with remora.Cluster(3) as cluster:
+            node = cluster[1]
+            node.cli("volume", "create", "scans")
+            kept = put(node, "/patients/4712.dcm", 5000, "scans")
+            secrets = [put(node, "/patients/4711.dcm", MIB, "scans") for _ in range(2)]
+            node.cli("tag", "scans", "v1")
+            node.cli("volume", "clone", "scans", "study")
+            for command, output in session:
+                result = node.cli(*command.split(), check=2 if "nothing was purged" in output else 0)
+                self.assertCountEqual((result.stdout + result.stderr).decode().splitlines(), [line.strip() for line in output.splitlines()])
+            for i, name in enumerate(("scans", "scans@v1", "study"), 1):
+                self.assertEqual(found(cluster[i], *secrets), [])
+                self.assertEqual(node.cli("ls", name, "/patients").stdout, b"patients/4712.dcm\n")
+                self.assertEqual(node.cli("cat", name, "/patients/4712.dcm").stdout, kept)
+
+    @unittest.skipUnless(OLDER, "REMORA_OLDER names an earlier release")
+    def test_an_older_cache_purges_after_its_upgrade(self):
+        cluster = remora.Cluster(3)
+        cache = cluster.add("cache")
+        cache.program = OLDER
+        with cluster:
+            cluster[1].cli("volume", "create", "v")
+            secrets = [put(cache, "/secret", size) for size in SIZES]
+            self.assertEqual(states(answer(cluster[1], "purge", "v", "/secret", check=4))["cache"], "outdated")
+            self.assertEqual(cache.cli("ls", "v").stdout, b"")
+            put(cache, "/other", 100)
+            cache.stop()
+            cache.program = remora.REMORA
+            cache.start()
+            wait_complete(cluster[1])
+            self.assertEqual(found(cache, *secrets), [])
+
+
+class OnOneNode(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        self.node.cli("volume", "create", "v")
+
+    def test_a_directory_with_sharers_and_a_long_op_list(self):
+        node, tree = self.node, self.at
+        files = {f"{'gone' if i < 1100 else 'stays'}/{i}": os.urandom(200) for i in range(1110)}  # more digests than one record has
+        for name, data in files.items():
+            os.makedirs(os.path.dirname(f"{tree}/{name}"), exist_ok=True)
+            with open(f"{tree}/{name}", "wb") as file:
+                file.write(data)
+        os.link(f"{tree}/gone/0", f"{tree}/link")
+        node.cli("put", "v", tree, "/t")
+        node.cli("mv", "v", "/t/gone/1", "/moved")
+        node.cli("cp", "v", "/t/gone/2", "/copy")
+        newer = put(node, "/copy", 100)
+        node.cli("purge", "v", "/t/gone", check=1)
+        for option, code in (("--dry-run", 0), ("--no-wait", 2)):
+            shared = answer(node, "purge", "v", "/t/gone", "-r", option, check=code)["shared"]
+            self.assertEqual({one["path"]: one["current"] for one in shared}, {"t/link": True, "moved": True, "copy": False})
+        self.assertIn(b"nothing has been purged", node.cli("purge", "v", "--status").stdout)
+
+        node.cli("purge", "v:/t/gone", "-rf", "--no-wait")
+        node.kill()
+        node.start().wait_cluster()
+        wait_complete(node)
+        self.assertEqual(found(node, *(files[f"gone/{i}"] for i in (0, 1, 2, 500, 1099))), [])
+        self.assertEqual(node.cli("cat", "v", "/copy", "/t/stays/1100").stdout, newer + files["stays/1100"])
+        self.assertEqual(answer(node, "volume", "info", "v")["files"], 11)
+        self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
+
+    @unittest.skipUnless(FUSE, "REMORA_FUSE=1 says that FUSE is available")
+    def test_a_mount_loses_the_file_without_a_reload(self):
+        node, at = self.node, self.enterContext(remora.scratch())
+        secrets = [os.urandom(size) for size in SIZES]
+        node.cli("mount", "v", at, "--commit", "manual")
+        os.mkdir(f"{at}/d")
+        for i, data in enumerate(secrets):
+            with open(f"{at}/d/{i}", "wb") as file:
+                file.write(data)
+        node.cli("commit", at)
+        os.rename(f"{at}/d/0", f"{at}/renamed")
+        os.chmod(f"{at}/d/1", 0o600)
+        os.mkdir(f"{at}/kept")
+        with open(f"{at}/d/2", "rb") as file:
+            self.assertEqual(file.read(), secrets[2])
+            node.cli("purge", "v", "/d", "-r")
+        remora.wait_for("the kernel forgets the files", lambda: not any(os.path.exists(f"{at}/{name}") for name in ("renamed", "d/1", "d/2")))
+        node.cli("commit", at)
+        self.assertEqual((answer(node, "volume", "info", "v")["files"], found(node, *secrets)), (0, []))
+        node.cli("stat", "v", "/kept")
+        node.cli("umount", at)
+
+    def test_mistakes_purge_nothing(self):
+        data = put(self.node, "/f", 100)
+        self.node.cli("tag", "v", "t")
+        for code, text, *words in ((1, "neither in volume v nor in its history", "v", "/typo"), (2, "cannot be purged", "v", "/", "-rf"),
+                                   (2, "PATH is missing", "v"), (2, "takes no PATH", "v", "/f", "--status"), (1, "no volume", "w", "/f"),
+                                   (2, "v@t", "v@t", "/f", "-f")):
+            self.assertIn(text, self.node.cli("purge", *words, check=code).stderr.decode())
+        self.assertEqual(self.node.cli("cat", "v", "/f").stdout, data)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,275 @@
+/* Purges on voters, caches and nodes that were away. */
+#include "world_support.h"
+
+#include "gossip/purge.h"
+#include "quorum/quorum.h"
+#include "replica/purge.h"
+#include "sim/purge.h"
+
+#define ROOMY 120000
+
+enum { VOTERS = 3, CACHE = VOTERS, OTHER_CACHE, NODES };
+
+/* The data lies in its entry, in its delta, or only in a content. */
+static const size_t SIZES[] = {100, 5000, 100000};
+#define SIZES_N (sizeof SIZES / sizeof *SIZES)
+
+static const uint8_t *data_of(size_t size)
+{
+    static uint8_t bytes[100000];
+    test_fill(bytes, size, size);
+    return bytes;
+}
+
+static void put(struct test_three *three, size_t node, const char *path, size_t size)
+{
+    assert_int_equal(world_edit_put(three->world, node, &three->views[node], path, data_of(size), size), 0);
+}
+
+static void commit(struct test_three *three, size_t node)
+{
+    assert_int_equal(world_view_commit(three->world, node, &three->views[node]), 0);
+}
+
+static void reload(struct test_three *three, size_t node)
+{
+    assert_int_equal(world_view_reload(three->world, node, &three->views[node]), 0);
+}
+
+static int read_file(struct test_three *three, size_t node, const char *path)
+{
+    struct replica_buffer bytes = {.size = 0};
+    const int code = world_view_read(three->world, node, &three->views[node], path, &bytes);
+    replica_buffer_close(&bytes);
+    return code;
+}
+
+/* OTHER_CACHE writes a version and never reloads. CACHE reads it. */
+static void spread(struct test_three *three, size_t size)
+{
+    put(three, OTHER_CACHE, WORLD_SECRET, size);
+    commit(three, OTHER_CACHE);
+    reload(three, CACHE);
+    assert_int_equal(read_file(three, CACHE, WORLD_SECRET), 0);
+    assert_true(world_purge_finds(three->world, CACHE, data_of(size), size));
+}
+
+static int purge_on(struct test_three *three, size_t node, const char *path)
+{
+    reload(three, node);
+    return world_call_wait(three->world, world_purge_start(three->world, node, &three->views[node], path));
+}
+
+static void purge(struct test_three *three)
+{
+    assert_int_equal(purge_on(three, 0, WORLD_SECRET), 0);
+    world_run_for(three->world, 15000);
+}
+
+static void expect_gone(struct test_three *three, size_t node)
+{
+    assert_int_equal(gossip_purge_progress(world_peer(three->world, node), &three->volume),
+                     GOSSIP_PURGE_DONE);
+    assert_int_equal(replica_purge_state(world_volume(three->world, node, &three->volume))->copies_n, 0);
+    for (size_t i = 0; i < SIZES_N; i++)
+        assert_false(world_purge_finds(three->world, node, data_of(SIZES[i]), SIZES[i]));
+}
+
+static void end(struct test_three *three)
+{
+    test_converge(three->world, ROOMY);
+    for (size_t node = 0; node < NODES; node++)
+        expect_gone(three, node);
+    test_three_end(three);
+}
+
+static void all_versions_go_and_other_history_stays(void **state)
+{
+    struct test_many many = {.n = 3000};
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 1, NODES);
+    test_publish(&three, 1, "other", "old");
+    assert_int_equal(world_edit(three.world, OTHER_CACHE, &three.views[OTHER_CACHE], test_put_many, &many),
+                     0);
+    for (size_t i = 0; i < SIZES_N; i++)
+        spread(&three, SIZES[i]);
+    test_publish(&three, 1, "other", "new");
+    purge(&three);
+    assert_int_equal(read_file(&three, CACHE, WORLD_SECRET), REPLICA_E_NOTFOUND);
+    assert_int_equal(read_file(&three, OTHER_CACHE, WORLD_SECRET), REPLICA_E_NOTFOUND);
+    test_expect_text(three.world, CACHE, &three.views[CACHE], "other", "old");
+    assert_int_equal(replica_volume_state(world_volume(three.world, 0, &three.volume))->totals.history_bytes,
+                     strlen("old"));
+    end(&three);
+}
+
+static int link_secret(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    return replica_view_link(view, (struct replica_path){WORLD_SECRET, strlen(WORLD_SECRET)},
+                             (struct replica_path){context, strlen(context)}, &(struct replica_id){{7}}, log);
+}
+
+static void copies_and_hard_links_go_too(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < SIZES_N; i++) {
+        struct test_three three;
+        test_three_default(&three, 2, NODES);
+        spread(&three, SIZES[i]);
+        put(&three, CACHE, "copy/" WORLD_SECRET, SIZES[i]);
+        assert_int_equal(world_edit(three.world, CACHE, &three.views[CACHE], link_secret, "link"), 0);
+        commit(&three, CACHE);
+        assert_int_equal(purge_on(&three, 0, i == 0 ? "copy" : WORLD_SECRET), 0);
+        world_run_for(three.world, 15000);
+        assert_int_equal(read_file(&three, CACHE, "link"), REPLICA_E_NOTFOUND);
+        end(&three);
+    }
+}
+
+/* The version that they have missed has left the voters' logs, so they get an image. */
+static void nodes_that_were_away_purge_when_they_return(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 3, NODES);
+    spread(&three, SIZES[0]);
+    spread(&three, SIZES[2]);
+    world_run_for(three.world, 3000);
+    world_link_isolate(three.world, 2);
+    world_link_isolate(three.world, CACHE);
+    put(&three, 1, WORLD_SECRET, SIZES[1]);
+    commit(&three, 1);
+    purge(&three);
+    expect_gone(&three, 0);
+    assert_true(world_purge_finds(three.world, 2, data_of(SIZES[2]), SIZES[2]));
+    end(&three);
+}
+
+static void an_uncommitted_rename_does_not_bring_the_data_back(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < SIZES_N; i++) {
+        struct test_three three;
+        test_three_default(&three, 4, NODES);
+        spread(&three, SIZES[i]);
+        assert_int_equal(
+            world_call_wait(three.world, world_edit_rename_start(three.world, CACHE, &three.views[CACHE],
+                                                                 WORLD_SECRET, "moved")),
+            0);
+        test_put_text(three.world, CACHE, &three.views[CACHE], "other", "kept");
+        world_link_isolate(three.world, CACHE);
+        assert_int_equal(purge_on(&three, 0, WORLD_SECRET), 0);
+        world_run_for(three.world, 1000);
+        world_link_rejoin(three.world, CACHE);
+        assert_int_equal(world_view_commit(three.world, CACHE, &three.views[CACHE]), REPLICA_E_STALE);
+        commit(&three, CACHE);
+        test_see(&three, 1, "other", "kept");
+        end(&three);
+    }
+}
+
+static int drop_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)to;
+    return from == CACHE && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT;
+}
+
+/* The voters wait for the stamped proposal, drop it once its writer is dead, and erase it again after it has been committed. */
+static void a_commit_with_an_earlier_stamp_arrives_late(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < SIZES_N; i++) {
+        struct test_three three;
+        test_three_default(&three, 5, NODES);
+        put(&three, CACHE, WORLD_SECRET, SIZES[i]);
+        world_network_set_filter(three.world, drop_mints, NULL);
+        assert_int_equal(world_view_commit(three.world, CACHE, &three.views[CACHE]), REPLICA_E_INDETERMINATE);
+        purge(&three);
+        assert_int_equal(gossip_purge_progress(world_peer(three.world, 1), &three.volume),
+                         GOSSIP_PURGE_AWAITING_COMMIT);
+        world_node_crash(three.world, CACHE, true);
+        world_run_for(three.world, 60000);
+        expect_gone(&three, 1);
+        world_network_set_filter(three.world, NULL, NULL);
+        world_node_boot(three.world, CACHE);
+        end(&three);
+    }
+}
+
+static void power_is_lost_at_any_write(void **state)
+{
+    (void)state;
+    for (uint64_t write = 1; write <= 24; write++) {
+        struct test_three three;
+        test_three_default(&three, write, NODES);
+        for (size_t i = 0; i < SIZES_N; i++)
+            spread(&three, SIZES[i]);
+        world_node_crash_at_write(three.world, 1, write);
+        world_node_crash_at_write(three.world, OTHER_CACHE, write);
+        purge(&three);
+        end(&three);
+    }
+}
+
+static void the_same_data_can_be_written_again(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 6, NODES);
+    spread(&three, SIZES[2]);
+    purge(&three);
+    spread(&three, SIZES[2]);
+    test_publish(&three, 1, WORLD_SECRET, "newer");
+    assert_int_equal(purge_on(&three, 0, "unrelated"), 0);
+    world_run_for(three.world, 15000);
+    assert_int_equal(read_file(&three, CACHE, WORLD_SECRET), 0);
+    purge(&three);
+    end(&three);
+}
+
+static void data_that_another_volume_has_is_reported_until_it_goes(void **state)
+{
+    struct replica_id volume, view;
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 7, NODES);
+    spread(&three, SIZES[2]);
+    assert_int_equal(world_cluster_create(three.world, 0, "clone", &volume), 0);
+    assert_int_equal(world_view_open(three.world, 0, &volume, &view), 0);
+    assert_int_equal(world_edit_put(three.world, 0, &view, WORLD_SECRET, data_of(SIZES[2]), SIZES[2]), 0);
+    assert_int_equal(world_view_commit(three.world, 0, &view), 0);
+    purge(&three);
+    assert_int_equal(replica_purge_state(world_volume(three.world, 1, &three.volume))->copies_n, 1);
+    assert_int_equal(world_call_wait(three.world, world_purge_start(three.world, 0, &view, WORLD_SECRET)), 0);
+    world_run_for(three.world, 15000);
+    end(&three);
+}
+
+static void the_credential_of_a_cache_cannot_purge(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 8, NODES);
+    test_publish(&three, 1, WORLD_SECRET, "stays");
+    assert_int_equal(purge_on(&three, CACHE, WORLD_SECRET), REPLICA_E_READONLY);
+    test_see(&three, 2, WORLD_SECRET, "stays");
+    end(&three);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(all_versions_go_and_other_history_stays),
+        cmocka_unit_test(copies_and_hard_links_go_too),
+        cmocka_unit_test(nodes_that_were_away_purge_when_they_return),
+        cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
+        cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
+        cmocka_unit_test(power_is_lost_at_any_write),
+        cmocka_unit_test(the_same_data_can_be_written_again),
+        cmocka_unit_test(data_that_another_volume_has_is_reported_until_it_goes),
+        cmocka_unit_test(the_credential_of_a_cache_cannot_purge),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

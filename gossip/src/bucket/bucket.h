@@ -15,7 +15,7 @@
  *   owner/           who owns a prefix, who archives, and the probe of a new bucket
  *   point/           recovery points
  *   recover/         a volume from its newest point
- *   gc/              garbage collection
+ *   gc/              garbage collection, and the wipe after a purge
  *   check/           fsck and verify
  *   format/          keys and records
  *
@@ -47,6 +47,7 @@ struct bucket_volume {
     struct bucket_deputy *deputy;
     struct bucket_collector *collector;
     struct bucket_audit *audit;
+    struct bucket_wiper *wiper;
 };
 
 struct gossip_bucket {
@@ -169,6 +170,8 @@ enum bucket_method {
     BUCKET_METHOD_CONFLICTS,
     BUCKET_METHOD_DRAIN,
     BUCKET_METHOD_DATA_KEY,
+    BUCKET_METHOD_PURGED,
+    BUCKET_METHOD_EVACUATE,
     BUCKET_METHODS_N
 };
 

@@ -10,6 +10,7 @@
 #include "bucket/check/bucket_check.h"
 #include "bucket/gc/bucket_audit.h"
 #include "bucket/gc/bucket_collect.h"
+#include "bucket/gc/bucket_wipe.h"
 #include "bucket/owner/bucket_deputy.h"
 #include "bucket/owner/bucket_probe.h"
 #include "bucket/point/bucket_point.h"
@@ -60,6 +61,8 @@ static const struct method {
     [BUCKET_METHOD_CHECK] = {MAY_READ, bucket_check_method},
     [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
     [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},
+    [BUCKET_METHOD_PURGED] = {HAS_SEAT, bucket_wipe_purged},
+    [BUCKET_METHOD_EVACUATE] = {HAS_SEAT, bucket_wipe_evacuate},
     [BUCKET_METHOD_DUTY] = {HAS_SEAT, bucket_deputy_method},
     [BUCKET_METHOD_DRAIN] = {HAS_SEAT, bucket_delegate_method},
     [BUCKET_METHOD_AUDIT] = {HAS_SEAT, bucket_audit_method},

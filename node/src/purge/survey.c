@@ -1,5 +1,6 @@
 #include "purge/survey.h"
 
+#include "gossip/bucket_wipe.h"
 #include "replica/purge.h"
 
 #include <stdio.h>
@@ -16,6 +17,7 @@ static struct node_survey_report own_report(const struct gossip_peer *peer, cons
         return report;
     report.digest = replica_purge_state(replica)->digest;
     report.copies_n = replica_purge_state(replica)->copies_n;
+    report.is_bucket_clean = gossip_peer_bucket_is_wiped(peer, volume, &reason);
     snprintf(report.bucket_reason, sizeof report.bucket_reason, "%s", reason == NULL ? "" : reason);
     return report;
 }

@@ -156,6 +156,7 @@ struct winner {
 struct committed {
     struct place place;
     const struct delta_seen *delta;
+    size_t node; /* the first that has applied it */
 };
 
 static uint64_t *count_of(struct data_watched *data, const struct replica_content_id *content)
@@ -249,6 +250,23 @@ static void check_location(const struct committed *committed, const struct repli
         world_fail(world, "a location counts as verified, but its object has other bytes there");
 }
 
+/* A recovery replays old commits too, whose versions may have expired in the former volume. bucket_point.c checks those that
+ * were retained. */
+static bool is_recovered_history(const struct committed *committed, const struct replica_op *op)
+{
+    const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
+    const struct replica_volume *replica =
+        oracle_replica(committed->place.world, committed->node, committed->place.volume);
+    struct replica_version current;
+    replica_version_init(&current);
+    const bool is_history = place_watched(committed->place)->data.bucket.epoch > 1 &&
+                            replica_map_get(replica_volume_map(replica), &name,
+                                            replica_volume_state(replica)->applied_seq, &current) == 0 &&
+                            replica_stamp_compare(&current.stamp, &committed->delta->stamp) > 0;
+    replica_version_close(&current);
+    return is_history;
+}
+
 static int look_at_committed_op(void *context, const struct replica_op *op)
 {
     const struct committed *committed = context;
@@ -260,7 +278,7 @@ static int look_at_committed_op(void *context, const struct replica_op *op)
         check_location(committed, op);
     if (!note_winner(data, &committed->delta->stamp, op) || content == NULL || data->bucket.epoch == 0 ||
         data->is_taken_over || world->options.bucket->is_tampered ||
-        oracle_bucket_is_safe(committed->place, content))
+        oracle_bucket_is_safe(committed->place, content) || is_recovered_history(committed, op))
         return 0;
     if (!oracle_bucket_is_exempt(world->options.bucket, content) || is_honest_put(committed, op))
         world_fail(world, "%.*s is committed, but its data is neither in the bucket nor on a majority",
@@ -274,7 +292,7 @@ void oracle_bucket_applied(struct world *world, size_t node, struct delta_seen *
         return;
     delta->is_applied = true;
     ledger_read_ops(world, node, delta);
-    ledger_each_op(delta, look_at_committed_op, &(struct committed){{world, delta->volume}, delta});
+    ledger_each_op(delta, look_at_committed_op, &(struct committed){{world, delta->volume}, delta, node});
 }
 
 /* Backlogs */

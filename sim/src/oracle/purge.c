@@ -2,6 +2,7 @@
  * the ledger, and uses no digests. */
 #include "oracle/promises.h"
 
+#include "gossip/bucket_wipe.h"
 #include "gossip/purge.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
@@ -23,6 +24,7 @@ struct purged {
     const struct delta_seen *delta;
     uint64_t hlc; /* of the newest purge */
     const struct world_call *put;
+    const char *bucket_reason;
     bool is_covered, stays; /* Some version of the put is purged; some is not. */
 };
 
@@ -72,11 +74,49 @@ static bool has_finished(void *context)
                                GOSSIP_PURGE_DONE;
 }
 
+/* NULL: the volume owns no bucket. */
+static const struct gossip_volume *find_bucket_owner(const struct purged *purged)
+{
+    const struct gossip_peer *peer = world_peer(purged->world, purged->node);
+    const struct gossip_volume *entry =
+        peer == NULL ? NULL
+                     : gossip_control_volume(gossip_peer_control(peer),
+                                             &purged->world->oracle->volumes[purged->volume].id);
+    return entry != NULL && entry->bucket.address[0] != '\0' && !entry->bucket.is_fenced ? entry : NULL;
+}
+
+static bool has_wiped_bucket(void *context)
+{
+    struct purged *purged = context;
+    const struct gossip_volume *entry = find_bucket_owner(purged);
+    purged->bucket_reason = "no voter works on it";
+    for (size_t node = 0; entry != NULL && node < purged->world->options.nodes; node++) {
+        const struct replica_volume *replica = oracle_replica(purged->world, node, purged->volume);
+        const char *reason = NULL;
+        if (replica != NULL && replica_purge_state(replica)->hlc >= purged->hlc &&
+            gossip_peer_bucket_is_wiped(world_peer(purged->world, node), &entry->id, &reason))
+            return true;
+        purged->bucket_reason = reason != NULL ? reason : purged->bucket_reason;
+    }
+    return entry == NULL;
+}
+
+static void check_bucket(const struct purged *purged)
+{
+    const struct gossip_volume *entry = find_bucket_owner(purged);
+    if (entry != NULL &&
+        world_purge_finds_in_bucket(purged->world->options.bucket, entry->bucket.address, purged->put->bytes))
+        world_fail(purged->world, "the bucket is reported clean, but has the data of edit %llu",
+                   (unsigned long long)purged->put->token);
+}
+
 static void check_purged(struct purged *purged)
 {
     struct world *world = purged->world;
     if (!world_run_until(world, has_finished, purged, PURGED_MS))
         world_fail(world, "node %zu does not finish a purge", purged->node);
+    if (!world_run_until(world, has_wiped_bucket, purged, PURGED_MS))
+        world_fail(world, "the bucket is not wiped: %s", purged->bucket_reason);
     for (size_t i = 0; i < world->calls_n && !world->failed; i++) {
         const struct world_call *put = purged->put = world->calls[i];
         if (put->kind != CALL_EDIT || put->edit != EDIT_PUT || put->size < WORLD_SECRET_BYTES ||
@@ -87,6 +127,7 @@ static void check_purged(struct purged *purged)
         if (!purged->is_covered || purged->stays)
             continue;
         oracle_mark(world, WORLD_MARK_PURGED);
+        check_bucket(purged);
         if (world_purge_finds(world, purged->node, put->bytes, put->size) &&
             replica_purge_state(oracle_replica(world, purged->node, purged->volume))->copies_n == 0)
             world_fail(world, "node %zu confirms a purge, but has the data of edit %llu", purged->node,

@@ -2,6 +2,7 @@
 
 #include "replica/merkle.h"
 #include "replica/purge_plan.h"
+#include "sim/bucket.h"
 #include "world/inside.h"
 
 #include <assert.h>
@@ -62,4 +63,16 @@ bool world_purge_finds(const struct world *world, size_t node, const void *bytes
     replica_merkle_content(bytes, n, &content);
     return replica_contents_state(disk->contents, &content) != REPLICA_CONTENTS_ABSENT ||
            is_in_records(disk->log, bytes) || is_in_records(disk->map, bytes);
+}
+
+bool world_purge_finds_in_bucket(struct world_bucket *bucket, const char *address, const void *bytes)
+{
+    struct replica_buffer body = {.size = 0};
+    const struct world_object *object;
+    bool is_found = false;
+    for (size_t i = 0; !is_found && (object = world_bucket_object(bucket, address, i)) != NULL; i++)
+        is_found = world_bucket_read(bucket, object->path, &body) && body.size > 0 &&
+                   memmem(body.data, body.size, bytes, WORLD_SECRET_BYTES) != NULL;
+    replica_buffer_close(&body);
+    return is_found;
 }

@@ -16,8 +16,16 @@
 #define KEEP_MS_MAX                                                                                          \
     60000 /* … and often enough that a voter which has restarted hears it before its first round. */
 
+struct collect_run {
+    struct bucket_job job;
+    struct bucket_collector *collector;
+    enum bucket_collect_mode mode;
+    bool has_begun;
+};
+
 struct bucket_collector {
     struct bucket_round *round; /* NULL: none is running */
+    struct collect_run *run;    /* NULL: none waits for a round */
     uint64_t due_ms, asked_ms;
     struct bucket_caller callers[CALLERS_MAX];
     size_t callers_n, served_n; /* The first served_n had asked before the running round began. */
@@ -118,9 +126,20 @@ static void drop_round(struct bucket_collector *collector)
     collector->round = NULL;
 }
 
-static void end_round(struct gossip_bucket *bucket, struct bucket_collector *collector)
+static int end_run(struct gossip_bucket *bucket, struct collect_run *run, const struct bucket_round *round)
+{
+    if (round->code == 0 && run->mode == BUCKET_COLLECT_DELETE_ALL && round->has_needed)
+        return bucket_job_fail(bucket, run, REPLICA_E_BUSY,
+                               "a voter still needs other data in the old objects");
+    return bucket_job_finish(bucket, run,
+                             &(struct bucket_answer){.code = round->code, .reason = round->reason});
+}
+
+static int end_round(struct gossip_bucket *bucket, struct bucket_collector *collector)
 {
     const struct bucket_round *round = collector->round;
+    const int rv =
+        collector->run != NULL && collector->run->has_begun ? end_run(bucket, collector->run, round) : 0;
     struct replica_buffer payload;
     replica_buffer_init(&payload);
     replica_pack_array(&payload, GOSSIP_BUCKET_COLLECTED_ITEMS);
@@ -140,9 +159,11 @@ static void end_round(struct gossip_bucket *bucket, struct bucket_collector *col
             collector->callers_n * sizeof collector->callers[0]);
     collector->served_n = 0;
     collector->asked_ms = bucket->time.now_ms;
-    collector->due_ms = bucket->time.now_ms + bucket->options.collect_ms;
+    if (round->mode == BUCKET_COLLECT_USUAL)
+        collector->due_ms = bucket->time.now_ms + bucket->options.collect_ms;
     drop_round(collector);
     bucket->update->again = true;
+    return rv;
 }
 
 /* A map that is incomplete would make objects in use look like garbage. */
@@ -155,6 +176,8 @@ static bool is_ready(const struct gossip_bucket *bucket, const struct bucket_vol
 static int begin_round(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     struct bucket_collector *collector = volume->collector;
+    if (!is_ready(bucket, volume) && collector->run != NULL)
+        return bucket_job_fail(bucket, collector->run, REPLICA_E_BUSY, "the voter is still catching up");
     if (!is_ready(bucket, volume)) {
         if (bucket->time.now_ms >= collector->asked_ms + READY_MS)
             fail_callers(bucket, collector, REPLICA_E_UNAVAILABLE,
@@ -168,8 +191,13 @@ static int begin_round(struct gossip_bucket *bucket, struct bucket_volume *volum
         return REPLICA_E_NOMEM;
     collector->round->bucket = bucket;
     collector->round->volume = volume;
-    collector->round->young_ms = find_young_ms(bucket, collector);
-    collector->served_n = collector->callers_n;
+    if (collector->run != NULL) { /* All objects count as young, so the usual rules retire none. */
+        collector->round->mode = collector->run->mode;
+        collector->run->has_begun = true;
+    } else {
+        collector->round->young_ms = find_young_ms(bucket, collector);
+        collector->served_n = collector->callers_n;
+    }
     return 0;
 }
 
@@ -187,7 +215,8 @@ static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *vo
     const uint32_t collect_ms = bucket->options.collect_ms;
     struct bucket_collector *collector;
     int rv = 0;
-    if (!bucket_is_archiver(bucket, volume)) {
+    if (!bucket_is_archiver(bucket, volume) &&
+        (volume->collector == NULL || volume->collector->run == NULL)) {
         if (volume->collector != NULL)
             stop_collecting(bucket, volume->collector);
         return 0;
@@ -197,14 +226,15 @@ static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *vo
         return REPLICA_E_NOMEM;
     if (collector->due_ms == 0)
         collector->due_ms = bucket->time.now_ms + (collect_ms < FIRST_MS ? collect_ms : FIRST_MS);
-    if (collector->round == NULL && (collector->callers_n > 0 || bucket->time.now_ms >= collector->due_ms))
+    if (collector->round == NULL &&
+        (collector->callers_n > 0 || collector->run != NULL || bucket->time.now_ms >= collector->due_ms))
         rv = begin_round(bucket, volume);
     else if (collector->round == NULL)
         gossip_update_wake(bucket->update, collector->due_ms);
     if (rv == 0 && collector->round != NULL)
         rv = bucket_round_continue(collector->round);
     if (rv == 0 && collector->round != NULL && collector->round->stage == ROUND_DONE)
-        end_round(bucket, collector);
+        rv = end_round(bucket, collector);
     return rv;
 }
 
@@ -229,8 +259,48 @@ int bucket_collect_method(struct gossip_bucket *bucket, struct bucket_volume *vo
     return 0;
 }
 
+static void close_run(struct gossip_bucket *bucket, void *job)
+{
+    (void)bucket;
+    ((struct collect_run *)job)->collector->run = NULL;
+}
+
+static int queue_run(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct collect_run *run = job;
+    (void)answer;
+    if (run->collector->run != NULL)
+        return bucket_job_fail(bucket, job, REPLICA_E_BUSY, "it is still repacking objects");
+    run->collector->run = run;
+    run->job.close = close_run;
+    bucket->update->again = true;
+    return 0;
+}
+
+static int reload_for_run(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    (void)answer;
+    return bucket_job_reload(bucket, job, bucket_job_then(job, queue_run));
+}
+
+int bucket_collect_run(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       enum bucket_collect_mode mode, bucket_done_fn *done, void *context)
+{
+    struct collect_run *run =
+        open_collector(volume) == NULL
+            ? NULL
+            : bucket_job_new(bucket, sizeof *run, bucket_entry(bucket, volume), done, context);
+    if (run == NULL)
+        return REPLICA_E_NOMEM;
+    run->collector = volume->collector;
+    run->mode = mode;
+    return bucket_owner_check(bucket, volume, bucket_job_then(&run->job, reload_for_run), run);
+}
+
 static void close_collector(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
+    if (volume->collector != NULL && volume->collector->run != NULL)
+        bucket_job_cancel(bucket, volume->collector->run->job.context);
     if (volume->collector != NULL)
         stop_collecting(bucket, volume->collector);
     free(volume->collector);

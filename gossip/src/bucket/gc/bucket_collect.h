@@ -4,6 +4,7 @@
  *
  *   OBJECTS ─▶ RETIREMENTS ─▶ LISTING ─▶ COUNTING   the census (bucket_census.h)
  *   ─▶ REPACKING    data in use is uploaded again from the objects that are retired, or about to be
+ *   ─▶ TRACING ─▶ LINKING   only in a wipe: versions share the uploaded chunks again (bucket_shares.h)
  *   ─▶ RETIRING     commits retire the objects that should go
  *   ─▶ DELETING     for objects past their grace period: audit, recovery point, announcement, DELETE
  *   ─▶ UNLOCATING ─▶ FORGETTING   the catalog loses the entries of what was deleted
@@ -14,6 +15,18 @@
 #define GOSSIP_SRC_BUCKET_COLLECT_H
 
 #include "bucket/bucket.h"
+
+/* The last three are the steps of a wipe (bucket_wipe.h). */
+enum bucket_collect_mode {
+    BUCKET_COLLECT_USUAL,
+    BUCKET_COLLECT_RETIRE_ALL, /* Retires every object with an unreferenced byte. */
+    BUCKET_COLLECT_EVACUATE,   /* Only uploads what this voter needs of retired objects. */
+    BUCKET_COLLECT_DELETE_ALL, /* Deletes the retired objects at once, and fails if one stays. */
+};
+/* On any voter: reloads, and then runs a new round. It ends with one invocation of `done`, unless bucket_job_cancel is called
+ * with the context first. Errors: NOMEM. */
+int bucket_collect_run(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       enum bucket_collect_mode mode, bucket_done_fn *done, void *context);
 
 /* For a writer whose uploads no commit references yet: asks the voters not to retire the objects that were issued since
  * then. Call it in every tick for as long as that holds. It only saves work, and nothing depends on it. Errors: NOMEM. */

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define EDITS_MAX 1000 /* ops of one commit, so that they travel in its record */
-
 void bucket_round_enter(struct bucket_round *round, enum round_stage stage)
 {
     round->stage = stage;
@@ -23,6 +21,9 @@ void bucket_round_enter(struct bucket_round *round, enum round_stage stage)
     round->moving_n = round->moving_capacity = round->moving_at = 0;
     free(round->poll.objects);
     round->poll.objects = NULL;
+    bucket_ranges_clear(&round->ranges);
+    if (stage > ROUND_LINKING)
+        bucket_shares_clear(&round->shares);
 }
 
 void bucket_round_close(struct bucket_round *round)
@@ -60,7 +61,7 @@ static int on_committed(struct gossip_bucket *bucket, void *context, const struc
 /* Commits the edits if there are enough of them, or no more will come. The stage ends after the last commit. */
 static int flush_edits(struct bucket_round *round, bool is_complete)
 {
-    if (round->edits.op_count >= EDITS_MAX || (is_complete && round->edits.op_count > 0)) {
+    if (round->edits.op_count >= ROUND_EDITS_MAX || (is_complete && round->edits.op_count > 0)) {
         round->is_waiting = true;
         return bucket_call_commit(round->bucket, &round->volume->id, &round->edits, on_committed, round);
     }
@@ -84,13 +85,15 @@ static int edit_object(struct bucket_round *round, const struct bucket_tally *ta
     if (round->stage == ROUND_FORGETTING &&
         (tally->fate == BUCKET_FATE_WAITS || tally->fate == BUCKET_FATE_AUDIT))
         round->totals.waiting_bytes += tally->size;
+    if (round->stage == ROUND_FORGETTING && tally->fate == BUCKET_FATE_AUDIT && tally->is_listed)
+        round->has_needed = true;
     return 0;
 }
 
 static int edit_objects(struct bucket_round *round)
 {
     int rv = 0;
-    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < EDITS_MAX;
+    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < ROUND_EDITS_MAX;
          round->next++)
         rv = edit_object(round, &round->census.tallies[round->next]);
     return rv != 0 ? rv : flush_edits(round, round->next == round->census.capacity);
@@ -114,14 +117,14 @@ static int unlocate_group(void *context, struct bucket_group *group)
         if (rv != 0)
             return rv;
     }
-    return round->edits.op_count >= EDITS_MAX;
+    return round->edits.op_count >= ROUND_EDITS_MAX;
 }
 
-static int remove_locations(struct bucket_round *round)
+static int edit_locations(struct bucket_round *round, bool has_work, bucket_usage_fn *edit)
 {
     int rv = 0;
-    if (!round->is_scanned && round->has_deleted)
-        rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, unlocate_group, round);
+    if (!round->is_scanned && has_work)
+        rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, edit, round);
     round->is_scanned = rv == 0;
     return rv != 0 && rv != REPLICA_E_AGAIN ? rv : flush_edits(round, round->is_scanned);
 }
@@ -156,13 +159,16 @@ static int continue_stage(struct bucket_round *round)
     switch (round->stage) {
     case ROUND_REPACKING:
         return bucket_round_repack(round);
+    case ROUND_TRACING:
+    case ROUND_LINKING:
+        return edit_locations(round, true, bucket_round_repack_share);
     case ROUND_RETIRING:
     case ROUND_FORGETTING:
         return edit_objects(round);
     case ROUND_DELETING:
         return bucket_round_delete(round);
     case ROUND_UNLOCATING:
-        return remove_locations(round);
+        return edit_locations(round, round->has_deleted, unlocate_group);
     case ROUND_DONE:
         return 0;
     default:

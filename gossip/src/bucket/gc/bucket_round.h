@@ -4,7 +4,12 @@
 
 #include "bucket/gc/bucket_audit.h"
 #include "bucket/gc/bucket_census.h"
+#include "bucket/gc/bucket_collect.h"
+#include "bucket/gc/bucket_ranges.h"
+#include "bucket/gc/bucket_shares.h"
 #include "bucket/write/bucket_upload.h"
+
+#define ROUND_EDITS_MAX 500 /* ops of one commit, so that they travel in its record */
 
 enum round_stage {
     ROUND_OBJECTS,
@@ -12,6 +17,8 @@ enum round_stage {
     ROUND_LISTING,
     ROUND_COUNTING,
     ROUND_REPACKING,
+    ROUND_TRACING,
+    ROUND_LINKING,
     ROUND_RETIRING,
     ROUND_DELETING,
     ROUND_UNLOCATING,
@@ -19,11 +26,12 @@ enum round_stage {
     ROUND_DONE
 };
 
-/* The caller sets the first three fields, and zeroes the rest. */
+/* The caller sets the first four fields, and zeroes the rest. */
 struct bucket_round {
     struct gossip_bucket *bucket;
     struct bucket_volume *volume;
     uint64_t young_ms; /* as in struct bucket_census_times */
+    enum bucket_collect_mode mode;
 
     enum round_stage stage;
     bool is_waiting; /* for a call */
@@ -36,6 +44,9 @@ struct bucket_round {
     struct replica_buffer position;
     struct bucket_usage usage;
     bool is_scanned, has_deleted;
+    bool has_needed;             /* An object has stayed beyond its grace period. */
+    struct bucket_ranges ranges; /* These two are only for a wipe. */
+    struct bucket_shares shares;
     char listed[GOSSIP_BUCKET_KEY_MAX + 1]; /* the last key */
     struct replica_op_list edits;
     struct replica_location *moving; /* REPACKING: the next batch */
@@ -63,5 +74,7 @@ int bucket_round_count(struct bucket_round *round);
 /* bucket_round_repack.c, bucket_round_delete.c. Errors: AGAIN. */
 int bucket_round_repack(struct bucket_round *round);
 int bucket_round_delete(struct bucket_round *round);
+/* bucket_round_repack.c: the visitor of TRACING and LINKING. Its context is the round. */
+bucket_usage_fn bucket_round_repack_share;
 
 #endif

@@ -104,13 +104,22 @@ static int count_group(void *context, struct bucket_group *group)
 {
     struct bucket_round *round = context;
     bool is_referenced;
-    const int rv = bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced);
+    int rv = bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced);
+    if (rv == 0 && is_referenced && round->mode == BUCKET_COLLECT_RETIRE_ALL)
+        rv = bucket_ranges_add(&round->ranges, &round->census, group);
     return rv != 0 ? rv : bucket_census_count(&round->census, group, is_referenced, round->young_ms);
 }
 
 static uint64_t before(uint64_t time, uint64_t period)
 {
     return time > period ? time - period : 0;
+}
+
+static uint64_t find_grace_hlc(const struct bucket_round *round)
+{
+    if (round->mode != BUCKET_COLLECT_USUAL)
+        return round->mode == BUCKET_COLLECT_DELETE_ALL ? UINT64_MAX : 0;
+    return replica_hlc_from_ms(before(round->bucket->time.wall_ms, round->bucket->options.grace_ms));
 }
 
 static int count_use(struct bucket_round *round)
@@ -122,10 +131,11 @@ static int count_use(struct bucket_round *round)
         return rv;
     bucket_census_decide(
         &round->census, bucket->options.object_bytes,
-        (struct bucket_census_times){
-            .young_ms = round->young_ms,
-            .grace_hlc = replica_hlc_from_ms(before(bucket->time.wall_ms, bucket->options.grace_ms)),
-            .final_hlc = before(floor, replica_hlc_from_ms(FINAL_MS))});
+        (struct bucket_census_times){.young_ms = round->young_ms,
+                                     .grace_hlc = find_grace_hlc(round),
+                                     .final_hlc = before(floor, replica_hlc_from_ms(FINAL_MS))});
+    if (round->mode == BUCKET_COLLECT_RETIRE_ALL)
+        bucket_ranges_decide(&round->ranges, &round->census);
     bucket_round_enter(round, ROUND_REPACKING);
     return REPLICA_E_AGAIN;
 }

@@ -2,6 +2,8 @@
  * archiver's store, so it is verified on the way. */
 #include "bucket/gc/bucket_round.h"
 
+#include "replica/merkle.h"
+
 #include <stdlib.h>
 
 #define MOVING_MAX 16384 /* locations of one upload */
@@ -34,17 +36,77 @@ static bool is_missing(const struct bucket_round *round, const struct replica_lo
     return bucket_census_is_missing(bucket_census_find(&round->census, &location->object));
 }
 
-/* A missing object replaces no other one, and its repair is left to a check. */
+/* Marks the locations that are leaving as retired. *ret_is_affected: there are some, and the content is referenced. A
+ * missing object replaces no other one, and its repair is left to a check. */
+static int mark_leaving(const struct bucket_round *round, struct bucket_group *group, bool *ret_is_affected)
+{
+    *ret_is_affected = false;
+    for (size_t i = 0; i < group->n; i++)
+        if (is_to_move(round, group, &group->locations[i]) || is_missing(round, &group->locations[i]))
+            *ret_is_affected = group->locations[i].is_retired = true;
+    return *ret_is_affected ? bucket_usage_is_referenced(round->bucket, round->volume, group, ret_is_affected)
+                            : 0;
+}
+
+static int add_moving(struct bucket_round *round, const struct replica_id *object,
+                      struct replica_extent extent)
+{
+    if (replica_grow(&round->moving, round->moving_n, &round->moving_capacity, sizeof *round->moving) != 0)
+        return REPLICA_E_NOMEM;
+    round->moving[round->moving_n++] = (struct replica_location){.extent = extent, .object = *object};
+    return 0;
+}
+
+/* Uploading the ids of a chunk's page brings them into this store. *next_page: earlier ones are being uploaded. */
+static int move_ids(struct bucket_round *round, const struct replica_location *location, uint32_t slot,
+                    uint32_t *next_page)
+{
+    struct replica_extent ids = {.content = location->extent.content, .count = 1};
+    const uint32_t page = replica_extent_piece(ids.content.length, slot).index / REPLICA_PAGE_CHUNKS;
+    if (page < *next_page)
+        return 0;
+    *next_page = page + 1;
+    ids.first = replica_extent_slot(ids.content.length, (struct replica_piece){REPLICA_PIECE_PAGE, page});
+    return add_moving(round, &location->object, ids);
+}
+
+/* Leaves out the chunks that another content uploads (bucket_shares.h). */
+static int move_unshared(struct bucket_round *round, const struct replica_location *location,
+                         uint32_t *next_page)
+{
+    const uint32_t end = location->extent.first + location->extent.count;
+    int rv = 0;
+    for (uint32_t first = location->extent.first, slot = first; rv == 0 && first < end; first = ++slot) {
+        while (slot < end && !bucket_shares_repeats(&round->shares, location, slot))
+            slot++;
+        if (slot > first)
+            rv = add_moving(round, &location->object,
+                            replica_extent_part(&location->extent, first, slot - first));
+        if (rv == 0 && slot < end)
+            rv = move_ids(round, location, slot, next_page);
+    }
+    return rv;
+}
+
+int bucket_round_repack_share(void *context, struct bucket_group *group)
+{
+    struct bucket_round *round = context;
+    bool is_affected;
+    int rv = mark_leaving(round, group, &is_affected);
+    if (rv == 0 && is_affected)
+        rv = round->stage == ROUND_TRACING
+                 ? bucket_shares_trace(round->bucket, &round->shares, group)
+                 : bucket_shares_link(round->bucket, &round->shares, group, &round->edits);
+    return rv != 0 ? rv : round->edits.op_count >= ROUND_EDITS_MAX;
+}
+
 static int select_group(void *context, struct bucket_group *group)
 {
     struct bucket_round *round = context;
-    bool has_leaving = false, is_referenced = false;
-    int rv;
-    for (size_t i = 0; i < group->n; i++)
-        if (is_to_move(round, group, &group->locations[i]) || is_missing(round, &group->locations[i]))
-            has_leaving = group->locations[i].is_retired = true;
-    rv = has_leaving ? bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced) : 0;
-    for (size_t i = 0; rv == 0 && is_referenced && i < group->n; i++) {
+    uint32_t next_page = 0;
+    bool is_affected;
+    int rv = mark_leaving(round, group, &is_affected);
+    for (size_t i = 0; rv == 0 && is_affected && i < group->n; i++) {
         struct replica_location *location = &group->locations[i];
         if (!is_to_move(round, group, location) || bucket_usage_is_replaced(group, location))
             continue;
@@ -52,9 +114,9 @@ static int select_group(void *context, struct bucket_group *group)
             keep_object(round, location);
             continue;
         }
-        rv = replica_grow(&round->moving, round->moving_n, &round->moving_capacity, sizeof *location);
-        if (rv == 0)
-            round->moving[round->moving_n++] = *location;
+        rv = round->mode == BUCKET_COLLECT_RETIRE_ALL || round->mode == BUCKET_COLLECT_EVACUATE
+                 ? move_unshared(round, location, &next_page)
+                 : add_moving(round, &location->object, location->extent);
         /* Its verified copy will replace the duplicates that follow. */
         *location = (struct replica_location){.extent = location->extent};
     }
@@ -145,6 +207,6 @@ int bucket_round_repack(struct bucket_round *round)
     if (round->moving_n >= MOVING_MAX || (round->is_scanned && round->moving_n > 0))
         return upload_moving(round);
     if (round->is_scanned)
-        bucket_round_enter(round, ROUND_RETIRING);
+        bucket_round_enter(round, round->shares.has_repeats ? ROUND_TRACING : ROUND_RETIRING);
     return REPLICA_E_AGAIN;
 }

@@ -24,6 +24,11 @@ struct bucket_points *bucket_point_open(struct bucket_volume *volume)
     return volume->points;
 }
 
+bool bucket_point_is_running(const struct bucket_volume *volume)
+{
+    return volume->points != NULL && volume->points->round != NULL;
+}
+
 bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket_points *points)
 {
     const struct gossip_volume *entry = bucket_entry(bucket, points->volume);

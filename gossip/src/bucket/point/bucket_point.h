@@ -26,8 +26,17 @@ int bucket_point_find(struct gossip_bucket *bucket, const struct gossip_volume *
 int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
                       void *context);
 
+/* Whether this voter is writing a point. */
+bool bucket_point_is_running(const struct bucket_volume *volume);
+
 extern const struct bucket_part bucket_points_part;
 bucket_method_fn bucket_point_flush;
+
+/* bucket_point_clean.c */
+
+/* Exports a new base, and deletes the points and parts of all earlier bases and epochs without a grace period. */
+int bucket_point_clean_all(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
+                           void *context);
 
 /* bucket_point_status.c */
 

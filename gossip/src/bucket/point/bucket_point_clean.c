@@ -7,7 +7,9 @@
  * the newest old point. A stale archiver may still be about to write a point on such a base, so a new point is made first.
  * The stale one then has a lower stamp, and a round that gets a higher stamp lists the later base.
  *
- * The listings also show whether the objects of the last point are still there. */
+ * The listings also show whether the objects of the last point are still there.
+ *
+ * A wipe instead deletes everything that precedes a new base, whatever its age. */
 #include "bucket/point/bucket_point_state.h"
 
 #include "bucket/owner/bucket_owner.h"
@@ -21,11 +23,12 @@ struct cleaning {
     struct bucket_job job;
     struct bucket_points *points;
     unsigned batches;
+    struct bucket_key new_base;            /* of a wipe; epoch 0: this is a usual cleaning */
     struct bucket_key newest, latest_base; /* among the old points; epoch 0: there is none */
     struct bucket_key last_sign;           /* likewise, of the old signs */
     struct replica_buffer keys;            /* the batch */
     size_t keys_n;
-    bool has_parts;
+    bool needs_point;
     /* The last point when the job began, with its parts sorted by id. */
     struct bucket_point point;
     uint64_t found_n, found_bytes, abandoned_bytes;
@@ -57,7 +60,7 @@ static void add_to_batch(struct cleaning *cleaning, const struct bucket_key *key
         return;
     replica_pack_cstr(&cleaning->keys, bucket_key_format(key).text);
     cleaning->keys_n++;
-    cleaning->has_parts |= key->kind == BUCKET_KEY_PART;
+    cleaning->needs_point |= key->kind == BUCKET_KEY_PART || cleaning->new_base.epoch != 0;
 }
 
 /* Visitors */
@@ -68,7 +71,9 @@ static void visit_point(struct gossip_bucket *bucket, void *job, const struct bu
     struct cleaning *cleaning = job;
     const struct bucket_key own = bucket_record_point_key(&cleaning->point);
     cleaning->found_n += is_same_key(&listed->key, &own);
-    if (!is_old(bucket, listed))
+    if (bucket_key_has_newer_base(&cleaning->new_base, &listed->key))
+        add_to_batch(cleaning, &listed->key);
+    if (cleaning->new_base.epoch != 0 || !is_old(bucket, listed))
         return;
     if (!is_same_key(&cleaning->latest_base, &cleaning->newest))
         add_to_batch(cleaning, &cleaning->latest_base);
@@ -128,6 +133,10 @@ static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning);
 static int on_deleted(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct cleaning *cleaning = job;
+    if (cleaning->new_base.epoch != 0) /* Only a listing shows that the objects have gone. */
+        return cleaning->batches < BATCHES_MAX
+                   ? list_points(bucket, cleaning)
+                   : bucket_job_fail(bucket, job, REPLICA_E_BUSY, "the bucket still lists old metadata");
     return cleaning->keys_n == GOSSIP_BUCKET_BATCH_MAX && cleaning->batches < BATCHES_MAX
                ? list_points(bucket, cleaning)
                : bucket_job_succeed(bucket, job, answer);
@@ -175,7 +184,7 @@ static int on_listed(struct gossip_bucket *bucket, void *job, const struct bucke
         points->needs_base = true;
     if (cleaning->keys_n == 0)
         return bucket_job_succeed(bucket, job, answer);
-    if (!cleaning->has_parts || REPLICA_MUTANT(CLEAN_WITHOUT_POINT))
+    if (!cleaning->needs_point || REPLICA_MUTANT(CLEAN_WITHOUT_POINT))
         return announce_batch(bucket, job, answer);
     return bucket_point_make(bucket, points->volume, bucket_job_then(job, announce_batch), job);
 }
@@ -194,16 +203,21 @@ static int list_signs(struct gossip_bucket *bucket, void *job, const struct buck
 
 static int list_parts(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
+    const struct cleaning *cleaning = job;
     (void)answer;
-    return bucket_job_list(bucket, job, BUCKET_KEY_PART, NULL, visit_part, list_signs);
+    return bucket_job_list(bucket, job, BUCKET_KEY_PART, NULL, visit_part,
+                           cleaning->new_base.epoch != 0 ? on_listed : list_signs);
 }
 
 static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning)
 {
     struct bucket_point *point = &cleaning->point;
     close_cleaning(bucket, cleaning);
-    *cleaning =
-        (struct cleaning){.job = cleaning->job, .points = cleaning->points, .batches = cleaning->batches + 1};
+    *cleaning = (struct cleaning){.job = cleaning->job,
+                                  .points = cleaning->points,
+                                  .batches = cleaning->batches + 1,
+                                  .new_base = cleaning->new_base,
+                                  .newest = cleaning->new_base};
     if (bucket_record_copy_point(&cleaning->points->last, point) != 0)
         return REPLICA_E_NOMEM;
     if (point->parts != NULL)
@@ -211,13 +225,51 @@ static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning)
     return bucket_job_list(bucket, &cleaning->job, BUCKET_KEY_POINT, NULL, visit_point, list_parts);
 }
 
-int bucket_point_clean_start(struct gossip_bucket *bucket, struct bucket_points *points, bucket_done_fn *done)
+/* NULL: there is no memory. */
+static struct cleaning *new_cleaning(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                     bucket_done_fn *done, void *context)
 {
     struct cleaning *cleaning =
-        bucket_job_new(bucket, sizeof *cleaning, bucket_entry(bucket, points->volume), done, points);
-    if (cleaning == NULL)
-        return REPLICA_E_NOMEM;
-    cleaning->job.close = close_cleaning;
-    cleaning->points = points;
+        bucket_point_open(volume) == NULL
+            ? NULL
+            : bucket_job_new(bucket, sizeof *cleaning, bucket_entry(bucket, volume), done, context);
+    if (cleaning != NULL) {
+        cleaning->job.close = close_cleaning;
+        cleaning->points = volume->points;
+    }
+    return cleaning;
+}
+
+int bucket_point_clean_start(struct gossip_bucket *bucket, struct bucket_points *points, bucket_done_fn *done)
+{
+    struct cleaning *cleaning = new_cleaning(bucket, points->volume, done, points);
+    return cleaning == NULL ? REPLICA_E_NOMEM : list_points(bucket, cleaning);
+}
+
+/* A wipe */
+
+static int on_rebased(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct cleaning *cleaning = job;
+    (void)answer;
+    cleaning->new_base = bucket_record_point_key(&cleaning->points->last);
     return list_points(bucket, cleaning);
+}
+
+/* A round that is running may have exported its base already, so it has to end first. */
+static int make_base(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct bucket_points *points = ((struct cleaning *)job)->points;
+    (void)answer;
+    if (points->round != NULL)
+        return bucket_point_make(bucket, points->volume, bucket_job_then(job, make_base), job);
+    points->needs_base = true;
+    return bucket_point_make(bucket, points->volume, bucket_job_then(job, on_rebased), job);
+}
+
+int bucket_point_clean_all(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
+                           void *context)
+{
+    struct cleaning *cleaning = new_cleaning(bucket, volume, done, context);
+    return cleaning == NULL ? REPLICA_E_NOMEM : make_base(bucket, cleaning, NULL);
 }

@@ -1,0 +1,231 @@
+#include "bucket/gc/bucket_wipe.h"
+
+#include "bucket/gc/bucket_collect.h"
+#include "bucket/owner/bucket_owner.h"
+#include "bucket/point/bucket_point.h"
+#include "gossip/bucket_wipe.h"
+#include "peer/peer.h"
+#include "replica/purge.h"
+#include "replica/purge_bucket.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The pause after a failure doubles, because an attempt may list the whole bucket. */
+#define PAUSE_MS_MIN 200
+#define PAUSE_MS_MAX 30000
+
+enum wipe_stage { WIPE_POLLING, WIPE_REBASING, WIPE_RETIRING, WIPE_EVACUATING, WIPE_DELETING, WIPE_DONE };
+
+struct bucket_wiper {
+    struct bucket_volume *volume;
+    struct replica_id goal;        /* replica_purge_bucket_goal */
+    struct replica_vector applied; /* when the goal was set */
+    enum wipe_stage stage;
+    size_t calls; /* of the running attempt */
+    uint64_t attempt_at_ms;
+    uint32_t pause_ms;
+    char error[BUCKET_REASON_MAX]; /* of the last attempt */
+};
+
+static void cancel_attempt(struct gossip_bucket *bucket, struct bucket_wiper *wiper)
+{
+    bucket_call_forget(bucket, wiper);
+    bucket_job_cancel(bucket, wiper);
+    wiper->calls = 0;
+}
+
+static int end_call(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_wiper *wiper = context;
+    bucket->update->again = true;
+    if (answer->code != 0) {
+        snprintf(wiper->error, sizeof wiper->error, "%s", answer->reason);
+        wiper->attempt_at_ms = bucket->time.now_ms + wiper->pause_ms;
+        wiper->pause_ms = wiper->pause_ms < PAUSE_MS_MAX / 2 ? 2 * wiper->pause_ms : PAUSE_MS_MAX;
+        cancel_attempt(bucket, wiper);
+        if (wiper->stage == WIPE_DELETING)
+            wiper->stage = WIPE_EVACUATING;
+    } else if (--wiper->calls == 0) {
+        wiper->stage++;
+        wiper->error[0] = '\0';
+    }
+    if (wiper->stage == WIPE_DONE)
+        replica_purge_bucket_save(bucket_replica(bucket, wiper->volume), &wiper->goal, &bucket->update->log);
+    return 0;
+}
+
+/* Calls to all voters */
+
+int bucket_wipe_purged(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                       const struct bucket_caller *caller, const struct gossip_principal *from,
+                       struct replica_pack_reader *payload)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, volume);
+    struct replica_vector applied;
+    bool is_due;
+    const int rv = replica_vector_read(payload, &applied) != 0 ? REPLICA_E_MALFORMED
+                                                               : replica_purge_is_due(replica, &is_due);
+    (void)from;
+    if (rv != 0)
+        return rv;
+    if (is_due || !replica_vector_covers(&replica_volume_state(replica)->applied, &applied))
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it has not erased the files yet");
+    else if (bucket_point_is_running(volume) && !replica_id_equal(&caller->store, &bucket->peer->self))
+        bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it is writing a recovery point");
+    else
+        bucket_remote_answer(bucket, caller, NULL);
+    return 0;
+}
+
+int bucket_wipe_evacuate(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                         const struct bucket_caller *caller, const struct gossip_principal *from,
+                         struct replica_pack_reader *payload)
+{
+    struct bucket_job *job = bucket_job_serve(bucket, sizeof *job, volume, caller);
+    (void)from;
+    (void)payload;
+    return job == NULL ? REPLICA_E_NOMEM
+                       : bucket_collect_run(bucket, volume, BUCKET_COLLECT_EVACUATE, bucket_job_finish, job);
+}
+
+static int on_polled(struct gossip_bucket *bucket, void *wiper, const struct bucket_answer *answer)
+{
+    char name[GOSSIP_NAME_MAX + 1], reason[BUCKET_REASON_MAX];
+    if (answer->code == 0)
+        return end_call(bucket, wiper, answer);
+    gossip_member_name(bucket->peer->member, &answer->from, name);
+    snprintf(reason, sizeof reason, "all voters must confirm the purge, and %s did not: %.1000s", name,
+             answer->reason);
+    return end_call(bucket, wiper, &(struct bucket_answer){.code = answer->code, .reason = reason});
+}
+
+static int poll_voters(struct gossip_bucket *bucket, struct bucket_wiper *wiper, enum bucket_method method)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, wiper->volume)->configuration;
+    struct replica_buffer payload = {.size = 0};
+    struct bucket_question question = {.volume = wiper->volume->id, .method = method, .payload = &payload};
+    int rv = 0;
+    if (method == BUCKET_METHOD_PURGED)
+        replica_vector_pack(&payload, &wiper->applied);
+    wiper->calls = configuration->voters_n;
+    for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
+        question.to = configuration->voters[i];
+        rv = bucket_remote_ask(bucket, &question, on_polled, wiper);
+    }
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+/* The schedule */
+
+static int start_attempt(struct gossip_bucket *bucket, struct bucket_wiper *wiper)
+{
+    if (wiper->stage == WIPE_POLLING)
+        return poll_voters(bucket, wiper, BUCKET_METHOD_PURGED);
+    if (wiper->stage == WIPE_EVACUATING)
+        return poll_voters(bucket, wiper, BUCKET_METHOD_EVACUATE);
+    wiper->calls = 1;
+    if (wiper->stage == WIPE_REBASING)
+        return bucket_point_clean_all(bucket, wiper->volume, end_call, wiper);
+    return bucket_collect_run(bucket, wiper->volume,
+                              wiper->stage == WIPE_RETIRING ? BUCKET_COLLECT_RETIRE_ALL
+                                                            : BUCKET_COLLECT_DELETE_ALL,
+                              end_call, wiper);
+}
+
+static int open_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    volume->wiper = malloc(sizeof *volume->wiper);
+    if (volume->wiper == NULL)
+        return REPLICA_E_NOMEM;
+    *volume->wiper = (struct bucket_wiper){.volume = volume, .stage = WIPE_DONE};
+    return replica_purge_bucket_load(bucket_replica(bucket, volume), &volume->wiper->goal);
+}
+
+static void close_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    if (volume->wiper != NULL)
+        cancel_attempt(bucket, volume->wiper);
+    free(volume->wiper);
+    volume->wiper = NULL;
+}
+
+static int continue_wipe(struct gossip_bucket *bucket, struct bucket_wiper *wiper)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, wiper->volume);
+    const struct replica_id goal = replica_purge_bucket_goal(replica);
+    if (wiper->calls > 0 || replica_purge_state(replica)->is_due || bucket->is_stopping)
+        return 0;
+    if (!replica_id_equal(&goal, &wiper->goal))
+        *wiper = (struct bucket_wiper){.volume = wiper->volume,
+                                       .goal = goal,
+                                       .applied = replica_volume_state(replica)->applied,
+                                       .stage = WIPE_POLLING,
+                                       .pause_ms = PAUSE_MS_MIN};
+    if (bucket->time.now_ms < wiper->attempt_at_ms) {
+        gossip_update_wake(bucket->update, wiper->attempt_at_ms);
+        return 0;
+    }
+    return wiper->stage == WIPE_DONE ? 0 : start_attempt(bucket, wiper);
+}
+
+static int tick_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    int rv;
+    if (replica_purge_state(bucket_replica(bucket, volume))->records_n == 0 ||
+        !bucket_is_archiver(bucket, volume)) {
+        close_wiper(bucket, volume);
+        return 0;
+    }
+    rv = volume->wiper == NULL ? open_wiper(bucket, volume) : 0;
+    return rv != 0 ? rv : continue_wipe(bucket, volume->wiper);
+}
+
+const struct bucket_part bucket_wipe_part = {.tick = tick_wiper, .close = close_wiper};
+
+/* The status */
+
+static const char *explain_wait(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    static const char *const ACTIVITIES[] = {
+        [WIPE_POLLING] = "the voters are erasing the files",
+        [WIPE_REBASING] = "the recovery points are being replaced",
+        [WIPE_RETIRING] = "the objects are being repacked",
+        [WIPE_EVACUATING] = "the objects are being repacked",
+        [WIPE_DELETING] = "the old objects are being deleted",
+        [WIPE_DONE] = "the voters are erasing the files",
+    };
+    const struct bucket_wiper *wiper = volume->wiper;
+    if (bucket_owner_is_fenced(bucket, volume))
+        return "the volume no longer owns its bucket; purge the files in the volume that was recovered from "
+               "it";
+    if (wiper == NULL)
+        return NULL;
+    return wiper->error[0] != '\0' ? wiper->error : ACTIVITIES[wiper->stage];
+}
+
+static bool has_reached_goal(const struct replica_volume *replica)
+{
+    const struct replica_id goal = replica_purge_bucket_goal(replica);
+    struct replica_id wiped;
+    bool is_due;
+    return replica_purge_is_due(replica, &is_due) == 0 && !is_due &&
+           replica_purge_bucket_load(replica, &wiped) == 0 && replica_id_equal(&wiped, &goal);
+}
+
+bool gossip_peer_bucket_is_wiped(const struct gossip_peer *peer, const struct replica_id *volume,
+                                 const char **ret_reason)
+{
+    const struct gossip_bucket *bucket = peer->bucket;
+    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, volume);
+    *ret_reason = NULL;
+    if (replica == NULL || gossip_control_volume(peer->control, volume) == NULL)
+        return false;
+    if (has_reached_goal(replica))
+        return true;
+    for (size_t i = 0; i < bucket->volumes_n; i++)
+        if (replica_id_equal(&bucket->volumes[i]->id, volume))
+            *ret_reason = explain_wait(bucket, bucket->volumes[i]);
+    return false;
+}

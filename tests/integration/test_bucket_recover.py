@@ -21,7 +21,7 @@ LARGE = random.Random(1).randbytes(5 * MIB + 7) + bytes(3 * MIB) + b"end"  # Its
 
 
 def log(node, volume):
-    return [{key: commit[key] for key in ("commit", "time_ms", "message", "paths", "bytes", "tag")}
+    return [{key: commit[key] for key in ("commit", "time_ms", "uid", "user", "message", "paths", "bytes", "tag")}
             for commit in json.loads(node.cli("log", volume, "--json").stdout)["commits"]]
 
 

@@ -62,6 +62,18 @@ class Alone(remora.AloneTest):
         self.assertEqual(messages(node), ["", "group", "commit", "restore", "rm", "mv", "cp", "mkdir", "put"])
         self.assertIn(b"message was not recorded", node.cli("commit", "v", "--label", "work", "-m", "late").stderr)
 
+    def test_restore_describes_itself_and_enables_no_feature(self):
+        node, odd = self.node, os.fsdecode(b"odd\xff")
+        first = put(node, "a", b"1")
+        put(node, odd, b"1")
+        node.cli("rm", "v", "a", odd)
+        node.cli("restore", "v", odd)
+        node.cli("rm", "v", odd)
+        node.cli("restore", "v", "a", odd)
+        node.cli("restore", f"v@{first}")
+        self.assertEqual(messages(node)[:4], [f"restore / from @{first}", "restore /a and 1 more", "", "restore /odd"])
+        self.assertEqual(json.loads(node.cli("volume", "info", "v", "--json").stdout)["features"], [])
+
     def test_a_message_stays_text_and_a_bad_one_changes_nothing(self):
         message = "größer \x1b[2J\n\nsecond\rline"
         commit = put(self.node, "a", b"1", "-m", message)
@@ -145,6 +157,7 @@ class Caches(unittest.TestCase):
             self.assertEqual(cache.cli("cat", version, "models/1/weights").stdout, old)
             self.assertIn(b"older than the history on this node", cache.cli("ls", version, "--local", check=1).stderr)
             self.assertEqual(show(cache, version), show(voter, version))
+            self.assertEqual(show(cache, version)["uid"], os.geteuid())
             cache.cli("checkout", f"{version}:models", at)
             self.assertEqual(os.listdir(at), ["1"])
             self.assertRegex(cache.cli("diff", version, "v").stdout.decode(), "(?s)counter.*models/1/weights.*models/2/weights")

@@ -1,4 +1,5 @@
 """Nodes of an earlier release and of this one work together, in either role."""
+import json
 import os
 import unittest
 
@@ -29,6 +30,11 @@ class Older(unittest.TestCase):
                 cache.start().wait_cluster()
             self.exchange(old, new)
             self.exchange(new, old)
+            commits = json.loads(new.cli("log", "v", "--json").stdout)["commits"]
+            self.assertEqual([commit["uid"] for commit in commits], [None if older_voters else os.geteuid(), None])
+            new.cli("rm", "v", "/old")
+            new.cli("restore", "v", "/old")  # Its default message needs no feature.
+            self.assertEqual(old.cli("ls", "v").stdout, b"new\nold\n")
             hub.publish("o/m", {"model.bin": b"weights"})
             result = remora.run("import", "v", "hf://o/m", socket_path=new.socket, env={"HF_ENDPOINT": hub.url, "HOME": cluster.directory})
             self.assertEqual(result.returncode, 2 if older_voters else 0, result.stderr)

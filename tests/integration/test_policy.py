@@ -1,10 +1,11 @@
 """Other users of the machine at a node's socket: what a rule lets them do, and that nothing else is."""
+import json
 import os
 import shutil
 import subprocess
 import unittest
 
-from remora import REMORA, Api, ApiError, Cluster, free_ports
+from remora import REMORA, Api, ApiError, Cluster, free_ports, wait_for
 from test_mount import FUSE
 
 STRANGER = 54321
@@ -44,6 +45,41 @@ class Policy(unittest.TestCase):
             os.seteuid(0)
             os.setegid(0)
             os.setgroups(groups)
+
+    def users(self):
+        return [(commit["uid"], commit["user"]) for commit in json.loads(self.node.cli("log", "logs", "--json").stdout)["commits"]]
+
+    def test_a_commit_names_its_caller(self):
+        self.cli("put", "logs", "-", "/mine", input=b"mine")
+        self.cli("tag", "logs", "first")
+        self.cli("rm", "logs", "/mine")
+        self.cli("restore", "logs@first")
+        with self.connect_as_stranger() as api:
+            api.write(api.view("logs", label="work"), "rank", b"0")
+        self.cli("commit", "logs", "--label", "work", "--group", "g", "--size", "1", "--rank", "0")
+        self.assertEqual(self.users(), [(STRANGER, str(STRANGER))] * 5 + [(0, "root")])
+        self.assertRegex(self.node.cli("log", "logs").stdout.decode(), f"(?s) n1 +{STRANGER} .* n1 +root ")
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_a_commit_of_a_mount_names_its_only_writer(self):
+        place = os.path.join(self.cluster.directory, "place")
+
+        def run(user, script):
+            subprocess.run(["sh", "-c", script], cwd=place, user=user, group=user, check=True, timeout=60)
+
+        self.node.cli("mount", "logs", place)
+        self.addCleanup(self.node.cli, "umount", place)
+        run(0, "mkdir -m 777 shared; sync .")
+        run(STRANGER, "echo 1 > shared/a; sync .")
+        self.assertEqual(self.users()[0][0], STRANGER)
+        run(STRANGER + 1, "rm -f shared/a")
+        wait_for("the background commit", lambda: self.users()[0][0] == STRANGER + 1)
+        self.node.cli("hold", place)
+        run(STRANGER, "echo 1 > shared/b")
+        run(STRANGER + 1, "echo 1 > shared/c")
+        self.node.cli("hold", place, "--release")
+        run(STRANGER, "sync .")
+        self.assertEqual(self.users()[0][0], 0)
 
     def test_each_may_what_a_rule_says(self):
         self.assertEqual(self.cli("cat", "weights", "/file").stdout, b"weights")

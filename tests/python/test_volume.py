@@ -26,6 +26,8 @@ def test_messages_are_recorded_and_show_lists_the_changes(volume):
         volume.commit(message="x" * 1025)
     second = volume.commit(message="second").id
     assert [entry.message for entry in volume.log()] == ["second", "größer"]
+    newest = volume.log()[0]
+    assert (newest.uid, newest.user) == (os.geteuid(), volume.show(newest.id).user) and newest.user
     shown = volume.show(second[:8])
     assert (shown.id, shown.message) == (second, "second")
     assert shown.changes == [remora.CommitChange("a", "changed", "file", 2), remora.CommitChange("b", "added", "file", 2)]

@@ -1,6 +1,8 @@
 /* Volumes: storing, minting, holding, committing, ordering and applying deltas. */
 #include "volume_fixture.h"
 
+#include "replica/volume_ids.h"
+
 #include <stdlib.h>
 
 static int setup(void **state)
@@ -313,6 +315,31 @@ static void commits_are_listed_newest_first(void **state)
     assert_int_equal(seen.n, 3);
 }
 
+static int expect_retry_of_b3(void *context, uint64_t apply_seq, bool committed,
+                              const struct replica_delta *delta)
+{
+    const struct replica_dot retry = dot_of(2, 3);
+    (void)committed;
+    assert_int_equal(replica_volume_ids_is_retry(context, delta, apply_seq),
+                     delta->dot.seq == retry.seq &&
+                         replica_actor_compare(&delta->dot.actor, &retry.actor) == 0);
+    return 0;
+}
+
+static void only_the_second_delta_of_a_commit_is_a_retry(void **state)
+{
+    struct store *store = *state;
+    make_records(store->contents);
+    for (size_t i = 0; i < 7; i++) {
+        store_record(store, i);
+        store_flush(store);
+        assert_int_equal(replica_volume_commits(store->volume, 0, 10, expect_retry_of_b3, store->volume), 0);
+        store_commit_all(store);
+        store_apply_all(store);
+    }
+    assert_int_equal(replica_volume_commits(store->volume, 0, 10, expect_retry_of_b3, store->volume), 0);
+}
+
 static void a_newer_or_damaged_head_is_told(void **state)
 {
     struct store *store = *state;
@@ -413,6 +440,7 @@ int main(void)
         TEST(the_order_respects_causes),
         TEST(an_op_list_that_is_missing_is_asked_for),
         TEST(commits_are_listed_newest_first),
+        TEST(only_the_second_delta_of_a_commit_is_a_retry),
         TEST(a_newer_or_damaged_head_is_told),
         TEST(a_second_dot_changes_nothing),
         TEST(what_no_voter_acks_harms_nobody),

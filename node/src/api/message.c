@@ -6,11 +6,33 @@
 #include <stdio.h>
 #include <string.h>
 
+static bool has_explicit_message(struct api_call *call)
+{
+    struct replica_pack_reader value;
+    const char *text;
+    size_t n;
+    return api_params_find(call, "message", &value) &&
+           replica_pack_read_str(&value, SIZE_MAX, &text, &n) == 0 && n > 0;
+}
+
+/* It may quote a path, so it is cut to its valid beginning rather than refused. */
+static int read_default(struct api_call *call, const char **ret_text, size_t *ret_n)
+{
+    const int code = api_params_get_text(call, "default_message", false, ret_text, ret_n);
+    if (*ret_n > REPLICA_MESSAGE_MAX)
+        *ret_n = REPLICA_MESSAGE_MAX;
+    while (code == 0 && !json_is_text(*ret_text, *ret_n))
+        --*ret_n;
+    return code;
+}
+
 int api_message_read(struct api_call *call, struct replica_message *ret_message)
 {
     const char *text = "";
     size_t n = 0;
-    const int code = api_params_get_text(call, "message", false, &text, &n);
+    int code = api_params_get_text(call, "message", false, &text, &n);
+    if (code == 0 && n == 0)
+        code = read_default(call, &text, &n);
     if (code != 0)
         return code;
     if (n > REPLICA_MESSAGE_MAX || !json_is_text(text, n)) {
@@ -29,7 +51,7 @@ void api_message_require(struct api_call *call, const struct replica_id *volume,
                          const struct replica_message *message, void (*then)(struct api_call *call))
 {
     const struct gossip_volume *found = gossip_control_volume(gossip_peer_control(api_peer(call)), volume);
-    if (message->text[0] == '\0')
+    if (message->text[0] == '\0' || !has_explicit_message(call))
         then(call);
     else if (found == NULL)
         api_call_fail(call, REPLICA_E_DELETED, "the view's volume no longer exists");

@@ -2,6 +2,7 @@
  * goes on in `done`, unless it was answered or its client has gone meanwhile. */
 #include "api/api_internal.h"
 #include "gossip/bucket.h"
+#include "mount/writers.h"
 #include "process/user.h"
 
 #include <assert.h>
@@ -102,6 +103,7 @@ static struct api_request *add_request(struct api_call *call, api_done_fn done, 
 void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
                  void *context)
 {
+    struct node_mounts *mounts = node_get_mounts(api_node(call->api));
     struct gossip_peer_request timed = *request;
     struct api_request *item = add_request(call, done, context);
     if (item == NULL)
@@ -115,6 +117,8 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
     item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
     if (request->kind == GOSSIP_PEER_COMMIT)
         timed.message.user = node_user_find(call->uid);
+    if (request->kind == GOSSIP_PEER_VIEW_EDIT && mounts != NULL)
+        node_mounts_note_writer(mounts, &request->view, call->uid);
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
 }

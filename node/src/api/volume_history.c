@@ -4,6 +4,7 @@
 #include "api/message.h"
 #include "replica/history.h"
 #include "replica/horizon.h"
+#include "replica/volume_ids.h"
 
 #include <stdlib.h>
 
@@ -48,7 +49,8 @@ static int pack_commit(void *context, uint64_t apply_seq, bool committed, const 
         return 1;
     log->visited_n++;
     log->before = apply_seq;
-    if (delta->tag.action == REPLICA_TAG_CATALOG)
+    if (delta->tag.action == REPLICA_TAG_CATALOG ||
+        replica_volume_ids_is_retry(gossip_peer_volume(api_peer(log->call), &log->volume), delta, apply_seq))
         return 0;
     if (log->n == log->limit) {
         log->more = true;

@@ -51,6 +51,7 @@ struct remora {
     void *context;
     struct incoming input;
     char *message; /* remora_set_message; NULL: none */
+    bool is_default_message;
     char *error;
     char symbol[32];
     /* The last call was sent, and its answer never came: it may have had its effect. */

@@ -1,6 +1,7 @@
 /* The message of a connection's commits. */
 #include "client/client.h"
 
+#include "client/client_message.h"
 #include "client/json.h"
 #include "replica/delta.h"
 
@@ -38,11 +39,20 @@ int remora_set_message(struct remora *remora, const char *message)
         return client_fail(remora, REPLICA_E_NOMEM, "out of memory");
     free(remora->message);
     remora->message = copy;
+    remora->is_default_message = false;
     return 0;
+}
+
+void client_message_set_default(struct remora *remora, const char *text)
+{
+    if (remora->message == NULL) {
+        remora->message = strdup(text);
+        remora->is_default_message = true;
+    }
 }
 
 void client_message_pack(const struct remora *remora, struct replica_buffer *params)
 {
     if (remora->message != NULL)
-        client_pack_path(params, "message", remora->message);
+        client_pack_path(params, remora->is_default_message ? "default_message" : "message", remora->message);
 }

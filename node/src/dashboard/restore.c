@@ -7,6 +7,7 @@
 #include "dashboard/inside.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,12 +60,16 @@ static void on_changed(void *context, const struct dashboard_answer *answer)
 {
     struct restoring *restoring = context;
     struct replica_buffer params;
+    char message[2 * REPLICA_PATH_MAX];
     if (answer->symbol != NULL) {
         finish(restoring, answer);
         return;
     }
     replica_buffer_init(&params);
-    replica_pack_map(&params, 1);
+    snprintf(message, sizeof message, "restore /%.*s", (int)restoring->path_n, restoring->path);
+    replica_pack_map(&params, 2);
+    replica_pack_cstr(&params, "default_message");
+    replica_pack_cstr(&params, message);
     replica_pack_cstr(&params, "view");
     replica_pack_id(&params, &restoring->view);
     if (dashboard_visitor_ask(restoring->visitor, "view.commit", &params, on_committed, restoring) == 0)

@@ -188,6 +188,8 @@ void mount_draft_change(const struct mount_change *change)
     struct mount_change now = *change, *later;
     int code = REPLICA_E_AGAIN;
     assert(now.act != NULL && now.done != NULL);
+    if (now.req != NULL && !now.is_writeback)
+        mount_writers_note(&now.mount->writers, fuse_req_ctx(now.req)->uid);
     now.file = now.inode->file;
     if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
         code = REPLICA_E_STALE;

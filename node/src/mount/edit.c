@@ -168,6 +168,8 @@ void mount_edit_begin(struct mount_edit *edit)
     struct node_loop *loop = node_get_loop(edit->mount->node);
     assert(edit->run != NULL && edit->done != NULL);
     assert(edit->post.call == NULL); /* once: it is freed with its answer */
+    if (edit->req != NULL)
+        mount_writers_note(&edit->mount->writers, fuse_req_ctx(edit->req)->uid);
     edit->is_repeated =
         edit->intent != MOUNT_INTENT_NONE && mount_requests_is_applied(edit->mount, edit->request);
     edit->space_waiter = (struct node_space_waiter){.done = on_space, .context = edit};

@@ -19,6 +19,7 @@
 #include "mount/locks.h"
 #include "mount/mount.h"
 #include "mount/point.h"
+#include "mount/writers.h"
 #include "process/loop.h"
 #include "replica/view_reader.h"
 #include "shell/node.h"
@@ -182,6 +183,7 @@ struct node_mount {
     atomic_uint threads_n;                              /* that are not joined */
     atomic_uint running;                                /* of them, those that have not ended by themselves */
     struct node_post ended;
+    struct mount_writers writers;
 
     /* loop only: how it begins and ends (begin.c, end.c) */
     enum {

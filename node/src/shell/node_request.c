@@ -11,6 +11,7 @@
 #include "shell/node_internal.h"
 
 #include "audit/life.h"
+#include "mount/writers.h"
 #include "process/user.h"
 #include "replica/error.h"
 
@@ -173,13 +174,19 @@ static void refuse_later(struct node *node, node_answer_fn answer, void *context
     node_loop_post(node->loop, &refusal->post);
 }
 
-/* A commit that no client has asked for belongs to the user who opened the view. */
+/* A commit that no client has asked for belongs to the mount's only writer, or else to the user who opened the view. */
 static void attribute_commit(struct node *node, struct gossip_peer_request *request)
 {
     struct replica_views *views = gossip_peer_views(node->peer);
     const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &request->view);
-    if (view != NULL && !request->message.user.is_known)
-        request->message.user = node_user_find(replica_view_info(view)->options.uid);
+    uint32_t uid;
+    if (view == NULL)
+        return;
+    uid = replica_view_info(view)->options.uid;
+    if (node->mounts != NULL)
+        uid = node_mounts_take_writer(node->mounts, &request->view, uid);
+    if (!request->message.user.is_known)
+        request->message.user = node_user_find(uid);
 }
 
 uint64_t node_request(struct node *node, const struct gossip_peer_request *request, node_answer_fn answer,
@@ -308,6 +315,8 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
             node_lost_note(node, &view, result, n);
             node_unseen_check(node, &view);
             node_uncommitted_check(node, &view);
+            if (node->mounts != NULL)
+                node_mounts_note_published(node->mounts, &view);
         }
     }
     call(context, code, result, n, answer->final);

@@ -3,12 +3,16 @@
  * A retry elsewhere gives an id a second dot, under which nothing new happens. But an id is only what its
  * writer says: one that asks two voters to mint different ops under it has made two deltas, and whoever
  * dropped the second to come would differ for good from who dropped the first. */
+#include "replica/volume_ids.h"
+
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/volume.h"
 
 #include <assert.h>
 #include <string.h>
+
+#define RETRY_DISTANCE_MAX 4096 /* places that are searched for the first delta of a retried commit */
 
 int volume_ids_decode(const uint8_t *value, size_t n, struct volume_known *ret_known)
 {
@@ -194,4 +198,36 @@ int volume_ids_look_up(const struct replica_volume *volume, const struct replica
         *ret_done = done > *ret_done ? done : *ret_done;
     }
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* The deltas of an actor are ordered by their dots, so its nearest one decides. */
+static bool is_placed_before(const struct replica_volume *volume, const struct replica_dot *dot,
+                             uint64_t apply_seq)
+{
+    struct replica_dot found;
+    for (uint64_t seq = apply_seq - 1; seq > volume->state.base_seq && apply_seq - seq <= RETRY_DISTANCE_MAX;
+         seq--)
+        if (replica_volume_at(volume, seq, &found) == 0 &&
+            replica_actor_compare(&found.actor, &dot->actor) == 0)
+            return found.seq >= dot->seq;
+    return false;
+}
+
+bool replica_volume_ids_is_retry(const struct replica_volume *volume, const struct replica_delta *delta,
+                                 uint64_t apply_seq)
+{
+    struct volume_known known;
+    if (volume_ids_read(volume, NULL, &delta->commit, &known) != 0)
+        return false;
+    for (const struct replica_dot *other = known.dots; other < known.dots + known.n; other++) {
+        enum volume_done done;
+        if (is_dot(other, &delta->dot) || compare_with(volume, other, delta, &done) != 0 ||
+            done != VOLUME_DONE)
+            continue;
+        if (apply_seq > 0 ? is_placed_before(volume, other, apply_seq)
+                          : replica_vector_covers_dot(&volume->state.ordered, other) ||
+                                replica_actor_compare(&other->actor, &delta->dot.actor) < 0)
+            return true;
+    }
+    return false;
 }

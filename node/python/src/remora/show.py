@@ -37,6 +37,8 @@ class CommitDetails:
     node: str
     message: str
     changes: list[CommitChange]
+    user: str = ""
+    uid: int | None = None
 
 
 def message_parameters(socket: str, message: str) -> dict[str, Any]:
@@ -55,4 +57,4 @@ def details(socket: str, volume: str, commit: str) -> CommitDetails:
     while page["next"] is not None:
         page = call(socket, "volume.show", name=f"{volume}@{entry.id}", after=page["next"])
         changes += map(CommitChange.of, page["changes"])
-    return CommitDetails(id=entry.id, time=entry.time, node=entry.node, message=entry.message, changes=changes)
+    return CommitDetails(entry.id, entry.time, entry.node, entry.message, changes, entry.user, entry.uid)

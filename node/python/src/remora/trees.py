@@ -44,11 +44,11 @@ def _source(user: Volume, other: Volume | str) -> Iterator[View]:
         yield view
 
 
-def _copy(target: View, source: View, paths: Sequence[tuple[str, str]], merge: bool, message: str) -> entries.Commit:
+def _copy(target: View, source: View, paths: Sequence[tuple[str, str]], merge: bool, message: str, default: str = "") -> entries.Commit:
     target.require_writable()
     source_id = source.attach()[1]
     with target.committing():
-        answer, _ = target.call("view.copy", source=source_id, paths=paths, merge=merge, message=message)
+        answer, _ = target.call("view.copy", source=source_id, paths=paths, merge=merge, message=message, default_message=default)
     return commits.combine([answer])
 
 
@@ -75,7 +75,8 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
         volume.restore("v1", message="roll back")
     """
     with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
-        return _copy(target, source, [(str(path), str(path))], merge=False, message=message)
+        default = f"restore /{str(path).lstrip('/')} from @{version}"
+        return _copy(target, source, [(str(path), str(path))], merge=False, message=message, default=default)
 
 
 def clone(self: Volume, name: str, *, bucket: buckets.Choice = None, encrypt: bool = False) -> Volume:

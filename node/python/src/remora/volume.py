@@ -508,14 +508,14 @@ class Volume:
         """Returns the latest commits, newest first.
 
             for commit in volume.log(limit=10):
-                print(commit.time, commit.node, commit.paths)
+                print(commit.time, commit.node, commit.user, commit.paths)
         """
         answer = call(self._socket, "volume.log", name=volume_of(self.name), limit=min(limit, LIST_MAX))
         return [entries.LogEntry.of(commit) for commit in answer["commits"]]
 
     @method
     def show(self, commit: str) -> CommitDetails:
-        """Returns a commit's id, time, node and message, and the paths that it added, changed and removed. `commit` is
+        """Returns a commit's id, time, node, user and message, and the paths that it added, changed and removed. `commit` is
         an id, which may be abbreviated, or a time such as "20270131T120000Z" for the last commit up to then.
 
             for change in volume.show(volume.log()[0].id).changes:

@@ -89,7 +89,9 @@ static int call_commit(struct cli *cli, const char *method, struct replica_buffe
 int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
 {
     struct replica_buffer params;
-    begin_params(cli, &copy->source, 4, &params);
+    begin_params(cli, &copy->source, 5, &params);
+    replica_pack_cstr(&params, "default_message");
+    replica_pack_cstr(&params, copy->default_message != NULL ? copy->default_message : "");
     replica_pack_cstr(&params, "message");
     replica_pack_cstr(&params, cli_flag(cli, "message") ? cli_text(cli, "message") : "");
     replica_pack_cstr(&params, "view");
@@ -108,8 +110,8 @@ int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
 int cli_copy_restore(struct cli *cli)
 {
     const char *word = cli->args.words[0];
-    char volume[VERSION_WORD_MAX + 1];
-    struct cli_copy copy = {.merges = false};
+    char volume[VERSION_WORD_MAX + 1], message[2 * REPLICA_PATH_MAX];
+    struct cli_copy copy = {.default_message = message};
     struct cli_path path;
     int code;
     snprintf(volume, sizeof volume, "%.*s", (int)strcspn(word, "@"), word);
@@ -125,6 +127,7 @@ int cli_copy_restore(struct cli *cli)
         code = cli_connect_view(cli, volume, 0);
     if (code != 0)
         return code;
+    snprintf(message, sizeof message, "restore /%s from %s", path.text, word + strcspn(word, "@"));
     cli_copy_add(&copy, path.text, path.text);
     return cli_copy_commit(cli, &copy, "restored");
 }

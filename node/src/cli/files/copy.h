@@ -12,6 +12,7 @@ struct cli_copy {
     struct replica_buffer paths; /* packed pairs; cli_copy_commit frees them */
     size_t paths_n;
     bool merges;
+    const char *default_message; /* may be NULL */
 };
 void cli_copy_add(struct cli_copy *copy, const char *from, const char *to);
 /* Commits the copies through cli->view, and reports the commit as `what`. 0 or an exit code. */

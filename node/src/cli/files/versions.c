@@ -4,6 +4,7 @@
 #include "cli/files/copy.h"
 #include "cli/output/json.h"
 #include "cli/paths/entry.h"
+#include "client/client_message.h"
 #include "replica/tag.h"
 
 #include <string.h>
@@ -248,6 +249,18 @@ static int restore(struct cli *cli, const char *word, const char *given)
     return tree ? restore_tree(cli, path.text, past.removal) : code;
 }
 
+static int commit_restored(struct cli *cli, const char *given)
+{
+    const char *path = cli->args.words[1];
+    char message[2 * REPLICA_PATH_MAX], others[TEXT] = "";
+    if (cli->args.words_n > 2)
+        snprintf(others, sizeof others, " and %zu more", cli->args.words_n - 2);
+    snprintf(message, sizeof message, "restore /%s%s%s%s", path + strspn(path, "/"), others,
+             given[0] != '\0' ? " from @" : "", given);
+    client_message_set_default(cli->remora, message);
+    return cli_commit(cli, "restored", NULL);
+}
+
 int cli_verb_restore(struct cli *cli)
 {
     char given[COMMIT_TEXT];
@@ -262,5 +275,5 @@ int cli_verb_restore(struct cli *cli)
     cli->view.at[0] = '\0';
     for (size_t i = 1; code == 0 && i < cli->args.words_n; i++)
         code = restore(cli, cli->args.words[i], given);
-    return code == 0 ? cli_commit(cli, "restored", NULL) : code;
+    return code == 0 ? commit_restored(cli, given) : code;
 }

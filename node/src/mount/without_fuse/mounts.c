@@ -1,5 +1,6 @@
 /* In place of all else here, where libfuse3 was missing when Remora was built. */
 #include "mount/mount.h"
+#include "mount/writers.h"
 
 #include "process/log.h"
 #include "replica/error.h"
@@ -138,6 +139,22 @@ bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view
     (void)mounts;
     (void)view;
     return false;
+}
+
+uint32_t node_mounts_take_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t fallback)
+{
+    (void)mounts, (void)view;
+    return fallback;
+}
+
+void node_mounts_note_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t uid)
+{
+    (void)mounts, (void)view, (void)uid;
+}
+
+void node_mounts_note_published(struct node_mounts *mounts, const struct replica_id *view)
+{
+    (void)mounts, (void)view;
 }
 
 bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view, void (*done)(void *context),

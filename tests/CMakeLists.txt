@@ -59,6 +59,10 @@ target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)
 target_link_options(test_node_file_ahead PRIVATE LINKER:--wrap=node_request LINKER:--wrap=node_now_ms)
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_bench_answer PRIVATE LINKER:--wrap=node_now_ms LINKER:--wrap=node_get_config LINKER:--wrap=node_wire_tell)
+set(REVOKER_WRAPS node_get_keyring node_get_transport node_get_peer node_transport_drop_revoked node_wire_tell store_record_write
+    gossip_peer_member gossip_member_changes gossip_member_pick)
+list(TRANSFORM REVOKER_WRAPS PREPEND LINKER:--wrap=)
+target_link_options(test_node_revoker PRIVATE ${REVOKER_WRAPS})
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
 target_link_options(test_node_request PRIVATE LINKER:--wrap=malloc)
 target_link_options(test_node_transport_heartbeat PRIVATE LINKER:--wrap=node_now_ms)
@@ -163,6 +167,7 @@ if(REMORA_FUZZ)
     set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz)
   endforeach()
   target_link_options(fuzz_notifier PRIVATE LINKER:--wrap=geteuid)
+  target_link_options(fuzz_revoker PRIVATE ${REVOKER_WRAPS})
 endif()
 
 # A node of a later protocol, for test_versions.py.

@@ -1,4 +1,5 @@
 """`remora key list` and `remora key revoke` on real nodes."""
+import hashlib
 import json
 import os
 import shutil
@@ -57,8 +58,10 @@ class Keys(unittest.TestCase):
 
             result = revoke(voter, team_id[:8])
             self.assertEqual((sorted(result["confirmed"]), result["excluded"]), (["bystander", "n1"], ["worker"]))
-            worker.cli("put", "v", "-", "/after", "--timeout", "1", input=b"2", check=3)
             self.wait_refused(worker, by=voter)
+            self.assertIn(b"has been revoked", worker.cli("put", "v", "-", "/after", "--timeout", "1", input=b"2", check=7).stderr)
+            findings = json.loads(remora.run("doctor", "--json", "--socket", worker.socket).stdout)["findings"]
+            self.assertEqual({finding["check"] for finding in findings} & {"join", "cluster", "voters", "peers"}, {"join"})
             remora.wait_for("doctor gives the remedy", lambda: b"a new key file" in remora.run("doctor", "--json", "--socket", worker.socket).stdout)
             self.assertEqual(bystander.cli("ls", "v").stdout, b"before\n")
             self.assertRegex(bystander.cli("key", "list").stdout.decode(), f"{team_id} +team +revoked")
@@ -75,7 +78,7 @@ class Keys(unittest.TestCase):
         with cluster:
             wait_listed(voter, 2)
             away.stop()
-            self.assertEqual(revoke(voter, stolen_id)["offline"], ["away"])
+            self.assertEqual(revoke(voter, stolen)["offline"], ["away"])
             voter.kill()
             self.assertEqual(revoke(away.start(), lost_id, "--force")["confirmed"], ["away"])  # A revocation needs no quorum.
             away.kill()
@@ -103,6 +106,13 @@ class Keys(unittest.TestCase):
             refused(2, "not a credential's id", "n2")
             refused(2, "matches no credential", "01234567")
             refused(2, "rotate it", listing(cluster[1])["keys"][0]["id"], "--force", *signed)
+            refused(2, "rotate it", cluster.key, *signed)
+            foreign = os.path.join(cluster.directory, "foreign")
+            remora.run("keygen", foreign, check=True)
+            refused(2, "no node of this cluster uses", derive(cluster, "alien", issuer=foreign)[0], *signed)
+            with open(foreign, "a") as both, open(files[1]) as second:
+                both.write(second.read())
+            refused(2, "has several keys", foreign, *signed)
             refused(2, "this node depends on", ids[0], *signed)
             refused(7, "this node does not have it", ids[1])
             refused(7, "a different one", ids[1], "--from", files[0])
@@ -129,6 +139,21 @@ class Keys(unittest.TestCase):
             older.program = remora.REMORA
             older.start()
             remora.wait_for("the upgraded node has the revocation", lambda: revoked_on(older) == {stolen_id})
+
+    def test_scopes_are_listed_and_a_scoped_voter_is_reported(self):
+        cluster = remora.Cluster(1)
+        nodes = {}
+        for role, scope in ("cache", ["--volume", "v:ro", "--volume", "later"]), ("voter", ["--volume", "v"]):
+            key = os.path.join(cluster.directory, role + ".key")
+            remora.run("keygen", key, "--from", cluster.key, "--role", role, *scope, check=True)
+            nodes[role] = cluster.add(role, key=key)
+        with cluster:
+            cluster[1].cli("volume", "create", "v")
+            wait_listed(cluster[1], 3)
+            self.assertIn(f" v:ro,#{hashlib.sha256(b'later').hexdigest()[:8]} ", cluster[1].cli("key", "list").stdout.decode())
+            self.assertIn(b"node voter has a voter's credential with --volume", remora.run("doctor", "--json", "--socket", cluster[1].socket).stdout)
+            wait_listed(nodes["cache"], 3)
+            self.assertRegex(nodes["cache"].cli("key", "list").stdout.decode(), " voter +hidden ")
 
     def test_doctor_names_a_voter_that_cannot_isolate(self):
         cluster = remora.Cluster(1)

@@ -13,6 +13,7 @@
 #include "api/audit.h"
 
 #include "process/log.h"
+#include "revocation/exclusion.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -228,6 +229,10 @@ void api_call_fail(struct api_call *call, int code, const char *format, ...)
         code = REPLICA_E_UNAVAILABLE;
         snprintf(text, sizeof text, "%s: the node is stopping; try again after it has restarted",
                  call->method->name);
+    } else if (code == REPLICA_E_UNAVAILABLE && !call->api->stopping &&
+               node_exclusion_is_revoked(api_node(call->api))) {
+        code = REPLICA_E_DENIED;
+        snprintf(text, sizeof text, NODE_EXCLUSION_PROBLEM ": " NODE_EXCLUSION_ADVICE);
     }
     if (call->detached)
         node_log(NODE_LOG_WARNING, "call_failed", "method=%s error=%s text=\"%s\"", call->method->name,

@@ -8,6 +8,7 @@
 #include "api/rescue.h"
 #include "files/files.h"
 #include "mount/mount.h"
+#include "revocation/exclusion.h"
 #include "revocation/roll.h"
 
 #include "gossip/group.h"
@@ -199,9 +200,8 @@ static void look_at_join(struct api_call *call, struct doctor_report *report)
     for (size_t i = 0; i < n; i++) {
         look_at_former(call, report, &refusals[i]);
         if (strstr(refusals[i].reason, "revoked") != NULL)
-            doctor_say(report, "join", DOCTOR_WRONG,
-                       "give this node a new key file and send it SIGHUP; it keeps its data",
-                       "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
+            doctor_say(report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE, "%s refuses this node: %s",
+                       refusals[i].endpoint, refusals[i].reason);
         else if (refusals[i].reason[0] != '\0')
             doctor_say(report, "join", DOCTOR_WRONG,
                        "if this node belongs to another cluster, copy its files out and restart it with an "
@@ -229,7 +229,6 @@ static void look_at_members(struct api_call *call, struct doctor *doctor)
     struct gossip_member_record self, record;
     size_t cursor = 0, others = 0;
     gossip_member_self(member, &self);
-    add_peer(call, self.endpoint, &doctor->own);
     while (gossip_member_next(member, &cursor, &record)) {
         if (replica_id_equal(&record.store, &self.store) || !gossip_member_is_alive(member, &record.store))
             continue;
@@ -247,12 +246,12 @@ static void look_at_members(struct api_call *call, struct doctor *doctor)
                    REMORA_VERSION ", the same as all other nodes");
 }
 
-static bool is_scoped_cache(const struct node_lineage *lineage)
+static bool has_scope(const struct node_lineage *lineage, enum gossip_role role)
 {
     bool is_scoped = false;
     for (size_t i = 0; i < lineage->n; i++)
         is_scoped = is_scoped || lineage->keys[i].is_scoped;
-    return is_scoped && lineage->keys[lineage->n - 1].role == GOSSIP_ROLE_CACHE;
+    return is_scoped && lineage->keys[lineage->n - 1].role == role;
 }
 
 /* Covers the members whose hello this node has seen. The version that introduced revocation also introduced isolation. */
@@ -263,7 +262,7 @@ static void look_at_isolation(struct api_call *call, struct doctor_report *repor
     if (node_roll_init(&roll, api_node(call->api)) != 0)
         return;
     for (size_t i = 0; i < roll.n; i++)
-        is_needed = is_needed || is_scoped_cache(&roll.members[i].peer.lineage);
+        is_needed = is_needed || has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_CACHE);
     for (size_t i = 0; is_needed && i < roll.n; i++) {
         const struct node_roll_member *member = &roll.members[i];
         struct gossip_member_record record;
@@ -275,6 +274,16 @@ static void look_at_isolation(struct api_call *call, struct doctor_report *repor
                        "other volumes",
                        record.name);
     }
+    for (size_t i = 0; i < roll.n; i++)
+        if (roll.members[i].is_alive && has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_VOTER)) {
+            char name[GOSSIP_NAME_MAX + 1];
+            gossip_member_name(gossip_peer_member(api_peer(call)), &roll.members[i].store, name);
+            doctor_say(report, "isolation", DOCTOR_WARNING,
+                       "give it a credential with --role cache, or one without --volume",
+                       "node %s has a voter's credential with --volume, which does not isolate it from other "
+                       "volumes",
+                       name);
+        }
     node_roll_close(&roll);
 }
 
@@ -410,6 +419,26 @@ static void look_at_clocks(struct api_call *call, struct doctor_report *report)
                    CLOCK_WELL_MS / 1000);
 }
 
+/* To a revoked node all others seem to be down, so its findings about them would mislead. */
+static void look_at_peers(struct api_call *call, struct doctor *doctor)
+{
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    add_peer(call, self.endpoint, &doctor->own);
+    if (node_exclusion_is_revoked(api_node(call->api))) {
+        doctor_say(&doctor->report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE,
+                   NODE_EXCLUSION_PROBLEM ", so the cluster cannot be checked from here");
+        return;
+    }
+    look_at_cluster(call, &doctor->report);
+    look_at_join(call, &doctor->report);
+    look_at_foreigners(call, &doctor->report);
+    look_at_members(call, doctor);
+    look_at_isolation(call, &doctor->report);
+    look_at_group(call, &doctor->report);
+    look_at_voters(call, &doctor->report);
+}
+
 /* What blocks */
 
 static void run_doctor(struct api_call *call)
@@ -452,14 +481,8 @@ void api_doctor(struct api_call *call)
     look_at_contents(call, &doctor->report);
     look_at_space(call, &doctor->report);
     look_at_pins(call, &doctor->report);
-    look_at_cluster(call, &doctor->report);
-    look_at_join(call, &doctor->report);
-    look_at_foreigners(call, &doctor->report);
-    look_at_members(call, doctor);
-    look_at_isolation(call, &doctor->report);
+    look_at_peers(call, doctor);
     look_at_required_encryption(call, &doctor->report);
-    look_at_group(call, &doctor->report);
-    look_at_voters(call, &doctor->report);
     look_at_views(call, &doctor->report);
     look_at_conflicts(call, &doctor->report);
     look_at_following(call, &doctor->report);

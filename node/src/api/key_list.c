@@ -1,9 +1,50 @@
 /* key.list: the credentials that the members use, their issuers, and the revocations. */
 #include "api/methods.h"
 
+#include "credential/lineage.h"
+#include "gossip/scope.h"
+#include "replica/merkle.h"
 #include "revocation/roll.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+/* The names of the volumes, ordered by their hashes. */
+struct names {
+    struct hashed_name {
+        struct replica_hash hash;
+        const char *text;
+    } * items;
+    size_t n;
+};
+
+static int compare_hashes(const void *a, const void *b)
+{
+    return memcmp(a, b, REPLICA_ID_SIZE);
+}
+
+/* The caller frees the items. Without memory, no name is known. */
+static struct names hash_names(const struct gossip_control *control)
+{
+    struct names names = {.items = calloc(gossip_control_volumes(control) + 1, sizeof *names.items)};
+    if (names.items == NULL)
+        return names;
+    for (; names.n < gossip_control_volumes(control); names.n++) {
+        struct hashed_name *name = &names.items[names.n];
+        name->text = gossip_control_volume_at(control, names.n)->name;
+        replica_merkle_hash_bytes(name->text, strlen(name->text), &name->hash);
+    }
+    qsort(names.items, names.n, sizeof *names.items, compare_hashes);
+    return names;
+}
+
+static const char *find_name(const void *context, const struct replica_id *hash)
+{
+    const struct names *names = context;
+    const struct hashed_name *name =
+        names->n == 0 ? NULL : bsearch(hash, names->items, names->n, sizeof *name, compare_hashes);
+    return name == NULL ? "" : name->text;
+}
 
 /* A member's credential, or one of its issuers. */
 struct use {
@@ -31,13 +72,19 @@ static bool is_direct_use(const struct use *use)
 
 /* All n uses are of the same credential. */
 static void pack_credential(struct api_call *call, const struct use *uses, size_t n,
-                            struct replica_buffer *out)
+                            const struct names *names, struct replica_buffer *out)
 {
     struct node_lineage lineage = uses->member->peer.lineage;
+    struct node_key_info *key = &lineage.keys[uses->depth];
+    struct gossip_principal own;
     size_t nodes_n = 0;
     lineage.n = uses->depth + 1;
-    replica_pack_map(out, NODE_LINEAGE_PAIRS + 2);
+    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
+    if (gossip_scope_confines(&own) && node_lineage_find(&lineage, &own.tenant) == NULL)
+        key->volumes_n = 0; /* A hash would confirm a guess at the name of another tenant's volume. */
+    replica_pack_map(out, NODE_LINEAGE_PAIRS + 3);
     node_lineage_pack(&lineage, uses->depth, out);
+    node_lineage_pack_volumes(key, find_name, names, out);
     api_pack_bool(out, "revoked",
                   node_revoked_covers(node_revoker_set(node_get_revoker(api_node(call->api))), &lineage));
     for (size_t i = 0; i < n; i++)
@@ -55,6 +102,7 @@ static void pack_credentials(struct api_call *call, const struct node_roll *roll
     struct use *uses = calloc(roll->n * NODE_LINEAGE_MAX, sizeof *uses);
     struct replica_buffer items = {.size = 0};
     size_t n = 0, items_n = 0, end = 0;
+    struct names names;
     if (uses == NULL) {
         out->failed = true;
         return;
@@ -62,11 +110,12 @@ static void pack_credentials(struct api_call *call, const struct node_roll *roll
     for (size_t i = 0; i < roll->n; i++)
         for (size_t depth = 0; depth < roll->members[i].peer.lineage.n; depth++)
             uses[n++] = (struct use){&roll->members[i], depth};
+    names = hash_names(gossip_peer_control(api_peer(call)));
     qsort(uses, n, sizeof *uses, compare_uses);
     for (size_t first = 0; first < n && items.size < API_REPLY_MAX; first = end, items_n++) {
         while (end < n && compare_uses(&uses[first], &uses[end]) == 0)
             end++;
-        pack_credential(call, &uses[first], end - first, &items);
+        pack_credential(call, &uses[first], end - first, &names, &items);
     }
     api_pack_key(out, "keys");
     replica_pack_array(out, items_n);
@@ -74,6 +123,7 @@ static void pack_credentials(struct api_call *call, const struct node_roll *roll
     api_pack_bool(out, "more", end < n);
     out->failed = out->failed || items.failed;
     replica_buffer_close(&items);
+    free(names.items);
     free(uses);
 }
 

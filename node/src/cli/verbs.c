@@ -619,10 +619,11 @@ const struct cli_verb CLI_VERBS[] = {
      "The list has the credentials of all nodes, their issuers, and the revoked credentials. With FILE,\n"
      "the command needs no node.",
      NULL, 0, 1, cli_verb_key_list},
-    {"key revoke", "ID", "revoke a credential and all that derive from it",
+    {"key revoke", "ID|FILE", "revoke a credential and all that derive from it",
      "ID is from `key list`; its first 8 digits are enough for a credential in use. A revocation cannot be\n"
      "undone. Exits with 1 if a running node is too old to enforce it, and with 4 if a running node has\n"
-     "not confirmed it within ten seconds. Offline nodes get it when they return.",
+     "not confirmed it within ten seconds. Offline nodes get it when they return. FILE is a key file with\n"
+     "one credential.",
      KEY_REVOKE, 1, 1, cli_verb_key_revoke},
     {"audit", "[VOL [PATH]]", "print or verify this node's audit log",
      "`remora volume set VOL --audit` enables auditing. Each node records the accesses that it serves.\n"

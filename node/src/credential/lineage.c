@@ -1,5 +1,5 @@
 /* What operators see of a credential and its issuers. */
-#include "credential/credential.h"
+#include "credential/lineage.h"
 
 #include <assert.h>
 
@@ -35,4 +35,20 @@ void node_lineage_pack(const struct node_lineage *lineage, size_t index, struct 
         replica_pack_nil(out);
     else
         replica_pack_id(out, &lineage->keys[index - 1].id);
+}
+
+void node_lineage_pack_volumes(const struct node_key_info *key, node_lineage_name_fn *name_of,
+                               const void *context, struct replica_buffer *out)
+{
+    replica_pack_cstr(out, "volumes");
+    replica_pack_array(out, key->volumes_n);
+    for (const struct gossip_grant *grant = key->volumes; grant < key->volumes + key->volumes_n; grant++) {
+        replica_pack_map(out, 3);
+        replica_pack_cstr(out, "name");
+        replica_pack_cstr(out, name_of == NULL ? "" : name_of(context, &grant->volume_name_hash));
+        replica_pack_cstr(out, "name_hash");
+        replica_pack_id(out, &grant->volume_name_hash);
+        replica_pack_cstr(out, "read_only");
+        replica_pack_bool(out, grant->read_only);
+    }
 }

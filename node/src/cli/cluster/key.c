@@ -2,17 +2,21 @@
 #include "cli/cli.h"
 
 #include "cli/output/json.h"
+#include "credential/lineage.h"
 #include "credential/revoked.h"
 #include "replica/plural.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#define ID_TEXT    33
-#define PREFIX_MIN 8 /* digits of an id: a typing error does not match another credential */
-#define NAMES_TEXT 400
-#define NAME_TEXT  (NODE_CREDENTIAL_NAME_MAX + 1)
-#define ROW        "%-32s  %-20s  %-7s  %-7s  %-8.8s  %-19s  %s\n"
+#define ID_TEXT     33
+#define PREFIX_MIN  8 /* digits of an id: a typing error does not match another credential */
+#define NAMES_TEXT  400
+#define NAME_TEXT   (NODE_CREDENTIAL_NAME_MAX + 1)
+#define VOLUME_TEXT 256
+#define SCOPE_TEXT  (GOSSIP_CREDENTIAL_VOLUMES_MAX * (VOLUME_TEXT + sizeof ",:ro"))
+#define ROW         "%-32s  %-20s  %-7s  %-16s  %-8.8s  %-19s  %s\n"
 
 static void read_id_text(const struct replica_pack_reader *map, const char *key, char ret_text[ID_TEXT])
 {
@@ -73,20 +77,38 @@ static int call_key_list(struct cli *cli, struct cli_result *ret_result)
 
 /* key list */
 
+/* "weights:ro,#3f9a61c2": a volume whose name is unknown appears as the beginning of the name's hash. */
+static void describe_scope(const struct replica_pack_reader *key, char ret_text[SCOPE_TEXT])
+{
+    struct replica_pack_reader items;
+    const size_t n = cli_result_array(key, "volumes", &items);
+    size_t used = 0;
+    snprintf(ret_text, SCOPE_TEXT, "%s", cli_result_bool(key, "scoped") ? "hidden" : "all");
+    for (size_t i = 0; i < n && i < GOSSIP_CREDENTIAL_VOLUMES_MAX; i++, replica_pack_skip(&items)) {
+        char name[VOLUME_TEXT], hash[ID_TEXT];
+        cli_result_label(&items, "name", name, sizeof name);
+        read_id_text(&items, "name_hash", hash);
+        if (name[0] == '\0')
+            snprintf(name, sizeof name, "#%.8s", hash);
+        used += (size_t)snprintf(ret_text + used, SCOPE_TEXT - used, "%s%s%s", i > 0 ? "," : "", name,
+                                 cli_result_bool(&items, "read_only") ? ":ro" : "");
+    }
+}
+
 static void print_key(const struct replica_pack_reader *key)
 {
     const uint64_t expires_ms = cli_result_number(key, "expires_ms");
-    char id[ID_TEXT], issuer[ID_TEXT], name[NAME_TEXT], role[NAME_TEXT], nodes[NAMES_TEXT],
+    char id[ID_TEXT], issuer[ID_TEXT], name[NAME_TEXT], role[NAME_TEXT], nodes[NAMES_TEXT], scope[SCOPE_TEXT],
         expires[CLI_TIME_TEXT] = "never";
     read_id_text(key, "id", id);
     read_id_text(key, "issuer", issuer);
     cli_result_label(key, "name", name, sizeof name);
     cli_result_label(key, "role", role, sizeof role);
     join_nodes(key, "nodes", nodes);
+    describe_scope(key, scope);
     if (expires_ms != 0)
         cli_format_time((int64_t)(expires_ms / 1000), expires);
-    printf(ROW, id, name[0] != '\0' ? name : "-", role, cli_result_bool(key, "scoped") ? "some" : "all",
-           issuer, expires, nodes);
+    printf(ROW, id, name[0] != '\0' ? name : "-", role, scope, issuer, expires, nodes);
 }
 
 static void print_revocation(const struct replica_pack_reader *revocation)
@@ -131,8 +153,9 @@ static int list_key_file(const struct cli *cli, const char *path)
     replica_pack_array(&list, node_keyring_count(keyring));
     for (size_t i = 0; i < node_keyring_count(keyring); i++) {
         const struct node_lineage *lineage = node_keyring_lineage(keyring, i);
-        replica_pack_map(&list, NODE_LINEAGE_PAIRS);
+        replica_pack_map(&list, NODE_LINEAGE_PAIRS + 1);
         node_lineage_pack(lineage, lineage->n - 1, &list);
+        node_lineage_pack_volumes(&lineage->keys[lineage->n - 1], NULL, NULL, &list);
     }
     if (list.failed)
         code = cli_no_memory();
@@ -179,16 +202,58 @@ static void match_prefix(const struct cli_result *result, const char *key, const
     }
 }
 
+/* Revoking the credential of another cluster would succeed, and protect nothing. */
+static int check_cluster_key(struct cli *cli, const char *path, const struct replica_id *cluster_key)
+{
+    struct target found = {.is_ambiguous = false};
+    struct cli_result result = {0};
+    const int code = call_key_list(cli, &result);
+    char id[ID_TEXT];
+    replica_id_format(cluster_key, id);
+    if (code == 0)
+        match_prefix(&result, "keys", id, &found);
+    cli_result_close(&result);
+    if (code != 0 || found.id[0] != '\0')
+        return code;
+    return cli_fail(
+        CLI_REFUSED,
+        "%s belongs to a cluster key that no node of this cluster uses; to revoke it anyway, give its id",
+        path);
+}
+
+static int resolve_key_file(struct cli *cli, const char *path, struct target *target)
+{
+    struct node_keyring *keyring = NULL;
+    const struct node_lineage *lineage;
+    int code;
+    if (access(path, F_OK) != 0)
+        return cli_fail(CLI_REFUSED,
+                        "\"%s\" is not a credential's id, its first %d or more digits, or a key file; "
+                        "`remora key list` shows the ids",
+                        path, PREFIX_MIN);
+    code = load_key_file(path, &keyring);
+    if (code != 0)
+        return code;
+    lineage = node_keyring_lineage(keyring, 0);
+    replica_id_format(&lineage->keys[lineage->n - 1].id, target->id);
+    memcpy(target->name, lineage->keys[lineage->n - 1].name, sizeof target->name);
+    if (node_keyring_count(keyring) > 1)
+        code = cli_fail(CLI_REFUSED,
+                        "%s has several keys; revoke each by the id that `remora key list %s` shows", path,
+                        path);
+    else
+        code = check_cluster_key(cli, path, &lineage->keys[0].id);
+    node_keyring_destroy(&keyring);
+    return code;
+}
+
 static int resolve_credential(struct cli *cli, const char *word, struct target *target)
 {
     const size_t n = strlen(word);
     struct cli_result result = {0};
     int code;
     if (n < PREFIX_MIN || n >= ID_TEXT || strspn(word, "0123456789abcdef") != n)
-        return cli_fail(CLI_REFUSED,
-                        "\"%s\" is not a credential's id, or its first %d or more digits; `remora key list "
-                        "[FILE]` shows the ids",
-                        word, PREFIX_MIN);
+        return resolve_key_file(cli, word, target);
     code = call_key_list(cli, &result);
     if (code == 0) {
         match_prefix(&result, "keys", word, target);

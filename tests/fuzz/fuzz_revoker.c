@@ -1,0 +1,45 @@
+/* The revoker's messages from a member without the cluster key: none adds a revocation, or gets more than one reply.
+ * The first byte is the type. The second says whether the rest is the payload, or is XORed into a valid one. */
+#include "revoker_fixture.h"
+
+#define REVOKED 3
+
+static const struct replica_id WATCHED = {{1}};
+
+static void on_stored(void *context, const struct replica_id *store)
+{
+    assert(replica_id_equal(store, &STRANGER.store));
+}
+
+static void pack_valid(uint8_t type, struct replica_buffer *out)
+{
+    replica_pack_array(out, 2);
+    replica_pack_id(out, type <= NODE_REVOKER_LIST ? &fixture.cluster_key : &WATCHED);
+    if (type == NODE_REVOKER_DIGEST)
+        replica_pack_id(out, &WATCHED);
+    else
+        node_revoked_pack(node_revoker_set(fixture.revoker), NULL, &WATCHED, out);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct node_revoker_watcher watcher = {.id = WATCHED, .on_stored = on_stored};
+    struct replica_buffer payload = {.size = 0};
+    if (fixture.revoker == NULL)
+        fixture_open(REVOKED);
+    if (n < 2)
+        return 0;
+    if (data[1] == 0) {
+        replica_buffer_append(&payload, data + 2, n - 2);
+    } else {
+        pack_valid(data[0], &payload);
+        for (size_t i = 2, at = data[1] - 1u; i < n && at < payload.size; i++, at++)
+            payload.data[at] ^= data[i];
+    }
+    node_revoker_tick(fixture.revoker);
+    node_revoker_watch(fixture.revoker, &watcher);
+    fixture_receive(&STRANGER, data[0], &payload);
+    node_revoker_unwatch(fixture.revoker, &watcher);
+    assert(node_revoked_count(node_revoker_set(fixture.revoker)) == REVOKED);
+    return 0;
+}

@@ -1,0 +1,50 @@
+/* A small message can request the whole list of revocations, so the revoker limits its replies. */
+#include "revoker_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define BYTES_PER_TICK ((size_t)4 << 20)
+
+/* Both a wrong digest and an empty list make the revoker send its own list. */
+static size_t request_list(const struct gossip_principal *from, uint8_t type)
+{
+    struct replica_buffer payload = {.size = 0};
+    replica_pack_array(&payload, 2);
+    replica_pack_id(&payload, &fixture.cluster_key);
+    if (type == NODE_REVOKER_DIGEST)
+        replica_pack_id(&payload, &(struct replica_id){{0}});
+    else
+        replica_pack_array(&payload, 0);
+    return fixture_receive(from, type, &payload);
+}
+
+static void a_flood_is_limited_and_the_partner_still_gets_one_list(void **state)
+{
+    (void)state;
+    fixture_open(100 /* revocations */);
+    for (uint8_t type = NODE_REVOKER_DIGEST; type <= NODE_REVOKER_LIST; type++) {
+        const size_t list_size = request_list(&STRANGER, type);
+        size_t total = list_size;
+        for (size_t i = 0; i < 1000; i++)
+            total += request_list(&STRANGER, type);
+        assert_in_range(total, BYTES_PER_TICK, BYTES_PER_TICK + list_size - 1);
+        assert_int_equal(request_list(&PARTNER, type), list_size);
+        assert_int_equal(request_list(&PARTNER, type), 0);
+        node_revoker_tick(fixture.revoker);
+    }
+    assert_int_equal(request_list(&(struct gossip_principal){.role = GOSSIP_ROLE_CLIENT}, NODE_REVOKER_LIST),
+                     0);
+    node_revoker_destroy(&fixture.revoker);
+    node_keyring_destroy(&fixture.keyring);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flood_is_limited_and_the_partner_still_gets_one_list),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

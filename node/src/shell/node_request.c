@@ -177,7 +177,7 @@ static void refuse_later(struct node *node, node_answer_fn answer, void *context
 /* A commit that no client has asked for belongs to the mount's only writer, or else to the user who opened the view. */
 static void attribute_commit(struct node *node, struct gossip_peer_request *request)
 {
-    struct replica_views *views = gossip_peer_views(node->peer);
+    struct replica_views *views = node->peer == NULL ? NULL : gossip_peer_views(node->peer);
     const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &request->view);
     uint32_t uid;
     if (view == NULL)

@@ -155,6 +155,21 @@ class Keys(unittest.TestCase):
             wait_listed(nodes["cache"], 3)
             self.assertRegex(nodes["cache"].cli("key", "list").stdout.decode(), " voter +hidden ")
 
+    def test_a_scoped_cache_writes_large_files_that_another_volume_has_too(self):
+        cluster = remora.Cluster(1)
+        key, path = (os.path.join(cluster.directory, name) for name in ("scoped.key", "sparse"))
+        remora.run("keygen", key, "--from", cluster.key, "--role", "cache", "--volume", "v", check=True)
+        voter, cache = cluster[1], cluster.add("cache", key=key)
+        with cluster, open(path, "wb", buffering=0) as file:
+            for offset in 0, 1 << 30:  # two pages, each with more chunks than a voter requests at once
+                os.pwrite(file.fileno(), os.urandom(10 << 20), offset)
+            for volume in "v", "other":
+                voter.cli("volume", "create", volume)
+            voter.cli("put", "other", path, "/file")
+            os.pwrite(file.fileno(), b"changed", 0)
+            cache.cli("put", "v", path, "/file")
+            voter.cli("volume", "verify", "v")
+
     def test_doctor_names_a_voter_that_cannot_isolate(self):
         cluster = remora.Cluster(1)
         cluster[1].program, cluster[1].environment = os.environ["REMORA_NEXT"], {"REMORA_WITHOUT": "66"}

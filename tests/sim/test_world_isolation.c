@@ -4,6 +4,7 @@
 #include "gossip/scope.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
+#include "world/inside.h"
 
 #include <stdio.h>
 
@@ -188,21 +189,118 @@ static void a_repeated_offer_of_an_unconfined_writer_needs_no_proof(void **state
     end_scene(&scene);
 }
 
-static void invented_writers_do_not_stall_another_volume(void **state)
+static void a_scoped_voter_without_a_seat_is_checked_too(void **state)
+{
+    const struct replica_content_id content = {.length = SMALL};
+    struct scene scene;
+    (void)state;
+    begin_scene(&scene, 8);
+    scene.scoped.role = GOSSIP_ROLE_VOTER;
+    send_claim(&scene, &scene.scoped, AS_FILE, &content);
+    assert_non_null(world_peer(scene.world, 0)->quorum.admissions);
+    end_scene(&scene);
+}
+
+/* Referencing another volume's chunks */
+
+static struct replica_contents *contents_of(const struct scene *scene, size_t node)
+{
+    return scene->world->nodes[node].disk.contents;
+}
+
+static int put_content(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_content_id *content = context;
+    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
+                                        .mode = 0600,
+                                        .size = content->length,
+                                        .blob = {.kind = REPLICA_BLOB_CONTENT, .content = *content}};
+    return replica_view_put(view, (struct replica_path){"taken", 5}, &entry, log);
+}
+
+/* The cache commits the first `size` bytes of the LARGE file. It has all chunk ids, but not the first chunk. */
+static int commit_without_first_chunk(const struct scene *scene, size_t size,
+                                      struct replica_content_id *ret_content)
+{
+    struct replica_contents *contents = contents_of(scene, CACHE);
+    const uint8_t *bytes = bytes_of(LARGE), *tail = bytes + REPLICA_CHUNK_SIZE;
+    struct replica_hash ids[2];
+    replica_merkle_content(bytes, size, ret_content);
+    replica_merkle_chunk(bytes, REPLICA_CHUNK_SIZE, &ids[0]);
+    replica_merkle_chunk(tail, size - REPLICA_CHUNK_SIZE, &ids[1]);
+    assert_int_equal(replica_contents_begin(contents, ret_content), 0);
+    assert_int_equal(replica_contents_write(contents, ret_content,
+                                            (struct replica_piece){REPLICA_PIECE_PAGE, 0}, ids, sizeof ids),
+                     0);
+    assert_int_equal(replica_contents_write(contents, ret_content,
+                                            (struct replica_piece){REPLICA_PIECE_CHUNK, 1}, tail,
+                                            size - REPLICA_CHUNK_SIZE),
+                     0);
+    assert_int_equal(world_edit(scene->world, CACHE, &scene->cache_view, put_content, ret_content), 0);
+    return world_view_commit(scene->world, CACHE, &scene->cache_view);
+}
+
+static void a_chunk_id_gives_no_access(void **state)
+{
+    static const uint8_t WRONG[REPLICA_CHUNK_SIZE] = {1};
+    const struct replica_piece first = {REPLICA_PIECE_CHUNK, 0};
+    (void)state;
+    for (size_t size = LARGE - 1; size <= LARGE; size++) { /* a similar file, and the same one */
+        struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH};
+        struct scene scene;
+        begin_scene(&scene, 9);
+        fetch.volume = scene.own;
+        publish_file(&scene, 0, &scene.other_view, LARGE);
+        test_converge(scene.world, 60000);
+        assert_int_not_equal(commit_without_first_chunk(&scene, size, &fetch.content), 0);
+        assert_int_not_equal(world_call_wait(scene.world, world_call_request(scene.world, CACHE, &fetch)), 0);
+        assert_false(replica_contents_has(contents_of(&scene, CACHE), &fetch.content, first));
+        assert_int_equal(replica_contents_has(contents_of(&scene, 0), &fetch.content, first), size == LARGE);
+        assert_int_not_equal(
+            replica_contents_write(contents_of(&scene, 0), &fetch.content, first, WRONG, sizeof WRONG), 0);
+        end_scene(&scene);
+    }
+}
+
+/* The same commit succeeds if the writer may read the chunk, as when it appends to a file that it has not downloaded. */
+static void a_chunk_of_the_own_volume_needs_no_proof(void **state)
+{
+    struct replica_content_id content;
+    struct scene scene;
+    (void)state;
+    begin_scene(&scene, 9);
+    publish_file(&scene, 0, &scene.own_view, LARGE);
+    test_converge(scene.world, 60000);
+    assert_int_equal(commit_without_first_chunk(&scene, LARGE - 1, &content), 0);
+    end_scene(&scene);
+}
+
+/* Limits */
+
+static void flood_volume(const struct scene *scene, const char *name)
 {
     const struct replica_content_id list = {.length = REPLICA_OPS_SIZE_MAX};
+    struct scene flood = *scene;
     struct replica_hash hash;
-    struct scene scene, flood;
-    (void)state;
-    begin_scene(&scene, 7);
-    flood = scene;
-    flood.own = scene.other;
-    replica_merkle_hash_bytes("other", 5, &hash);
+    assert_int_equal(world_cluster_create(scene->world, 0, name, &flood.own), 0);
+    world_run_for(scene->world, 1000);
+    replica_merkle_hash_bytes(name, strlen(name), &hash);
     memcpy(flood.scoped.volumes[0].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);
-    for (size_t i = 0; i < 1100; i++) {
+    flood.scoped.tenant.bytes[0] = 1;
+    flood.scoped.store = flood.own;
+    for (size_t i = 0; i < 300; i++) {
         memcpy(flood.scoped.store.bytes, &i, sizeof i);
         send_claim(&flood, &flood.scoped, i < 10 ? AS_OP_LIST : AS_FILE, &list);
     }
+}
+
+static void invented_writers_do_not_stall_another_credential(void **state)
+{
+    struct scene scene;
+    (void)state;
+    begin_scene(&scene, 7);
+    for (char name[] = "a"; name[0] <= 'e'; name[0]++)
+        flood_volume(&scene, name);
     assert_non_null(world_peer(scene.world, 0)->quorum.admissions);
     publish_file(&scene, CACHE, &scene.cache_view, SMALL);
     assert_non_null(
@@ -228,7 +326,7 @@ static void a_writer_that_has_the_data_sends_it_at_most_once(void **state)
     publish_file(&scene, CACHE, &scene.cache_view, LARGE);
     publish_file(&scene, CACHE, &scene.cache_view, SMALL);
     test_converge(scene.world, 60000);
-    assert_in_range(received_by(&scene, 0), SMALL, SMALL + 1000 /* chunk ids */);
+    assert_in_range(received_by(&scene, 0), LARGE + SMALL, LARGE + SMALL + 1000 /* chunk ids */);
     end_scene(&scene);
 }
 
@@ -263,6 +361,7 @@ static void a_large_commit_survives_lost_messages_and_a_crash(void **state)
         assert_int_equal(world_edit(scene.world, CACHE, &scene.cache_view, test_put_many, &many), 0);
         for (size_t size = 1000; size < 1600; size++)
             write_file(&scene, CACHE, &scene.cache_view, size);
+        publish_file(&scene, 0, &scene.other_view, LARGE); /* The cache owes its chunks. */
         write_file(&scene, CACHE, &scene.cache_view, LARGE);
         world_link_set_faults(scene.world, 5 /* % lost */, 5 /* % doubled */, 0);
         commit = world_view_commit_start(scene.world, CACHE, &scene.cache_view);
@@ -343,7 +442,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_content_id_gives_no_access),
         cmocka_unit_test(a_repeated_offer_of_an_unconfined_writer_needs_no_proof),
-        cmocka_unit_test(invented_writers_do_not_stall_another_volume),
+        cmocka_unit_test(a_scoped_voter_without_a_seat_is_checked_too),
+        cmocka_unit_test(a_chunk_id_gives_no_access),
+        cmocka_unit_test(a_chunk_of_the_own_volume_needs_no_proof),
+        cmocka_unit_test(invented_writers_do_not_stall_another_credential),
         cmocka_unit_test(a_writer_that_has_the_data_sends_it_at_most_once),
         cmocka_unit_test(a_rename_needs_no_data),
         cmocka_unit_test(a_large_commit_survives_lost_messages_and_a_crash),

@@ -4,6 +4,7 @@
 
 #include "draft_support.h"
 #include "replica/contents_reader.h"
+#include "replica/contents_unproven.h"
 
 #include <linux/fs.h>
 #include <string.h>
@@ -461,6 +462,26 @@ static void damage_in_a_shared_file_is_fetched_around(void **state)
     free(bytes);
 }
 
+/* Otherwise a sender could keep a source out of the comparison with contents of its own. */
+static void too_many_similar_contents_make_all_chunks_available(void **state)
+{
+    struct fixture *fixture = *state;
+    for (uint8_t others = 0; others <= REPLICA_MATCHES_MAX; others++) {
+        const struct replica_hash ids[2] = {{{1}}, {{2, others}}};
+        struct replica_content_id id = {.length = 2 * MIB};
+        struct replica_matches matches;
+        replica_merkle_fold(ids, 2, (struct replica_hash *)id.root);
+        assert_int_equal(replica_contents_unproven_begin(fixture->contents, &id), 0);
+        assert_int_equal(replica_contents_unproven_match(fixture->contents, &id, 0, &matches),
+                         REPLICA_E_ABSENT);
+        assert_int_equal(
+            replica_contents_write(fixture->contents, &id, piece(REPLICA_PIECE_PAGE, 0), ids, sizeof ids), 0);
+        assert_int_equal(replica_contents_unproven_match(fixture->contents, &id, 0, &matches), 0);
+        assert_int_equal(matches.n, others);
+        assert_int_equal(matches.available.words[0], others == 0 ? 0 : others < REPLICA_MATCHES_MAX ? 1 : 3);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -472,6 +493,7 @@ int main(void)
         FILES(an_exposed_file_outlives_its_version),
         FILES(what_is_fetched_takes_a_chunk),
         FILES(a_content_id_used_as_a_chunk_id_yields_no_data),
+        FILES(too_many_similar_contents_make_all_chunks_available),
         FILES(damage_is_found_and_mended),
         FILES(versions_are_as_in_memory),
     };

@@ -125,8 +125,7 @@ struct reload {
 struct offer {
     struct replica_content_id content;
     struct replica_id volume;
-    bool wanted;        /* not here yet */
-    bool is_challenged; /* It counts for nothing until the writer has met the challenge. */
+    bool wanted; /* not here yet */
     uint64_t until_ms;
     struct replica_id writer; /* who offered it last */
     uint64_t generation;      /* of his life then; 0: not known yet */

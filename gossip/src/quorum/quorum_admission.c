@@ -1,6 +1,6 @@
 #include "quorum/quorum_admission.h"
 
-#include "replica/merkle.h"
+#include "quorum/quorum_possession.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -8,10 +8,10 @@
 
 #define ADMISSIONS_MAX           1024 /* of all writers; further ones are told to ask again */
 #define ADMISSIONS_OF_WRITER_MAX 64
-#define ADMISSIONS_OF_VOLUME_MAX 256                   /* One credential can pose as any number of writers. */
+#define ADMISSIONS_OF_TENANT_MAX 256                   /* One credential can pose as any number of writers. */
 #define BYTES_MAX                ((uint64_t)512 << 20) /* records and op lists, as for kept proposals */
 #define BYTES_OF_WRITER_MAX      ((uint64_t)128 << 20)
-#define BYTES_OF_VOLUME_MAX      ((uint64_t)192 << 20)
+#define BYTES_OF_TENANT_MAX      ((uint64_t)192 << 20)
 #define WINDOW_BYTES             ((uint64_t)16 << 20) /* of file data that open challenges request */
 #define TICK_MS                  500   /* between reports to the writer, and checks for lost challenges */
 #define IDLE_MS                  60000 /* without a PREPARE or a piece: the writer has gone */
@@ -31,7 +31,9 @@ struct admission {
     bool
         stores_pieces; /* The voter needs the file data anyway, so small files cross the network only once. */
     struct replica_content_id open[QUORUM_CHALLENGES_MAX];
+    bool has_top_piece[QUORUM_CHALLENGES_MAX]; /* Only the chunks remain to be proven. */
     size_t open_n;
+    struct possession possession; /* of one open content, or zeros */
     uint64_t open_bytes, arrived;
     uint64_t tick_ms, heard_ms;
     unsigned stalled_ticks;
@@ -58,8 +60,13 @@ static void close_challenge(const struct gossip_quorum *quorum, struct admission
 {
     if (admission->stores_pieces && data_in_top_piece(&admission->open[at]) > 0)
         replica_contents_end(quorum->table->contents, &admission->open[at]);
+    if (admission->open[at].length > REPLICA_CHUNK_SIZE)
+        replica_contents_unproven_end(quorum->table->contents, &admission->open[at]);
+    if (replica_content_id_equal(&admission->possession.content, &admission->open[at]))
+        admission->possession = (struct possession){.page = 0};
     admission->open_bytes -= data_in_top_piece(&admission->open[at]);
     admission->open[at] = admission->open[--admission->open_n];
+    admission->has_top_piece[at] = admission->has_top_piece[admission->open_n];
     admission->stalled_ticks = 0;
 }
 
@@ -99,29 +106,39 @@ static void send_challenges(const struct gossip_quorum *quorum, const struct adm
                             size_t first, struct gossip_update *update)
 {
     const bool is_copy = has_other_origin(admission);
-    const size_t n = admission->open_n - first;
-    if (n > 0 && is_copy)
-        quorum_challenge_origin(quorum, &admission->origin, &admission->open[first], n, update);
-    if (n == 0 || (is_copy && admission->stalled_ticks < 2))
+    struct replica_content_id asked[QUORUM_CHALLENGES_MAX];
+    size_t n = 0;
+    if (is_copy && first < admission->open_n)
+        quorum_challenge_origin(quorum, &admission->origin, &admission->open[first],
+                                admission->open_n - first, update);
+    if (is_copy && admission->stalled_ticks < 2)
         return;
-    for (size_t i = first; admission->stores_pieces && i < admission->open_n; i++)
-        if (data_in_top_piece(&admission->open[i]) > 0)
+    for (size_t i = first; i < admission->open_n; i++) {
+        if (admission->has_top_piece[i])
+            continue;
+        asked[n++] = admission->open[i];
+        if (admission->open[i].length > REPLICA_PAGE_SIZE)
+            continue; /* Its memory grows with the claimed size, so only quorum_possession.c begins it. */
+        if (admission->open[i].length > REPLICA_CHUNK_SIZE)
+            (void)replica_contents_unproven_begin(quorum->table->contents, &admission->open[i]);
+        else if (admission->stores_pieces)
             (void)replica_contents_begin(quorum->table->contents, &admission->open[i]);
-    quorum_challenge_writer(&admission->writer.store, &admission->proposal.volume, &admission->open[first], n,
-                            update);
+    }
+    if (n > 0)
+        quorum_challenge_writer(&admission->writer.store, &admission->proposal.volume, asked, n, update);
 }
 
 /* What needs no challenge */
 
 struct reading {
     const struct gossip_quorum *quorum;
-    const struct gossip_principal *writer;
+    const struct admission *admission;
 };
 
 static int is_readable_volume(void *context, const struct replica_id *volume)
 {
     const struct reading *reading = context;
-    return replication_may_read(reading->quorum->replication, volume, reading->writer);
+    return replication_may_read(reading->quorum->replication, volume, &reading->admission->writer);
 }
 
 static bool carries_content(const struct replica_delta *proposal, const struct replica_content_id *content)
@@ -138,7 +155,7 @@ static bool carries_content(const struct replica_delta *proposal, const struct r
 static int is_entitled(const struct gossip_quorum *quorum, const struct admission *admission,
                        const struct replica_content_id *content, struct gossip_update *update, bool *ret_is)
 {
-    struct reading reading = {quorum, &admission->writer};
+    struct reading reading = {quorum, admission};
     int rv;
     *ret_is = true;
     update->reads += 2;
@@ -158,6 +175,7 @@ static int examine_content(const struct gossip_quorum *quorum, struct admission 
     const int rv = is_entitled(quorum, admission, content, update, &is_accepted);
     if (rv == 0 && !is_accepted && find_challenge(admission, content) == admission->open_n) {
         assert(admission->open_n < QUORUM_CHALLENGES_MAX);
+        admission->has_top_piece[admission->open_n] = false;
         admission->open[admission->open_n++] = *content;
         admission->open_bytes += data_in_top_piece(content);
         admission->has_origin_answered = false;
@@ -166,6 +184,37 @@ static int examine_content(const struct gossip_quorum *quorum, struct admission 
 }
 
 /* Phases */
+
+static int may_read_content(const void *context, const struct replica_content_id *content,
+                            struct gossip_update *update)
+{
+    const struct reading *reading = context;
+    bool may;
+    const int rv = is_entitled(reading->quorum, reading->admission, content, update, &may);
+    return rv != 0 ? rv : may;
+}
+
+/* Takes the contents whose top piece has arrived one at a time. */
+static int prove_chunks(const struct gossip_quorum *quorum, struct admission *admission,
+                        struct gossip_update *update)
+{
+    const struct reading reading = {quorum, admission};
+    const struct possession_claim claim = {quorum->table->contents, admission->writer.store,
+                                           admission->proposal.volume, may_read_content, &reading};
+    struct possession *possession = &admission->possession;
+    for (;;) {
+        int rv;
+        for (size_t i = 0; i < admission->open_n && possession->content.length == 0; i++)
+            if (admission->has_top_piece[i])
+                possession->content = admission->open[i];
+        if (possession->content.length == 0)
+            return 0;
+        rv = quorum_possession_advance(possession, &claim, update);
+        if (rv != 0)
+            return rv == REPLICA_E_AGAIN ? 0 : rv;
+        close_challenge(quorum, admission, find_challenge(admission, &possession->content));
+    }
+}
 
 static int load_op_list(const struct gossip_quorum *quorum, struct admission *admission,
                         struct gossip_update *update)
@@ -218,9 +267,9 @@ static int examine_ops(const struct gossip_quorum *quorum, struct admission *adm
 static int advance_admission(const struct gossip_quorum *quorum, struct admission *admission,
                              struct gossip_update *update)
 {
-    int rv = 0;
-    if (!can_advance(admission))
-        return 0;
+    int rv = prove_chunks(quorum, admission, update);
+    if (rv != 0 || !can_advance(admission))
+        return rv;
     if (admission->phase < ADMISSION_OPS)
         rv = load_op_list(quorum, admission, update);
     return rv == 0 && admission->phase == ADMISSION_OPS ? examine_ops(quorum, admission, update) : rv;
@@ -244,6 +293,8 @@ static int tick_admission(const struct gossip_quorum *quorum, struct admission *
         }
         send_challenges(quorum, admission, 0, update);
     }
+    if (ticks % 8 == 4) /* A chunk may take several ticks on a slow link. */
+        quorum_possession_repeat(&admission->possession);
     quorum_prepare_tell_held_back(quorum, &admission->proposal, admission->arrived, admission->open,
                                   count_lacking(admission), update);
     admission->stalled_ticks++;
@@ -284,7 +335,7 @@ static void end_admission(const struct gossip_quorum *quorum, struct admission *
 
 static bool exceeds_limits(const struct gossip_quorum *quorum, const struct admission *admission)
 {
-    uint64_t n = 0, bytes = 0, writer_n = 0, writer_bytes = 0, volume_n = 0, volume_bytes = 0;
+    uint64_t n = 0, bytes = 0, writer_n = 0, writer_bytes = 0, tenant_n = 0, tenant_bytes = 0;
     for (const struct admission *each = quorum->admissions; each != NULL; each = each->next) {
         const uint64_t size =
             each->message_size + (each->proposal.ops == NULL ? each->proposal.ops_content.length : 0);
@@ -294,14 +345,14 @@ static bool exceeds_limits(const struct gossip_quorum *quorum, const struct admi
             writer_n++;
             writer_bytes += size;
         }
-        if (replica_id_equal(&each->proposal.volume, &admission->proposal.volume)) {
-            volume_n++;
-            volume_bytes += size;
+        if (replica_id_equal(&each->writer.tenant, &admission->writer.tenant)) {
+            tenant_n++;
+            tenant_bytes += size;
         }
     }
     return n > ADMISSIONS_MAX || bytes > BYTES_MAX || writer_n > ADMISSIONS_OF_WRITER_MAX ||
-           writer_bytes > BYTES_OF_WRITER_MAX || volume_n > ADMISSIONS_OF_VOLUME_MAX ||
-           volume_bytes > BYTES_OF_VOLUME_MAX;
+           writer_bytes > BYTES_OF_WRITER_MAX || tenant_n > ADMISSIONS_OF_TENANT_MAX ||
+           tenant_bytes > BYTES_OF_TENANT_MAX;
 }
 
 static struct admission *new_admission(const struct gossip_quorum *quorum,
@@ -346,6 +397,12 @@ static int find_in_log(const struct attached_volume *attached, const struct repl
     replica_buffer_close(&record);
     update->reads++;
     return rv;
+}
+
+bool quorum_admission_applies(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                              const struct gossip_principal *writer)
+{
+    return !writer->every_volume && !gossip_control_from_seat(quorum->control, volume, writer);
 }
 
 int quorum_admission_check(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -412,17 +469,29 @@ int quorum_admission_event(struct gossip_quorum *quorum, const struct gossip_quo
     return rv;
 }
 
+/* Returns whether the writer's piece is progress. */
+static bool take_proof(const struct gossip_quorum *quorum, struct admission *admission,
+                       const struct gossip_peer_event *event, struct gossip_update *update)
+{
+    const size_t at = find_challenge(admission, &event->content);
+    if (at == admission->open_n ||
+        !(admission->has_top_piece[at] ? quorum_possession_on_piece(&admission->possession, event)
+                                       : quorum_challenge_is_met(event)))
+        return false;
+    admission->stalled_ticks = 0;
+    if (event->content.length <= REPLICA_CHUNK_SIZE)
+        accept_content(quorum, admission, &event->content, update);
+    else
+        admission->has_top_piece[at] = update->again = true;
+    return true;
+}
+
 void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_peer_event *event,
                                struct gossip_update *update)
 {
-    const bool is_met = quorum_challenge_is_met(event);
-    if (is_met && data_in_top_piece(&event->content) == 0)
-        quorum_offer_accept(quorum, &event->source, &event->content, update);
     for (struct admission *each = quorum->admissions; each != NULL; each = each->next) {
-        const size_t open_n = each->open_n;
-        if (is_met && replica_id_equal(&each->writer.store, &event->source))
-            accept_content(quorum, each, &event->content, update);
-        if (each->open_n < open_n ||
+        if ((replica_id_equal(&each->writer.store, &event->source) &&
+             take_proof(quorum, each, event, update)) ||
             (each->wants_list && replica_content_id_equal(&event->content, &each->proposal.ops_content))) {
             each->arrived += event->bytes;
             each->heard_ms = event->time.now_ms;

@@ -8,6 +8,29 @@
 
 _Static_assert(QUORUM_CHALLENGES_MAX <= SWARM_ASK_MAX, "the challenges of a proposal fit one ASK");
 
+static void pack_request(struct replica_buffer *out, const struct replica_id *volume,
+                         const struct replica_content_id *content, const struct replica_piece *pieces,
+                         size_t n)
+{
+    replica_pack_array(out, 3);
+    replica_pack_id(out, volume);
+    replica_pack_content_id(out, content);
+    replica_pack_array(out, n);
+    for (size_t i = 0; i < n; i++)
+        replica_pack_uint(out, (uint64_t)pieces[i].index * 4 + pieces[i].kind);
+}
+
+void quorum_challenge_pieces(const struct replica_id *writer, const struct replica_id *volume,
+                             const struct replica_content_id *content, const struct replica_piece *pieces,
+                             size_t n, struct gossip_update *update)
+{
+    struct replica_buffer payload = {.size = 0};
+    replica_pack_array(&payload, 1);
+    pack_request(&payload, volume, content, pieces, n);
+    gossip_update_send(update, writer, GOSSIP_MODULE_SWARM, SWARM_ASK, &payload, false);
+    replica_buffer_close(&payload);
+}
+
 void quorum_challenge_writer(const struct replica_id *writer, const struct replica_id *volume,
                              const struct replica_content_id *contents, size_t n,
                              struct gossip_update *update)
@@ -15,12 +38,8 @@ void quorum_challenge_writer(const struct replica_id *writer, const struct repli
     struct replica_buffer payload = {.size = 0};
     replica_pack_array(&payload, n);
     for (size_t i = 0; i < n; i++) {
-        replica_pack_array(&payload, 3);
-        replica_pack_id(&payload, volume);
-        replica_pack_content_id(&payload, &contents[i]);
-        replica_pack_array(&payload, 1);
-        replica_pack_uint(&payload,
-                          replica_top_piece_of(&contents[i]).kind); /* the number of a piece with index 0 */
+        const struct replica_piece top = replica_top_piece_of(&contents[i]);
+        pack_request(&payload, volume, &contents[i], &top, 1);
     }
     gossip_update_send(update, writer, GOSSIP_MODULE_SWARM, SWARM_ASK, &payload, false);
     replica_buffer_close(&payload);

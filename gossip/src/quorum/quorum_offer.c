@@ -6,13 +6,11 @@
  * what it has offered, and takes back what none does, unless it was committed. If the writer itself has died,
  * or begun another life, its voters forget what it offered; and they forget everything after OFFER_MS.
  *
- * The offer of a confined writer is challenged first (quorum_admission.h). A file of one chunk is left to the prepare, because
- * the challenge transfers all of it. */
+ * An offer lets the volume's readers get the content, so it is ignored if the writer needs an admission (quorum_admission.h). */
 #include "quorum/quorum_admission.h"
 
 #include "gossip/scope.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
 
 #include <assert.h>
 #include <string.h>
@@ -159,7 +157,6 @@ bool quorum_offer_refers(const struct gossip_quorum *quorum, const struct replic
 {
     for (size_t i = 0; i < quorum->offers_n; i++)
         if (replica_content_id_equal(&quorum->offers[i].content, content) &&
-            !quorum->offers[i].is_challenged &&
             (volume == NULL || replica_id_equal(&quorum->offers[i].volume, volume)))
             return true;
     return false;
@@ -188,19 +185,13 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
                      struct gossip_update *update)
 {
     const struct replica_id *writer = &event->message.from->store;
-    const bool is_confined = gossip_scope_confines(event->message.from);
     struct offer *offer = find_offer(quorum, volume, content);
     if (offer != NULL) {
         offer->writer = *writer; /* the one before does not take it back any more */
         offer->generation = 0;
-        if (offer->is_challenged && is_confined)
-            quorum_challenge_writer(writer, volume, content, 1, update);
-        else if (offer->is_challenged)
-            quorum_offer_accept(quorum, writer, content, update);
         return 0;
     }
-    if (content->length <= (is_confined ? REPLICA_CHUNK_SIZE : 0) ||
-        quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
+    if (content->length == 0 || quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
         replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED)
         return 0;
     if (replica_grow(&quorum->offers, quorum->offers_n, &quorum->offers_capacity, sizeof *quorum->offers) !=
@@ -208,29 +199,11 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         return REPLICA_E_NOMEM;
     quorum->offers[quorum->offers_n++] = (struct offer){.content = *content,
                                                         .volume = *volume,
-                                                        .wanted = !is_confined,
-                                                        .is_challenged = is_confined,
+                                                        .wanted = true,
                                                         .until_ms = event->time.now_ms + OFFER_MS,
                                                         .writer = *writer};
-    if (is_confined)
-        quorum_challenge_writer(writer, volume, content, 1, update);
-    else
-        gossip_update_note(update, GOSSIP_NOTE_WANT, volume, writer, content);
+    gossip_update_note(update, GOSSIP_NOTE_WANT, volume, writer, content);
     return 0;
-}
-
-void quorum_offer_accept(struct gossip_quorum *quorum, const struct replica_id *writer,
-                         const struct replica_content_id *content, struct gossip_update *update)
-{
-    for (size_t i = 0; i < quorum->offers_n; i++) {
-        struct offer *offer = &quorum->offers[i];
-        if (!offer->is_challenged || !replica_id_equal(&offer->writer, writer) ||
-            !replica_content_id_equal(&offer->content, content))
-            continue;
-        offer->is_challenged = false;
-        offer->wanted = true;
-        gossip_update_note(update, GOSSIP_NOTE_WANT, &offer->volume, writer, content);
-    }
 }
 
 static int receive_taken_back(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -266,6 +239,8 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
+    if (quorum_admission_applies(quorum, &volume->id, event->message.from))
+        return 0;
     for (size_t i = 0; i < count; i++) {
         struct replica_content_id content;
         int rv = replica_pack_read_content_id(reader, &content) != 0

@@ -469,7 +469,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
             rv = quorum_cover_refusal(volume, delta, event->message.from, has_stamp, time);
         if (rv == 0 && !has_stamp)
             rv = quorum_tag_check(attached, delta, update);
-        if (rv == 0 && gossip_scope_confines(event->message.from))
+        if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
         if (rv == 0)
             rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);

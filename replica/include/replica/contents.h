@@ -108,6 +108,7 @@ struct replica_contents_ops {
                         struct replica_buffer *ret_ids);
     void (*states)(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
                    enum replica_contents_state *ret_states); /* may be NULL */
+    const struct replica_unproven_ops *unproven; /* replica/contents_unproven.h; only a voter needs them */
     void (*destroy)(struct replica_contents *contents);
 };
 

@@ -175,9 +175,22 @@ static int begin(struct replica_contents *contents, const struct replica_content
     if (item->head.state == REPLICA_CONTENTS_ABSENT)
         rv = store_map_begin(store, item);
     item->is_open = item->head.state == REPLICA_CONTENTS_PARTIAL;
+    item->is_unproven = false;
     item->leads = item->leads || (item->is_open && item->is_recorded); /* Its pages are in the index. */
     store_item_leave(store, item);
     return rv;
+}
+
+void store_end(struct store *store, struct store_item *item)
+{
+    if (!item->is_open)
+        return;
+    item->references++;
+    item->is_open = item->leads = false;
+    store_space_set_reserved(store, item, 0);
+    store_share_end_waiting(store, item);
+    (void)(item->is_recorded ? store_record_commit(store, 0) : store_evict_item(store, item));
+    store_item_put(store, item);
 }
 
 static void end(struct replica_contents *contents, const struct replica_content_id *id)
@@ -186,14 +199,8 @@ static void end(struct replica_contents *contents, const struct replica_content_
     struct store_item *item;
     pthread_mutex_lock(&store->lock);
     item = store_item_find(store, id);
-    if (item != NULL && item->is_open) {
-        item->references++;
-        item->is_open = item->leads = false;
-        store_space_set_reserved(store, item, 0);
-        store_share_end_waiting(store, item);
-        (void)(item->is_recorded ? store_record_commit(store, 0) : store_evict_item(store, item));
-        store_item_put(store, item);
-    }
+    if (item != NULL)
+        store_end(store, item);
     pthread_mutex_unlock(&store->lock);
 }
 
@@ -255,6 +262,7 @@ const struct replica_contents_ops store_ops = {
     .evict = store_evict,
     .next = get_next,
     .totals = get_totals,
+    .unproven = &store_unproven_ops,
     .destroy = destroy,
 };
 

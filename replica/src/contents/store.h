@@ -8,6 +8,7 @@
  *   store_write.c    pieces that arrive
  *   store_add.c      contents that were written on this node
  *   store_share.c    chunks that similar contents have
+ *   store_unproven.c pages that get no such chunks until their sender has proven them
  *   store_space.c    the capacity, and reservations
  *   store_evict.c    eviction, removal, and holds
  *   store_read.c     reading; reader.c adds a fast path for whole contents
@@ -112,9 +113,10 @@ struct store_item {
     uint32_t references;
     uint32_t readers, bases; /* open readers, and those of them on which drafts rest */
     bool is_recorded, is_marked;
-    bool is_listed; /* as a content that shares chunks, for gathering */
-    bool is_open;   /* between begin and end */
-    bool leads;     /* Others may wait for its chunks, so it must not wait for theirs. */
+    bool is_listed;   /* as a content that shares chunks, for gathering */
+    bool is_open;     /* between begin and end */
+    bool is_unproven; /* It was last opened by replica_contents_unproven_begin. */
+    bool leads;       /* Others may wait for its chunks, so it must not wait for theirs. */
     bool is_gathering;
     struct store_page *pages[]; /* NULL: not loaded, or not known */
 };
@@ -181,6 +183,11 @@ static inline struct store *store_of(struct replica_contents *contents)
 {
     return (struct store *)contents;
 }
+
+extern const struct replica_unproven_ops store_unproven_ops;
+
+/* replica_contents_end, under the lock. It may free the item. */
+void store_end(struct store *store, struct store_item *item);
 
 static inline bool store_bit(const struct store_bits *bits, uint32_t i)
 {
@@ -417,6 +424,11 @@ void store_add_temporary(struct store *store, char ret_path[STORE_PATH_MAX]);
 /* store_share.c */
 /* A page has just become known. Releases the lock in between. */
 int store_share_new_page(struct store *store, struct store_item *item, uint32_t index);
+/* The same for a loaded page, without waiting for other fetches and without copying. */
+int store_share_known_page(struct store *store, struct store_item *item, uint32_t index);
+/* Visits the contents that have a similar page at that position, some of them repeatedly, until a result is not 0. */
+int store_share_each_similar(struct store *store, const struct store_page *page,
+                             int (*visit)(void *context, const struct replica_content_id *id), void *context);
 int store_share(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_content_id *ret_source);
 /* Adds a page to the index of similar pages, or removes it. */

@@ -73,6 +73,38 @@ void store_share_index(struct store *store, const struct store_item *item, struc
     }
 }
 
+struct lookup {
+    uint32_t page;
+    int (*visit)(void *context, const struct replica_content_id *id);
+    void *context;
+};
+
+static int visit_sample(void *context, const uint8_t *key, const uint8_t *value, size_t n)
+{
+    const struct lookup *lookup = context;
+    const uint8_t *page = key + REPLICA_CONTENT_ID_SIZE;
+    struct replica_content_id id;
+    (void)value;
+    (void)n;
+    replica_content_id_decode(key, &id);
+    if ((uint32_t)(page[2] << 8 | page[3]) != lookup->page || id.length <= lookup->page * REPLICA_PAGE_SIZE)
+        return 0;
+    return lookup->visit(lookup->context, &id);
+}
+
+int store_share_each_similar(struct store *store, const struct store_page *page,
+                             int (*visit)(void *context, const struct replica_content_id *id), void *context)
+{
+    const struct samples samples = draw_samples(page);
+    struct lookup lookup = {page->index, visit, context};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < samples.n; i++) {
+        const struct store_key prefix = sample_prefix(samples.ids[i]);
+        rv = store_record_each(store, &prefix, REPLICA_CONTENT_ID_SIZE + 4, visit_sample, &lookup);
+    }
+    return rv;
+}
+
 /* The search for one page's chunks. */
 struct search {
     struct store *store;
@@ -84,22 +116,15 @@ struct search {
     uint8_t origins[REPLICA_PAGE_CHUNKS]; /* the source that has each absent chunk, from 1; 0: none */
 };
 
-static int add_source(void *context, const uint8_t *key, const uint8_t *value, size_t n)
+static int add_source(void *context, const struct replica_content_id *id)
 {
     struct search *search = context;
-    const uint8_t *page = key + REPLICA_CONTENT_ID_SIZE;
-    struct replica_content_id id;
     struct store_item *source;
     struct store_page *loaded;
     bool is_useful;
-    (void)value;
-    (void)n;
-    replica_content_id_decode(key, &id);
-    if ((uint32_t)(page[2] << 8 | page[3]) != search->page ||
-        store_item_get(search->store, &id, &source) != 0)
+    if (store_item_get(search->store, id, &source) != 0)
         return 0;
-    is_useful = source != search->item && search->page < replica_merkle_pages(id.length) &&
-                (source->head.stored > 0 || source->is_open);
+    is_useful = source != search->item && (source->head.stored > 0 || source->is_open);
     for (size_t i = 0; i < search->sources_n; i++)
         is_useful = is_useful && search->sources[i] != source;
     if (is_useful && store_item_page(search->store, source, search->page, &loaded) == 0 &&
@@ -108,17 +133,6 @@ static int add_source(void *context, const uint8_t *key, const uint8_t *value, s
     else
         store_item_put(search->store, source);
     return search->sources_n == SOURCES_MAX ? ENOUGH : 0;
-}
-
-/* After an error, fewer chunks are shared. */
-static void find_sources(struct search *search, const struct store_page *page)
-{
-    const struct samples samples = draw_samples(page);
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < samples.n; i++) {
-        const struct store_key prefix = sample_prefix(samples.ids[i]);
-        rv = store_record_each(search->store, &prefix, REPLICA_CONTENT_ID_SIZE + 4, add_source, search);
-    }
 }
 
 /* Shared chunks are not read. A damaged content therefore shares nothing, because the damage may be in the source. */
@@ -313,8 +327,8 @@ static int share_page(struct store *store, struct store_item *item, uint32_t ind
     struct search search = {.store = store, .item = item, .page = index};
     struct store_page *page = item->pages[index];
     int rv;
-    if (count_absent(page) > 0)
-        find_sources(&search, page);
+    if (count_absent(page) > 0) /* After an error, fewer chunks are shared. */
+        (void)store_share_each_similar(store, page, add_source, &search);
     rv = share_chunks(&search, page);
     defer_or_index(&search, page, may_wait);
     store->needs_flush = true;
@@ -328,7 +342,17 @@ static int share_page(struct store *store, struct store_item *item, uint32_t ind
 
 int store_share_new_page(struct store *store, struct store_item *item, uint32_t index)
 {
-    return share_page(store, item, index, true, true);
+    if (item->is_open && !item->is_unproven)
+        return share_page(store, item, index, true, true);
+    /* No fetch has asked for this page, so its sender must not get chunks by listing them. */
+    store_share_index(store, item, item->pages[index], true);
+    store->needs_flush = true;
+    return store_map_finish(store, item, 0);
+}
+
+int store_share_known_page(struct store *store, struct store_item *item, uint32_t index)
+{
+    return share_page(store, item, index, false, false);
 }
 
 void store_share_end_waiting(struct store *store, struct store_item *item)

@@ -259,16 +259,17 @@ int store_write_chunk(struct store *store, struct store_item *item, uint32_t chu
 
 /* Verifying */
 
+/* A chunk that is present is verified too: see replica/contents_unproven.h. */
 static int take_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
                       size_t n)
 {
     struct replica_hash expected, found;
     struct store_page *page;
     const int rv = store_item_page(store, item, chunk / REPLICA_PAGE_CHUNKS, &page);
-    if (rv != 0 || store_is_present(&page->places[chunk % REPLICA_PAGE_CHUNKS]))
+    if (rv != 0)
         return rv;
     if (item->id.length <= REPLICA_CHUNK_SIZE) /* It is the top piece. */
-        return store_write_chunk(store, item, chunk, data);
+        return store_is_present(&page->places[0]) ? 0 : store_write_chunk(store, item, chunk, data);
     expected = page->ids[chunk % REPLICA_PAGE_CHUNKS];
     pthread_mutex_unlock(&store->lock);
     replica_merkle_chunk(data, n, &found);
@@ -313,8 +314,11 @@ int store_write(struct replica_contents *contents, const struct replica_content_
     rv = store_item_enter(store, id, &item);
     if (rv != 0)
         return rv;
-    if (item->head.state != REPLICA_CONTENTS_PARTIAL)
-        rv = item->head.state == REPLICA_CONTENTS_ABSENT ? REPLICA_E_ABSENT : 0;
+    if (item->head.state == REPLICA_CONTENTS_ABSENT)
+        rv = REPLICA_E_ABSENT;
+    else if (item->head.state != REPLICA_CONTENTS_PARTIAL &&
+             (piece.kind != REPLICA_PIECE_CHUNK || replica_top_piece_is(id, piece)))
+        rv = 0;
     else if (piece.kind == REPLICA_PIECE_CHUNK)
         rv = take_chunk(store, item, piece.index, data, n);
     else if (piece.kind == REPLICA_PIECE_PAGE)

@@ -9,7 +9,7 @@
 #define BYTES_PER_TICK ((size_t)4 << 20)
 
 /* Both a wrong digest and an empty list make the revoker send its own list. */
-static size_t request_list(const struct gossip_principal *from, uint8_t type)
+static size_t request_list(const struct gossip_principal *from, enum node_revoker_message type)
 {
     struct replica_buffer payload = {.size = 0};
     replica_pack_array(&payload, 2);
@@ -18,14 +18,14 @@ static size_t request_list(const struct gossip_principal *from, uint8_t type)
         replica_pack_id(&payload, &(struct replica_id){{0}});
     else
         replica_pack_array(&payload, 0);
-    return fixture_receive(from, type, &payload);
+    return fixture_receive(from, (uint8_t)type, &payload);
 }
 
 static void a_flood_is_limited_and_the_partner_still_gets_one_list(void **state)
 {
     (void)state;
     fixture_open(100 /* revocations */);
-    for (uint8_t type = NODE_REVOKER_DIGEST; type <= NODE_REVOKER_LIST; type++) {
+    for (enum node_revoker_message type = NODE_REVOKER_DIGEST; type <= NODE_REVOKER_LIST; type++) {
         const size_t list_size = request_list(&STRANGER, type);
         size_t total = list_size;
         for (size_t i = 0; i < 1000; i++)

@@ -100,7 +100,8 @@ static int include_if_shown(void *context, const struct replica_op *op)
     replica_version_close(&version);
     if (!is_shown)
         return 0;
-    bool is_committed = false;
+    /* A cut commits the dots of former voters, and a vector may then cover them without naming them. */
+    bool is_committed = !delta->lost && delta->dot.actor.epoch < place_watched(comparison->place)->minting;
     for (const struct delta_seen *twin = ledger_commit(comparison->place.world->oracle, &delta->stamp.commit);
          twin != NULL; twin = twin->twin)
         is_committed = is_committed || twin->is_applied;

@@ -16,7 +16,9 @@
 #define MISSED_MS    15000 /* after which membership doubts whoever does not answer */
 #define BULK_FILES   1000  /* their op list is too long for a delta record */
 #define BULK_AT_ONCE 200
-#define LAST_NAME    "last" /* of the volume that is created at the end */
+#define OPEN_ATTEMPTS                                                                                        \
+    4 /* An image is given up after 6 s if its source begins a sweep just after the offer. */
+#define LAST_NAME "last" /* of the volume that is created at the end */
 
 static const char *const names[PLAN_VOLUMES_MAX] = {"v0", "v1", "v2", "v3"};
 
@@ -82,9 +84,13 @@ bool work_add_volume(struct run *run, size_t at)
     if (run->bucket != NULL && run->plan->settings[SETTING_ATTACHED] != 0 &&
         world_cluster_set_bucket(run->world, 0, names[at], address) != 0)
         return false;
-    for (size_t node = 0; node < run->nodes; node++)
-        if (world_view_open(run->world, node, &volume, &run->views[node][at].id) != 0)
+    for (size_t node = 0; node < run->nodes; node++) {
+        int code = REPLICA_E_UNAVAILABLE;
+        for (int i = 0; i < OPEN_ATTEMPTS && code == REPLICA_E_UNAVAILABLE; i++)
+            code = world_view_open(run->world, node, &volume, &run->views[node][at].id);
+        if (code != 0)
             return false;
+    }
     return true;
 }
 

@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import shutil
 import unittest
 
 import marks
@@ -147,6 +148,11 @@ class OnOneNode(remora.AloneTest):
         self.assertEqual(found(node, *(files[f"gone/{i}"] for i in (0, 1, 2, 500, 1099))), [])
         self.assertEqual(node.cli("cat", "v", "/copy", "/t/stays/1100").stdout, newer + files["stays/1100"])
         self.assertEqual(answer(node, "volume", "info", "v")["files"], 11)
+
+        self.assertEqual(node.stop(), 0)
+        shutil.rmtree(f"{node.data}/map")
+        node.start().wait_cluster()
+        remora.wait_for("the map is rebuilt", lambda: node.cli("cat", "v", "/copy", check=None).stdout == newer)
         self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
 
     @unittest.skipUnless(FUSE, "REMORA_FUSE=1 says that FUSE is available")

@@ -2,6 +2,7 @@
 #include "world_support.h"
 
 #include "gossip/purge.h"
+#include "peer/peer.h"
 #include "quorum/quorum.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
@@ -258,6 +259,78 @@ static void the_credential_of_a_cache_cannot_purge(void **state)
     end(&three);
 }
 
+/* A map without the record of its position counts as lost. */
+static void lose_map(struct test_three *three, size_t node)
+{
+    uint8_t key[1 + REPLICA_ID_SIZE] = {'m'};
+    struct replica_kv_batch batch;
+    memcpy(key + 1, three->volume.bytes, REPLICA_ID_SIZE);
+    replica_kv_batch_init(&batch);
+    replica_kv_batch_delete(&batch, key, sizeof key);
+    assert_int_equal(replica_kv_write(world_peer(three->world, node)->map, &batch), 0);
+    replica_kv_batch_close(&batch);
+    world_node_crash(three->world, node, true);
+    world_node_boot(three->world, node);
+}
+
+static void a_single_voter_rebuilds_its_map_after_purges(void **state)
+{
+    (void)state;
+    for (uint64_t write = 0; write <= 8; write++) {
+        struct test_many many = {.n = 500};
+        struct world_options options;
+        struct test_three three;
+        world_options_default(&options);
+        options.nodes = NODES;
+        options.founders = 1;
+        test_three_begin(&three, &options);
+        assert_int_equal(world_edit(three.world, 1, &three.views[1], test_put_many, &many), 0);
+        put(&three, 1, "later/" WORLD_SECRET, SIZES[0]);
+        test_publish(&three, 1, "before", "1");
+        spread(&three, SIZES[2]);
+        purge(&three);
+        assert_int_equal(purge_on(&three, 0, "later"), 0);
+        world_run_for(three.world, 15000);
+        test_publish(&three, 1, "after", "2");
+        lose_map(&three, 0);
+        assert_true(replica_volume_state(world_volume(three.world, 0, &three.volume))->map_lost);
+        world_node_crash_at_write(three.world, 0, write);
+        world_run_for(three.world, 5000);
+        test_converge(three.world, ROOMY);
+        test_see(&three, 0, "before", "1");
+        test_see(&three, 0, "after", "2");
+        end(&three);
+    }
+}
+
+/* All voters go back to a snapshot without the file, so only the caches' rescues have it. */
+static void a_rescue_loses_the_file(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 9, NODES);
+    test_publish(&three, 1, "other", "1");
+    world_run_for(three.world, 5000);
+    for (size_t node = 0; node < VOTERS; node++)
+        world_disk_keep(three.world, node);
+    for (size_t i = 0; i < SIZES_N; i++)
+        spread(&three, SIZES[i]);
+    world_expect_lost_history(three.world);
+    for (size_t node = 0; node < VOTERS; node++) {
+        world_node_crash(three.world, node, false);
+        world_disk_roll_back(three.world, node);
+        world_node_boot(three.world, node);
+    }
+    world_run_for(three.world, 60000);
+    assert_true(replica_volume_state(world_volume(three.world, CACHE, &three.volume))->rewound);
+    assert_true(world_purge_finds(three.world, CACHE, data_of(SIZES[2]), SIZES[2]));
+    purge(&three);
+    for (size_t node = 0; node < NODES; node++)
+        expect_gone(&three, node);
+    test_sound(three.world);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +343,8 @@ int main(void)
         cmocka_unit_test(the_same_data_can_be_written_again),
         cmocka_unit_test(data_that_another_volume_has_is_reported_until_it_goes),
         cmocka_unit_test(the_credential_of_a_cache_cannot_purge),
+        cmocka_unit_test(a_single_voter_rebuilds_its_map_after_purges),
+        cmocka_unit_test(a_rescue_loses_the_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -104,6 +104,21 @@ static int erase_in_map(const struct purge_step *step)
                : replica_purge_pass_erase_map(step->job->pass, &step->update->log, &step->update->map);
 }
 
+static int erase_spare(const struct purge_step *step)
+{
+    return replica_spare_erase(step->attached->volume, &step->update->log);
+}
+
+static int write_spare(const struct purge_step *step)
+{
+    struct attached_volume *attached = step->attached;
+    if (!trim_is_alone(&step->peer->replication, attached) ||
+        replica_volume_state(attached->volume)->base_seq == 0)
+        return 0;
+    attached->trim.giving_until_ms = step->now_ms + IMAGE_GIVING_MS;
+    return replica_spare_write(attached->volume, &step->job->spare, &step->update->reads, &step->update->log);
+}
+
 static int erase_in_layers(const struct purge_step *step)
 {
     return step->attached->checkpointing
@@ -168,6 +183,8 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
     [PURGE_TRUNCATE] = truncate_log,
     [PURGE_MAP] = erase_in_map,
     [PURGE_SYNC_MAP] = start_checkpoint,
+    [PURGE_OLD_SPARE] = erase_spare,
+    [PURGE_NEW_SPARE] = write_spare,
     [PURGE_LAYERS] = erase_in_layers,
     [PURGE_VIEWS] = erase_in_views,
     [PURGE_PROPOSALS] = await_proposals,

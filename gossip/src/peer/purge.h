@@ -8,6 +8,7 @@
 #include "gossip/purge.h"
 #include "peer/peer.h"
 #include "replica/purge_pass.h"
+#include "replica/spare.h"
 
 enum purge_stage {
     PURGE_LOAD,
@@ -17,6 +18,8 @@ enum purge_stage {
     PURGE_TRUNCATE,
     PURGE_MAP,
     PURGE_SYNC_MAP,
+    PURGE_OLD_SPARE,
+    PURGE_NEW_SPARE,
     PURGE_LAYERS,
     PURGE_VIEWS,
     PURGE_PROPOSALS,
@@ -39,6 +42,7 @@ struct purge_job {
     uint64_t truncate_seq;              /* the last place that must leave the log */
     struct replica_id view;             /* Views up to this one are done. */
     struct replica_id proposal, writer; /* Not zero: the job waits until this proposal has gone. */
+    struct replica_spare_writer spare;
     struct peer_pass contents;
     struct replica_content_id *garbage; /* unreferenced contents */
     size_t garbage_n, garbage_capacity;

@@ -20,7 +20,9 @@
 #include "replica/mutant.h"
 #include "replica/purge.h"
 #include "replica/rewind.h"
+#include "replica/spare.h"
 #include "replication/rescue.h"
+#include "replication/trim.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -50,6 +52,7 @@ struct attached_image {
     uint64_t deadline_ms;
     uint64_t mark_batch; /* the batch that has the image's mark in the log */
     uint64_t rescue_seq; /* from RESCUING on: the snapshot for the rescue */
+    uint64_t spare_part; /* Not 0: the image is the spare (replica/spare.h), and this part is next. */
     bool sync_asked;
 };
 
@@ -322,7 +325,9 @@ static int merge_some(struct gossip_replication *replication, struct attached_vo
     image->position_n = next_n;
     image->tries = 0;
     image->phase = next_n > 0 ? IMAGE_TAKING : replaces(image) ? IMAGE_RESCUING : IMAGE_SYNCING;
-    if (next_n > 0)
+    if (next_n == 0 && image->spare_part > 0)
+        replica_spare_end(attached->volume, &image->image, &update->map);
+    if (next_n > 0 && image->spare_part == 0)
         ask_for_part(replication, attached, time, update);
     else
         update->again = true;
@@ -340,6 +345,37 @@ static int rescue_some(struct attached_volume *attached, struct gossip_update *u
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
+static int begin_spare(struct attached_volume *attached, uint64_t batch, struct gossip_update *update)
+{
+    struct attached_image *image = calloc(1, sizeof *image);
+    int rv = image == NULL ? REPLICA_E_NOMEM : replica_spare_find(attached->volume, &image->image);
+    if (rv == 0)
+        rv = replica_image_begin(attached->volume, &image->image, &image->progress, &update->reads,
+                                 &update->log);
+    if (rv != 0) {
+        free(image);
+        return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_AGAIN ? 0 : rv;
+    }
+    image->phase = IMAGE_TAKING;
+    image->spare_part = 1;
+    image->mark_batch = batch;
+    attached->image = image;
+    update->again = update->sync = true;
+    return 0;
+}
+
+static int read_spare(struct attached_volume *attached, uint64_t now_ms, struct gossip_update *update)
+{
+    struct attached_image *image = attached->image;
+    if (attached->synced < image->mark_batch) {
+        gossip_update_wake(update, now_ms + MARK_LOOK_MS);
+        return 0;
+    }
+    image->phase = IMAGE_MERGING;
+    update->again = true;
+    return replica_spare_read(attached->volume, image->spare_part++, &image->part);
+}
+
 int image_tick(struct gossip_replication *replication, struct attached_volume *attached,
                const struct gossip_replication_event *event, struct gossip_update *update)
 {
@@ -351,7 +387,11 @@ int image_tick(struct gossip_replication *replication, struct attached_volume *a
         image = attached->image;
     }
     if (image == NULL)
-        return 0;
+        return replica_volume_state(attached->volume)->map_lost && trim_is_alone(replication, attached)
+                   ? begin_spare(attached, event->batch, update)
+                   : 0;
+    if (image->phase == IMAGE_TAKING && image->spare_part > 0)
+        return read_spare(attached, event->time.now_ms, update);
     if (image->phase == IMAGE_FORGETTING)
         return forget_some(replication, attached, event, update);
     if (image->phase == IMAGE_RESCUING)
@@ -416,6 +456,12 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
         return 0;
     }
     assert(image->phase == IMAGE_SYNCING);
+    if (image->spare_part > 0) {
+        rv = replica_spare_adopt(attached->volume, &image->image, &image->progress, &update->log);
+        end_image(attached, update);
+        gossip_update_note(update, GOSSIP_NOTE_APPLIED, &attached->id, NULL, NULL);
+        return rv;
+    }
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
     attached->took_image = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {

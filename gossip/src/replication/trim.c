@@ -86,9 +86,7 @@ static int sweep_some(struct gossip_replication *replication, struct attached_vo
 
 /* The log */
 
-/* Nobody else could give this store an image if its map were lost: the log is what it would be made from
- * again. */
-static bool is_alone(const struct gossip_replication *replication, const struct attached_volume *attached)
+bool trim_is_alone(const struct gossip_replication *replication, const struct attached_volume *attached)
 {
     const struct gossip_configuration *configuration = replication_configuration(replication, attached);
     return configuration != NULL && configuration->voters_n == 1 && configuration->next_n == 0 &&
@@ -107,7 +105,7 @@ static int truncate_some(struct gossip_replication *replication, struct attached
                          uint64_t past_seq, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const bool alone = is_alone(replication, attached);
+    const bool alone = trim_is_alone(replication, attached);
     const uint64_t bytes_max =
         alone ? replication->options.log_bytes * ALONE_LONGER : replication->options.log_bytes;
     int rv = replica_volume_truncate(attached->volume, bytes_max, alone ? 0 : past_seq,
@@ -154,7 +152,7 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
     views_seq = replica_view_table_oldest_seq(replication->views, &attached->id);
     past_seq = attached->trim.is_archiving ? 0 : find_past(&retention, attached, views_seq, event->time);
     rv = truncate_some(replication, attached, past_seq, update);
-    if (!is_alone(replication, attached) && replica_volume_state(attached->volume)->base_seq < past_seq)
+    if (!trim_is_alone(replication, attached) && replica_volume_state(attached->volume)->base_seq < past_seq)
         past_seq = replica_volume_state(attached->volume)->base_seq; /* others may follow by the log */
     if (rv == 0 && update->reads < GOSSIP_STEP_READS_MAX / 2)
         rv = sweep_some(replication, attached, past_seq, views_seq, event, update);

@@ -13,6 +13,8 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
 void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
                       const struct replica_id *store, uint64_t now_ms);
 
+/* Whether this node is the volume's only voter, which has to rebuild a lost map from its own log. */
+bool trim_is_alone(const struct gossip_replication *replication, const struct attached_volume *attached);
 /* The deltas that may leave the log; NULL: all. A voter keeps those that it does not hold yet, since the log
  * says what their closures lack. It has to hold them durably, as a restart begins from what was durable. */
 const struct replica_vector *trim_may_leave_log(const struct gossip_replication *replication,

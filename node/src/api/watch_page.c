@@ -2,7 +2,7 @@
 #include "api/watch.h"
 
 #include "api/fs.h"
-#include "replica/volume.h"
+#include "replica/purge.h"
 
 #define CHANGES_MAX                                                                                          \
     10000 /* of a reply. Each reply reads a large op list from its start, so they should be few. */
@@ -183,7 +183,9 @@ int watch_page_prepare(const struct api_call *call, struct watch_page *page,
     struct watch_cursor *cursor = &page->cursor;
     int rv = 0;
     page->contents = api_contents(call);
-    page->can_compare = cursor->at.apply_seq >= state->swept_seq;
+    /* A comparison would miss the removal of a purged file. */
+    page->can_compare = cursor->at.apply_seq >= state->swept_seq &&
+                        cursor->at.apply_seq >= replica_purge_state(volume)->erased_seq;
     replica_buffer_clear(&page->records);
     if (cursor->to.apply_seq == 0 && !page->span.is_tag && cursor->at.apply_seq >= state->base_seq)
         rv = read_records(page, volume, newest->apply_seq);

@@ -1,6 +1,7 @@
 #include "purge/survey.h"
 
 #include "gossip/bucket_wipe.h"
+#include "gossip/scope.h"
 #include "replica/purge.h"
 
 #include <stdio.h>
@@ -104,7 +105,7 @@ static bool may_ask(const struct gossip_peer *peer, const struct gossip_principa
 {
     const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(peer), id);
     return gossip_peer_volume(peer, id) == NULL ||
-           (volume != NULL && gossip_principal_may(from, volume->name, false));
+           (volume != NULL && gossip_scope_allows(from, volume, false));
 }
 
 static void answer_survey(struct node *node, const struct gossip_principal *from, const struct replica_id *id,

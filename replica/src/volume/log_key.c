@@ -120,6 +120,13 @@ struct replica_log_key replica_log_key_purge(const struct replica_id *volume)
     return key_start(volume, 'P');
 }
 
+struct replica_log_key replica_log_key_spare(const struct replica_id *volume, uint64_t number)
+{
+    struct replica_log_key key = key_start(volume, 'I');
+    key_append_u64(&key, number);
+    return key;
+}
+
 struct replica_log_key replica_log_key_image(const struct replica_id *volume)
 {
     return key_start(volume, 'i');

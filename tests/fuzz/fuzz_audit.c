@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static bool has_no_head(void *context, struct audit_head *ret_head)
+static bool has_no_head(void *context, struct audit_recorded_head *ret_head)
 {
     (void)context, (void)ret_head;
     return false;

@@ -325,6 +325,14 @@ class Tampering(AuditTest):
         remora.wait_for("expiry", lambda: not first.exists())
         self.assertEqual(len(segments(node)), 2)
         node.cli("audit", "--verify")
+        node.stop()
+        backdated = segments(node)[0].read_bytes().splitlines()[0]
+        for segment in segments(node):
+            segment.unlink()
+        backdated = re.sub(b'"previous":"\\w+', b'"previous":"' + b"0" * 64, re.sub(b'"seq":\\d+', b'"seq":1000', backdated))
+        first.with_name(f"audit-{1000:016}.jsonl").write_bytes(next(recompute([backdated])))
+        node.start().wait_cluster()
+        self.expect_problem(node, "records 1 to 999 are missing")
 
 
 @unittest.skipIf(disks.REFUSED, disks.REFUSED)

@@ -39,7 +39,7 @@ static void *append_many(void *writer)
     return NULL;
 }
 
-static bool has_no_head(void *context, struct audit_head *ret_head)
+static bool has_no_head(void *context, struct audit_recorded_head *ret_head)
 {
     (void)context, (void)ret_head;
     return false;

@@ -131,7 +131,7 @@ int audit_heads_pack_page(struct replica_kv *kv, const struct replica_id *store,
     replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
     for (; n < AUDIT_HEADS_PAGE && read_head(cursor, &from, &key, &value); n++) {
         memcpy(page[n], key + CHAIN_KEY_SIZE, 8);
-        memcpy(page[n] + 8, value, REPLICA_HASH_SIZE);
+        memcpy(page[n] + 8, value, HEAD_VALUE_SIZE);
         replica_kv_cursor_next(cursor);
     }
     replica_pack_map(out, 3);

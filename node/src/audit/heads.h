@@ -9,7 +9,7 @@
 #include "replica/kv.h"
 
 #define AUDIT_HEADS_PAGE 1000 /* items in one answer, which takes the loop about a millisecond */
-#define AUDIT_HEAD_SIZE  (8 + REPLICA_HASH_SIZE) /* in a page: seq u64, hash */
+#define AUDIT_HEAD_SIZE  (8 + REPLICA_HASH_SIZE + 8) /* in a page: seq u64, hash, time u64 */
 
 struct audit_heads_entry {
     struct replica_id store;

@@ -25,9 +25,25 @@ static void report_missing(struct audit_verifier *verifier, uint64_t last, const
                        last, where);
 }
 
-static void check_link(struct audit_verifier *verifier, const char *line, size_t n, uint64_t seq)
+static bool has_head_up_to(struct audit_verifier *verifier, uint64_t seq)
+{
+    return (verifier->head.seq != 0 || verifier->next_head(verifier->context, &verifier->head)) &&
+           verifier->head.seq <= seq;
+}
+
+/* The line's own time is not enough: a forger could start a backdated log beyond the last head. */
+static bool follows_expired(struct audit_verifier *verifier, const char *line, size_t n, uint64_t seq)
 {
     struct audit_begin begin;
+    for (; has_head_up_to(verifier, seq - 1); verifier->head.seq = 0)
+        if (verifier->head.time_ms >= verifier->expired_ms)
+            return false;
+    return audit_line_parse_begin(line, n, &begin) && audit_line_follows(line, n, begin.previous) &&
+           begin.time_ms < verifier->expired_ms;
+}
+
+static void check_link(struct audit_verifier *verifier, const char *line, size_t n, uint64_t seq)
+{
     if (seq == verifier->last.seq + 1) {
         if (!audit_line_follows(line, n, verifier->last.hash))
             report_problem(verifier,
@@ -38,8 +54,7 @@ static void check_link(struct audit_verifier *verifier, const char *line, size_t
                        verifier->last.seq);
     } else if (verifier->records > 0) {
         report_missing(verifier, seq - 1, "");
-    } else if (!audit_line_parse_begin(line, n, &begin) || !audit_line_follows(line, n, begin.previous) ||
-               begin.time_ms >= verifier->expired_ms) {
+    } else if (!follows_expired(verifier, line, n, seq)) {
         report_missing(verifier, seq - 1, " at the start, within the voters' --audit-keep");
     }
 }
@@ -49,9 +64,7 @@ static void check_heads(struct audit_verifier *verifier)
 {
     const struct audit_head *own = &verifier->last;
     bool matches = false, differs = false;
-    for (; (verifier->head.seq != 0 || verifier->next_head(verifier->context, &verifier->head)) &&
-           verifier->head.seq <= own->seq;
-         verifier->head.seq = 0) {
+    for (; has_head_up_to(verifier, own->seq); verifier->head.seq = 0) {
         if (verifier->head.seq < own->seq)
             continue;
         if (memcmp(verifier->head.hash, own->hash, sizeof own->hash) == 0)

@@ -5,9 +5,14 @@
 
 #include "audit/line.h"
 
+struct audit_recorded_head {
+    uint64_t seq, time_ms; /* time_ms: when the voter got it */
+    uint8_t hash[REPLICA_HASH_SIZE];
+};
+
 struct audit_verifier {
     /* Returns the next head in ascending order, or false after the last. Several voters may have a head with the same number. */
-    bool (*next_head)(void *context, struct audit_head *ret_head);
+    bool (*next_head)(void *context, struct audit_recorded_head *ret_head);
     void (*on_problem)(void *context, const char *text);
     void *context;
     uint64_t expired_ms; /* Records up to this time may have been deleted. 0: none. */
@@ -18,7 +23,7 @@ struct audit_verifier {
     struct audit_head last;
 
     /* private */
-    struct audit_head head; /* the next one to compare; seq 0: none is loaded */
+    struct audit_recorded_head head; /* the next one to compare; seq 0: none is loaded */
     bool is_damaged, is_diverged;
 };
 

@@ -63,7 +63,7 @@ static bool has_head(struct check *check, struct stream *stream)
     return stream->after < stream->end;
 }
 
-static bool next_head(void *context, struct audit_head *ret_head)
+static bool next_head(void *context, struct audit_recorded_head *ret_head)
 {
     struct check *check = context;
     struct stream *lowest = NULL;
@@ -75,6 +75,7 @@ static bool next_head(void *context, struct audit_head *ret_head)
         return false;
     ret_head->seq = lowest->after = replica_u64_decode(lowest->heads);
     memcpy(ret_head->hash, lowest->heads + 8, REPLICA_HASH_SIZE);
+    ret_head->time_ms = replica_u64_decode(lowest->heads + 8 + REPLICA_HASH_SIZE);
     lowest->heads += AUDIT_HEAD_SIZE;
     lowest->size -= AUDIT_HEAD_SIZE;
     return true;

@@ -385,6 +385,7 @@ class FullDisk(AuditTest):
             node.cli("commit", top)
         for path, data in ("draft", b"kept"), ("remote", b"kept"), ("d/small", b"the diagnosis"), ("d/large", LARGE):
             self.assertTrue(cache.cli("cat", "v", path).stdout == data, path)
+        self.expect(node, 1, event="fetch", path="/d/large")  # The refused attempt does not hide it.
         self.assertGreater(records(node, reason="resumed")[0]["unwritten"], 0)
         node.cli("audit", "--verify")
 

@@ -10,7 +10,7 @@
 
 enum gossip_access_kind {
     GOSSIP_ACCESS_METADATA, /* reloads, deltas and images; these carry the data of small files */
-    GOSSIP_ACCESS_DATA,     /* content */
+    GOSSIP_ACCESS_DATA,     /* contents */
     GOSSIP_ACCESS_OBJECT,   /* a URL to read the bucket's object `id` */
     GOSSIP_ACCESS_COPY,     /* a copy of data into the volume `id` */
     GOSSIP_ACCESS_COMMIT,   /* proposal */
@@ -22,7 +22,8 @@ struct gossip_access {
     enum gossip_access_kind kind;
     const struct replica_id *volume, *peer;
     bool is_denied; /* The peer lacks the permission. */
-    const struct replica_content_id *content;
+    const struct replica_content_id *contents;
+    size_t contents_n;
     const struct replica_id *id;
     const struct replica_delta *proposal;
     const char *action;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define UPLOAD_MS_MAX   60000 /* a slot is free again after this, whatever became of its upload */
+#define ADMITTED_MAX    64    /* contents that are audited together */
 #define READS_PER_CHECK 4     /* of the kv, to know whether a content belongs to a volume */
 
 /* Connections */
@@ -253,22 +254,35 @@ static int serve_missing(struct gossip_swarm *swarm, struct swarm_peer *peer, co
                : rv;
 }
 
-/* Returns 0 if the content may be served, or else the code of the refusal. */
-static int admit_item(const struct gossip_swarm *swarm, const struct gossip_principal *from,
-                      const struct swarm_item *item, struct gossip_update *update)
+/* Sets the code of the leading items that share a volume: 0 if an item may be served. They are audited together, which saves a
+ * write for each small file. Returns their number. */
+static size_t admit_items(const struct gossip_swarm *swarm, const struct gossip_principal *from,
+                          struct swarm_item *items, size_t n, struct gossip_update *update)
 {
-    const struct gossip_access access = {
+    struct replica_content_id contents[ADMITTED_MAX];
+    struct gossip_access access = {
         .kind = GOSSIP_ACCESS_DATA,
-        .volume = &item->volume,
+        .volume = &items->volume,
         .peer = &from->store,
-        .content = &item->content,
-        .is_denied = !swarm_serve_is_allowed(swarm, from, &item->volume, &item->content, update)};
+        .contents = contents,
+        .is_denied = !swarm->directory.may_read(swarm->directory.context, &items->volume, from)};
+    size_t end = 0;
     int rv;
-    /* A reader that asks for a content unknown to this node has only missed. */
-    if (access.is_denied && swarm->directory.may_read(swarm->directory.context, &item->volume, from))
-        return REPLICA_E_ABSENT;
-    rv = gossip_access_check(swarm->control, &access);
-    return rv == REPLICA_E_IO ? REPLICA_E_BUSY : rv != 0 ? REPLICA_E_ABSENT : 0;
+    for (; end < n && access.contents_n < ADMITTED_MAX && replica_id_equal(&items[end].volume, access.volume);
+         end++) {
+        if (end > 0 && replica_content_id_equal(&items[end].content, &items[end - 1].content)) {
+            items[end].code = items[end - 1].code;
+        } else if (swarm_serve_is_allowed(swarm, from, access.volume, &items[end].content, update)) {
+            items[end].code = 0;
+            contents[access.contents_n++] = items[end].content;
+        } else {
+            items[end].code = REPLICA_E_ABSENT;
+        }
+    }
+    rv = access.contents_n > 0 || access.is_denied ? gossip_access_check(swarm->control, &access) : 0;
+    for (size_t i = 0; i < end && rv != 0; i++)
+        items[i].code = rv == REPLICA_E_IO ? REPLICA_E_BUSY : REPLICA_E_ABSENT;
+    return end;
 }
 
 /* What became of each item: queued or being fetched, ABSENT (not here, or none of the asker's business) or BUSY. */
@@ -276,14 +290,12 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
                         struct swarm_peer *peer, struct swarm_item *items, size_t n,
                         struct gossip_update *update)
 {
-    int refusal = 0;
+    for (size_t i = 0; i < n;)
+        i += admit_items(swarm, from, items + i, n - i, update);
     for (size_t i = 0; i < n; i++) {
-        if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content) ||
-            !replica_id_equal(&items[i].volume, &items[i - 1].volume))
-            refusal = admit_item(swarm, from, &items[i], update);
-        if (refusal != 0)
-            items[i].code = refusal;
-        else if (!has_piece(swarm, &items[i]))
+        if (items[i].code != 0)
+            continue;
+        if (!has_piece(swarm, &items[i]))
             items[i].code = serve_missing(swarm, peer, &items[i], update);
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))
@@ -291,7 +303,7 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
         else
             items[i].code =
                 peer == NULL ? REPLICA_E_BUSY : swarm_serve_add_upload(swarm, peer, &items[i], update);
-        if (refusal == 0 && items[i].code == REPLICA_E_ABSENT)
+        if (items[i].code == REPLICA_E_ABSENT)
             report_miss(swarm, &items[i].volume, &items[i].content, update);
     }
 }

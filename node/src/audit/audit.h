@@ -40,7 +40,7 @@ struct audit_record {
     uint32_t uid, pid; /* pid 0: unknown */
     int error;         /* a code, if the access was refused or has failed */
     /* The access comes in many parts. A record that equals one of the last minute may be left out, unless it is that of a
- * first part. */
+ * first part. Unless it is a refusal, only the loop may write such a record. */
     bool is_repetitive, is_first_part;
 
     struct replica_buffer fields;

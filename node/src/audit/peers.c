@@ -46,18 +46,27 @@ static void add_proposal(struct replica_buffer *fields, const struct replica_del
         audit_line_string(fields, "action", TAG_ACTIONS[delta->tag.action]);
 }
 
-/* A voter fetches the data of commits that are not applied yet, so a search for the path would be wasted. */
-static void add_content(struct node_audit *audit, struct audit_record *record,
-                        const struct gossip_volume *volume, const struct gossip_access *access)
+/* Writes a copy of `common`, which it frees, for each content. A voter fetches the data of commits that are not applied yet, so a
+ * search for their paths would be wasted. */
+static int record_contents(struct node_audit *audit, struct audit_record *common,
+                           const struct gossip_volume *volume, const struct gossip_access *access)
 {
     const struct replica_volume *replica = gossip_peer_volume(node_get_peer(audit->node), &volume->id);
+    const bool finds_paths =
+        replica != NULL && !gossip_configuration_has_seat(&volume->configuration, access->peer);
+    struct audit_record batch = {
+        .route = common->route, .is_repetitive = true, .fields.failed = common->fields.failed};
     char path[REPLICA_PATH_MAX + 1];
-    audit_line_hex(&record->fields, "content", access->content->root, REPLICA_HASH_SIZE);
-    if (replica != NULL && !access->is_denied &&
-        !gossip_configuration_has_seat(&volume->configuration, access->peer) &&
-        replica_map_reference_any_name(replica_volume_map(replica), access->content, path) == 0)
-        audit_record_path(record, "path", (struct replica_path){0},
-                          (struct replica_path){path, strlen(path)});
+    for (size_t i = 0; i < access->contents_n; i++) {
+        audit_record_next(&batch, common);
+        audit_line_hex(&batch.fields, "content", access->contents[i].root, REPLICA_HASH_SIZE);
+        if (finds_paths &&
+            replica_map_reference_any_name(replica_volume_map(replica), &access->contents[i], path) == 0)
+            audit_record_path(&batch, "path", (struct replica_path){0},
+                              (struct replica_path){path, strlen(path)});
+    }
+    replica_buffer_close(&common->fields);
+    return audit_record_end(audit, &batch);
 }
 
 int audit_peers_admit(void *context, const struct gossip_volume *volume, const struct gossip_access *access)
@@ -73,8 +82,8 @@ int audit_peers_admit(void *context, const struct gossip_volume *volume, const s
     audit_line_string(&record.fields, "action", access->action);
     if (access->id != NULL)
         audit_line_id(&record.fields, "id", access->id);
-    if (access->content != NULL)
-        add_content(audit, &record, volume, access);
+    if (access->contents_n > 0 && !access->is_denied)
+        return record_contents(audit, &record, volume, access);
     if (access->proposal != NULL)
         add_proposal(&record.fields, access->proposal);
     return audit_record_end(audit, &record);

@@ -76,43 +76,53 @@ static bool is_suppressed(struct node_audit *audit, const struct audit_record *r
     return count > REFUSALS_PER_TICK;
 }
 
-static int append_record(struct node_audit *audit, const struct audit_record *record)
+/* Remembers the fields, and returns whether they were new. The hash has a secret key, so that nobody can hide one access behind
+ * another. */
+static bool note_recent(struct node_audit *audit, const uint8_t *fields, size_t n, uint64_t now_ms)
 {
-    return is_suppressed(audit, record) ? 0 : audit_writer_append(audit->writer, &record->fields);
+    struct audit_recent *slot;
+    uint64_t hash;
+    crypto_shorthash((uint8_t *)&hash, fields, n, audit->recent_key);
+    slot = &audit->recent[hash % AUDIT_RECENT_SLOTS];
+    if (slot->hash == hash && now_ms < slot->until_ms)
+        return false;
+    *slot = (struct audit_recent){hash, now_ms + REPEAT_MS};
+    return true;
 }
 
-/* The hash has a secret key, so that nobody can hide one access behind another. */
-static int append_unless_recent(struct node_audit *audit, const struct audit_record *record)
+static void drop_repetitions(struct node_audit *audit, struct audit_record *record)
 {
     const uint64_t now_ms = node_now_ms();
-    struct audit_recent *slot, recent;
-    uint64_t hash;
-    int error;
-    crypto_shorthash((uint8_t *)&hash, record->fields.data, record->fields.size, audit->recent_key);
-    slot = &audit->recent[hash % AUDIT_RECENT_SLOTS];
+    uint8_t *data = record->fields.data;
+    size_t kept = 0;
     pthread_mutex_lock(&audit->lock);
-    recent = *slot;
+    for (size_t at = 0, n; at < record->fields.size; at += n) {
+        n = (size_t)((uint8_t *)rawmemchr(data + at, '\n') + 1 - (data + at));
+        if (note_recent(audit, data + at, n, now_ms) || record->is_first_part) {
+            memmove(data + kept, data + at, n);
+            kept += n;
+        }
+    }
     pthread_mutex_unlock(&audit->lock);
-    if (!record->is_first_part && recent.hash == hash && now_ms < recent.until_ms)
-        return audit_writer_status(audit->writer).error;
-    if (is_suppressed(audit, record))
-        return 0;
-    if ((error = audit_writer_append(audit->writer, &record->fields)) != 0)
-        return error;
-    pthread_mutex_lock(&audit->lock);
-    *slot = (struct audit_recent){hash, now_ms + REPEAT_MS};
-    pthread_mutex_unlock(&audit->lock);
-    return 0;
+    record->fields.size = kept;
 }
 
 int audit_record_end(struct node_audit *audit, struct audit_record *record)
 {
-    int error;
+    int error = 0;
     replica_buffer_append(&record->fields, "\n", 1);
-    error = record->is_repetitive && !record->fields.failed ? append_unless_recent(audit, record)
-                                                            : append_record(audit, record);
+    if (record->is_repetitive && !record->fields.failed)
+        drop_repetitions(audit, record);
+    /* A repetition is appended as nothing, so it fails while the log does. */
+    if (record->fields.size == 0 || !is_suppressed(audit, record))
+        error = audit_writer_append(audit->writer, &record->fields);
     replica_buffer_close(&record->fields);
-    return error == 0 ? 0 : replica_error_of_errno(error);
+    if (error == 0)
+        return 0;
+    pthread_mutex_lock(&audit->lock);
+    memset(audit->recent, 0, sizeof audit->recent); /* Not all of them have been written. */
+    pthread_mutex_unlock(&audit->lock);
+    return replica_error_of_errno(error);
 }
 
 void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_MAX])

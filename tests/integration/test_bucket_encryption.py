@@ -284,6 +284,18 @@ class Encryption(unittest.TestCase):
         heir.cli("volume", "recover", "gc", "--from", "s3://bucket/gc")
         self.assertEqual(cat(heir, "gc", "kept"), marked(50_000))
 
+    def test_a_purge(self):
+        cluster = self.cluster()
+        node, secret = cluster[1], marked(100_000)
+        cluster.create("purged", "--encrypt")
+        write(node, "purged", {"kept": marked(50_000), "secret": secret})
+        node.cli("purge", "purged", "secret")
+        self.assertEqual(node.stop(), 0)
+        self.assertEqual([secret[:100] in self.decrypt(key) for key in self.download(cluster, "purged/") if "/data/" in key], [False])
+        heir = self.new_node("heir", self.key)
+        heir.cli("volume", "recover", "purged", "--from", "s3://bucket/purged")
+        self.assertEqual(cat(heir, "purged", "kept"), marked(50_000))
+
     def test_copies_python_and_refusals(self):
         cluster = self.cluster("--default-bucket", "s3://bucket/secret")
         node, writer = cluster[1], cluster.add_cache("writer", *DIRECT)

@@ -1,4 +1,5 @@
 """`remora purge`: afterwards no file of any store has the data."""
+import glob
 import json
 import os
 import re
@@ -176,6 +177,29 @@ class OnOneNode(remora.AloneTest):
         self.assertEqual((answer(node, "volume", "info", "v")["files"], found(node, *secrets)), (0, []))
         node.cli("stat", "v", "/kept")
         node.cli("umount", at)
+
+    def test_what_was_set_aside(self):
+        node, edits = self.node, {name: os.urandom(100) for name in ("secret", "other")}
+        tiny = put(node, "/secret", 100)
+        for name in edits:
+            put(node, name, 3 * MIB)
+        with node.api() as api:
+            view = api.view("v", label="work", auto=False)
+            for name, data in edits.items():
+                api.call("fs.write", view=view, path=name, offset=0, data=data)
+        self.assertEqual(node.stop(), 0)
+        records = glob.glob(f"{node.data}/contents/draft/*.base")
+        if not records:
+            self.skipTest("this file system clones the base of a draft")
+        for path in records:
+            os.truncate(path, 0)
+        shutil.copytree(f"{node.data}/map", f"{node.data}/map.damaged-1")
+        node.start().wait_cluster()
+        self.assertIn("/quarantine/", found(node, edits["secret"])[0])
+        node.cli("purge", "v", "/secret")
+        self.assertEqual(found(node, tiny, edits["secret"]), [])
+        self.assertTrue(found(node, edits["other"]))
+        self.assertIn("quarantine_kept", node.tail())
 
     def test_mistakes_purge_nothing(self):
         data = put(self.node, "/f", 100)

@@ -2,7 +2,7 @@
 #include "kv_fixture.h"
 
 #define SECRET  "the diagnosis of patient 4711"
-#define FILLERS 30000 /* of 200 bytes: several tables, in several levels */
+#define FILLERS 9000 /* of 4,000 bytes: two slices, in several levels */
 
 static int setup_uncompressed(void **state)
 {
@@ -30,10 +30,18 @@ static void set(struct fixture *fixture, const char *key, const char *value)
     apply(fixture);
 }
 
+static int finish_wipe(struct fixture *fixture)
+{
+    int rv;
+    while ((rv = replica_kv_leveldb_continue_wipe(fixture->kv)) > 0)
+        ;
+    return rv;
+}
+
 static void wipe(struct fixture *fixture)
 {
     replica_kv_leveldb_begin_wipe(fixture->kv);
-    assert_int_equal(replica_kv_leveldb_continue_wipe(fixture->kv), 0);
+    assert_int_equal(finish_wipe(fixture), 0);
 }
 
 /* A plain compaction writes the value and its deletion to the deepest level, and leaves them there. */
@@ -65,12 +73,12 @@ static void a_wipe_waits_for_earlier_snapshots_and_cursors(void **state)
     set(fixture, "key", NULL);
     replica_kv_leveldb_begin_wipe(fixture->kv);
     assert_int_equal(replica_kv_snapshot(fixture->kv, &later), 0);
-    assert_int_equal(replica_kv_leveldb_continue_wipe(fixture->kv), REPLICA_E_AGAIN);
+    assert_int_equal(finish_wipe(fixture), REPLICA_E_AGAIN);
     replica_kv_destroy(&earlier);
-    assert_int_equal(replica_kv_leveldb_continue_wipe(fixture->kv), REPLICA_E_AGAIN);
+    assert_int_equal(finish_wipe(fixture), REPLICA_E_AGAIN);
     assert_true(has_secret(fixture));
     assert_int_equal(replica_kv_cursor_close(&cursor), 0);
-    assert_int_equal(replica_kv_leveldb_continue_wipe(fixture->kv), 0);
+    assert_int_equal(finish_wipe(fixture), 0);
     assert_false(has_secret(fixture));
     replica_kv_destroy(&later);
 }
@@ -89,7 +97,7 @@ static void *write_meanwhile(void *fixture)
 static void values_in_all_levels_go_while_another_thread_writes(void **state)
 {
     struct fixture *fixture = *state;
-    char key[32], filler[201] = "";
+    char key[32], filler[4001] = "";
     pthread_t writer;
     int rv;
     memset(filler, 'x', sizeof filler - 1);
@@ -101,8 +109,8 @@ static void values_in_all_levels_go_while_another_thread_writes(void **state)
     atomic_store(&is_writing, true);
     assert_int_equal(pthread_create(&writer, NULL, write_meanwhile, fixture), 0);
     replica_kv_leveldb_begin_wipe(fixture->kv);
-    while ((rv = replica_kv_leveldb_continue_wipe(fixture->kv)) == REPLICA_E_BUSY || rv == REPLICA_E_AGAIN)
-        ;
+    while ((rv = finish_wipe(fixture)) == REPLICA_E_BUSY || rv == REPLICA_E_AGAIN)
+        replica_kv_leveldb_begin_wipe(fixture->kv);
     atomic_store(&is_writing, false);
     pthread_join(writer, NULL);
     assert_int_equal(rv, 0);

@@ -71,11 +71,14 @@ static int check_cancelled(void *is_cancelled, uint64_t bytes)
 
 static int wipe_database(struct replica_kv *kv, atomic_bool *is_cancelled)
 {
-    for (int i = 0; i < POLLS_MAX; i++) {
+    for (int polls = 0; polls < POLLS_MAX;) {
         const int rv = atomic_load(is_cancelled) ? REPLICA_E_CANCELLED : replica_kv_leveldb_continue_wipe(kv);
-        if (rv != REPLICA_E_AGAIN)
+        if (rv == REPLICA_E_AGAIN) {
+            usleep(POLL_MS * 1000);
+            polls++;
+        } else if (rv <= 0) {
             return rv;
-        usleep(POLL_MS * 1000);
+        }
     }
     return REPLICA_E_BUSY;
 }

@@ -39,11 +39,12 @@ uint64_t replica_kv_leveldb_memory(const struct replica_kv *kv);
 bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv);
 
 /* A *wipe* durably removes from the database's files every value that was deleted or overwritten before its beginning. The
- * MANIFEST may still quote keys. A wipe rewrites all tables, while other threads may use the database. It needs the keys 00
- * and ff for itself, and all others must lie between them. One thread wipes at a time.
+ * MANIFEST may still quote keys. A wipe rewrites all tables, while other threads may use the database. Keys of
+ * REPLICA_KV_KEY_MAX bytes are reserved for it. One thread wipes at a time.
  *
- * Errors: AGAIN (an earlier snapshot or cursor is open: continue later), BUSY (concurrent writes have spoilt several
- * attempts), NOSPACE, CORRUPT, IO, NOMEM. */
+ * Each call continues for a bounded time, and returns 1 until the wipe is complete. Errors: AGAIN (an earlier snapshot or
+ * cursor is open: continue later), BUSY (concurrent writes have spoilt several attempts: begin again), NOSPACE, CORRUPT, IO,
+ * NOMEM. */
 void replica_kv_leveldb_begin_wipe(struct replica_kv *kv);
 int replica_kv_leveldb_continue_wipe(struct replica_kv *kv);
 

@@ -9,11 +9,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LOWEST_KEY  "\x00"
-#define HIGHEST_KEY "\xff"
-#define LEVEL_LINE  "--- level "
-/* Of a flush or a compaction. Only concurrent writes can spoil more than one. */
-#define ATTEMPTS_MAX 8
+#define LEVEL_LINE   "--- level "
+#define SLICE_BYTES  ((uint64_t)32 << 20) /* Its compaction takes a fraction of a second. */
+#define BOUND_SIZE   REPLICA_KV_KEY_MAX   /* of the keys between slices, which no record has */
+#define ATTEMPTS_MAX 8                    /* of a flush, or of a pass over all slices */
 
 void leveldb_wipe_init(struct leveldb_wipe *wipe)
 {
@@ -53,6 +52,9 @@ void leveldb_wipe_begin(struct leveldb_wipe *wipe)
     wipe->earlier_snapshots = wipe->snapshots;
     pthread_mutex_unlock(&wipe->lock);
     wipe->first_clean = 0;
+    wipe->passes = 0;
+    wipe->is_rewritten = false;
+    memset(wipe->position, 0, BOUND_SIZE);
 }
 
 static bool has_earlier_snapshots(struct leveldb_wipe *wipe)
@@ -103,7 +105,7 @@ static int list_files(int directory, struct file_numbers *ret_numbers)
 /* The tables that the database uses now. */
 struct tables {
     uint64_t lowest, bytes;
-    uint64_t depth; /* the level into which CompactRange merges all others */
+    uint64_t depth; /* the deepest level, and at least 1 */
 };
 
 /* The property has a LEVEL_LINE for each level, and then " NUMBER:BYTES[…]" for each of its tables. */
@@ -151,51 +153,88 @@ static int empty_logs(leveldb_t *db, int directory, uint64_t *ret_end)
     return rv != 0 ? rv : REPLICA_E_BUSY;
 }
 
-/* A write also returns the error of a compaction. */
-static int set_outer_keys(struct replica_kv *kv, bool exist)
+/* The end is a key padded with zeros, or all ones for the last slice. */
+static int find_slice_end(struct replica_kv *kv, const uint8_t *start, uint8_t *ret_end, bool *ret_is_last)
 {
-    static const char *const keys[] = {LOWEST_KEY, HIGHEST_KEY};
+    struct replica_kv_cursor *cursor;
+    const uint8_t *key, *value;
+    size_t key_n, n;
+    uint64_t bytes = 0;
+    const int rv = replica_kv_cursor_open(kv, &cursor);
+    if (rv != 0)
+        return rv;
+    replica_kv_cursor_seek(cursor, start, BOUND_SIZE);
+    while (replica_kv_cursor_within(cursor, "", 0, 0, &key, &key_n) && bytes < SLICE_BYTES) {
+        replica_kv_cursor_value(cursor, &value, &n);
+        bytes += key_n + n;
+        replica_kv_cursor_next(cursor);
+    }
+    *ret_is_last = !replica_kv_cursor_valid(cursor) || key_n >= BOUND_SIZE;
+    memset(ret_end, *ret_is_last ? 0xff : 0, BOUND_SIZE);
+    if (!*ret_is_last)
+        memcpy(ret_end, key, key_n);
+    return replica_kv_cursor_close(&cursor);
+}
+
+static int delete_bounds(struct replica_kv *kv, const uint8_t *start, const uint8_t *end)
+{
     struct replica_kv_batch batch;
     int rv;
     replica_kv_batch_init(&batch);
-    for (size_t i = 0; i < 2; i++)
-        if (exist)
-            replica_kv_batch_put(&batch, keys[i], 1, "", 0);
-        else
-            replica_kv_batch_delete(&batch, keys[i], 1);
+    replica_kv_batch_delete(&batch, start, BOUND_SIZE);
+    replica_kv_batch_delete(&batch, end, BOUND_SIZE);
     rv = replica_kv_write(kv, &batch);
     replica_kv_batch_close(&batch);
     return rv;
 }
 
-/* A compaction that runs out of space would fail the database. It needs one copy, and the second is for other writers. */
-static int check_space(int directory, uint64_t bytes)
+/* Any write returns the error of an earlier compaction. */
+static int check_compactions(struct replica_kv *kv)
 {
+    static const uint8_t lowest[BOUND_SIZE];
+    return delete_bounds(kv, lowest, lowest);
+}
+
+/* A compaction that runs out of space would fail the database. It may reach beyond its slice, and others write too. */
+static int check_space(leveldb_t *db, int directory)
+{
+    const uint64_t bytes = list_tables(db).bytes,
+                   needed = 2 * (bytes < 2 * SLICE_BYTES ? bytes : 2 * SLICE_BYTES);
     struct statvfs status;
     if (fstatvfs(directory, &status) != 0)
         return replica_error_of_errno(errno);
-    return (uint64_t)status.f_bavail * status.f_frsize < 2 * bytes ? REPLICA_E_NOSPACE : 0;
+    return (uint64_t)status.f_bavail * status.f_frsize < needed ? REPLICA_E_NOSPACE : 0;
 }
 
-/* Unless a deeper level has appeared meanwhile, a compaction leaves all earlier records in one level. If its tables are all
- * new, each old value has been merged with the record that replaced it. */
-static int rewrite_tables(struct replica_kv *kv, leveldb_t *db, int directory, uint64_t first_clean)
+/* The snapshot keeps the deletions from being dropped before they reach the deepest level. An automatic compaction can move
+ * an old value below the level at which CompactRange stops, but only once for each level. */
+static int compact_slice(struct replica_kv *kv, leveldb_t *db, const uint8_t *start, const uint8_t *end)
 {
-    for (int i = 0; i < ATTEMPTS_MAX; i++) {
-        const struct tables before = list_tables(db);
-        struct tables after;
-        int rv = check_space(directory, before.bytes);
-        if (rv == 0)
-            rv = set_outer_keys(kv, true);
-        if (rv != 0)
-            return rv;
-        leveldb_compact_range(db, NULL, 0, NULL, 0);
-        after = list_tables(db);
-        rv = set_outer_keys(kv, false);
-        if (rv != 0 || (after.depth == before.depth && after.lowest >= first_clean))
-            return rv;
-    }
-    return REPLICA_E_BUSY;
+    const leveldb_snapshot_t *snapshot = leveldb_create_snapshot(db);
+    const int rv = delete_bounds(kv, start, end);
+    for (uint64_t i = 0; rv == 0 && i < list_tables(db).depth; i++)
+        leveldb_compact_range(db, (const char *)start, BOUND_SIZE, (const char *)end, BOUND_SIZE);
+    leveldb_release_snapshot(db, snapshot);
+    return rv != 0 ? rv : check_compactions(kv);
+}
+
+/* After a pass, each old value lies in one level with the record that replaced it. If the tables are all new, the two have
+ * been merged. */
+static int rewrite_slice(struct leveldb_wipe *wipe, struct replica_kv *kv, leveldb_t *db, int directory)
+{
+    uint8_t end[BOUND_SIZE];
+    bool is_last = false;
+    int rv = wipe->passes == ATTEMPTS_MAX ? REPLICA_E_BUSY : check_space(db, directory);
+    if (rv == 0)
+        rv = find_slice_end(kv, wipe->position, end, &is_last);
+    if (rv == 0)
+        rv = compact_slice(kv, db, wipe->position, end);
+    if (rv != 0)
+        return rv;
+    memcpy(wipe->position, is_last ? memset(end, 0, BOUND_SIZE) : end, BOUND_SIZE);
+    wipe->passes += is_last;
+    wipe->is_rewritten = is_last && list_tables(db).lowest >= wipe->first_clean;
+    return 0;
 }
 
 /* LevelDB's diagnostic logs quote keys. It appends to LOG, so that file can be truncated while it is open. */
@@ -223,16 +262,14 @@ static int delete_old_files(struct replica_kv *kv, leveldb_t *db, int directory,
 
 int leveldb_wipe_continue(struct leveldb_wipe *wipe, struct replica_kv *kv, leveldb_t *db, int directory)
 {
-    if (wipe->first_clean == 0) {
-        uint64_t end = 0;
-        int rv = has_earlier_snapshots(wipe) ? REPLICA_E_AGAIN : replica_kv_sync(kv);
-        if (rv == 0)
-            rv = empty_logs(db, directory, &end);
-        if (rv == 0)
-            rv = rewrite_tables(kv, db, directory, end);
-        if (rv != 0)
-            return rv;
-        wipe->first_clean = end;
-    }
-    return delete_old_files(kv, db, directory, wipe->first_clean);
+    int rv;
+    if (wipe->is_rewritten)
+        return delete_old_files(kv, db, directory, wipe->first_clean);
+    if (wipe->first_clean != 0)
+        rv = rewrite_slice(wipe, kv, db, directory);
+    else if (has_earlier_snapshots(wipe))
+        rv = REPLICA_E_AGAIN;
+    else if ((rv = replica_kv_sync(kv)) == 0)
+        rv = empty_logs(db, directory, &wipe->first_clean);
+    return rv != 0 ? rv : 1;
 }

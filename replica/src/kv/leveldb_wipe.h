@@ -6,7 +6,9 @@
  *     level, with a value and its deletion side by side.
  *   - Its request to write out the memtable is lost if it is grouped with the write of another thread.
  *   - It reports no errors.
- * So a wipe writes the lowest and the highest key, to overlap every table, and checks the result by the numbers of the files. */
+ *   - It may rewrite a whole level in one compaction. All databases share one background thread, so their writers then stall.
+ * So a wipe compacts one *slice* of the keys at a time. It deletes an unused key at each end of the slice, to overlap all of its
+ * tables, and checks the result by the numbers of the files. */
 #ifndef REPLICA_KV_LEVELDB_WIPE_H
 #define REPLICA_KV_LEVELDB_WIPE_H
 
@@ -20,8 +22,11 @@ struct leveldb_wipe {
     pthread_mutex_t lock;
     uint64_t generation;
     size_t snapshots, earlier_snapshots;
-    /* Of the thread that wipes. Files with lower numbers only wait for their deletion; 0: they are not rewritten yet. */
-    uint64_t first_clean;
+    /* Of the thread that wipes: */
+    uint64_t first_clean; /* Files with lower numbers have to go; 0: it is not known yet. */
+    unsigned passes;      /* over all slices, that have ended */
+    bool is_rewritten;
+    uint8_t position[REPLICA_KV_KEY_MAX]; /* the start of the next slice */
 };
 void leveldb_wipe_init(struct leveldb_wipe *wipe);
 void leveldb_wipe_close(struct leveldb_wipe *wipe);

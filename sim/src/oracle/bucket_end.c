@@ -93,9 +93,9 @@ static bool is_needed(struct place place, const struct replica_content_id *conte
     return needs;
 }
 
-/* A deletion needs every voter, so none may be lost. */
-static bool has_all_voters(struct place place)
+bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume)
 {
+    const struct place place = {world, volume};
     const struct gossip_peer *peer = world_peer(place.world, find_voter(place));
     const struct gossip_volume *entry =
         gossip_control_volume(gossip_peer_control(peer), &place_watched(place)->id);
@@ -195,7 +195,7 @@ bool oracle_bucket_end(struct world *world, bool shrinks)
             continue;
         await(place, "take a FLUSH", why_not_flushed);
         await(place, "catch up", why_lagging);
-        if (shrinks && has_all_voters(place))
+        if (shrinks && oracle_bucket_end_has_all_voters(world, place.volume))
             await(place, "shrink", why_too_large);
         await(place, "get all data", why_unlocated);
     }

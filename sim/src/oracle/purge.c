@@ -74,7 +74,7 @@ static bool has_finished(void *context)
                                GOSSIP_PURGE_DONE;
 }
 
-/* NULL: the volume owns no bucket. */
+/* NULL: the volume owns no bucket, or can never delete from it. */
 static const struct gossip_volume *find_bucket_owner(const struct purged *purged)
 {
     const struct gossip_peer *peer = world_peer(purged->world, purged->node);
@@ -82,7 +82,10 @@ static const struct gossip_volume *find_bucket_owner(const struct purged *purged
         peer == NULL ? NULL
                      : gossip_control_volume(gossip_peer_control(peer),
                                              &purged->world->oracle->volumes[purged->volume].id);
-    return entry != NULL && entry->bucket.address[0] != '\0' && !entry->bucket.is_fenced ? entry : NULL;
+    return entry != NULL && entry->bucket.address[0] != '\0' && !entry->bucket.is_fenced &&
+                   oracle_bucket_end_has_all_voters(purged->world, purged->volume)
+               ? entry
+               : NULL;
 }
 
 static bool has_wiped_bucket(void *context)

@@ -58,7 +58,7 @@ class Policy(unittest.TestCase):
             api.write(api.view("logs", label="work"), "rank", b"0")
         self.cli("commit", "logs", "--label", "work", "--group", "g", "--size", "1", "--rank", "0")
         self.assertEqual(self.users(), [(STRANGER, str(STRANGER))] * 5 + [(0, "root")])
-        self.assertRegex(self.node.cli("log", "logs").stdout.decode(), f"(?s) n1 +{STRANGER} .* n1 +root ")
+        self.assertRegex(self.node.cli("log", "logs").stdout.decode(), f"(?s)[0-9a-f]{{32}}  {STRANGER} .*[0-9a-f]{{32}}  root ")
 
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_a_commit_of_a_mount_names_its_only_writer(self):

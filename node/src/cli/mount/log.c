@@ -57,8 +57,8 @@ static void print_commit(const struct replica_pack_reader *commit)
     cli_result_text(commit, "state", state, sizeof state);
     cli_format_time((int64_t)(cli_result_number(commit, "time_ms") / 1000), time);
     describe_commit(commit, what, sizeof what);
-    printf("%s  %-16s  %-10s  %26s%s  %s", time, node, user[0] != '\0' ? user : "-", what,
-           strcmp(state, "pending") == 0 ? "  (pending)" : "", id);
+    printf("%s  %-16s  %26s%s  %s  %-10s", time, node, what,
+           strcmp(state, "pending") == 0 ? "  (pending)" : "", id, user[0] != '\0' ? user : "-");
     print_subject(commit);
 }
 
@@ -76,7 +76,7 @@ static void print_page(struct listing *listing, const struct cli_result *result)
         cli_json_begin(&listing->json, '[');
     }
     if (!listing->cli->json && !listing->begun && listing->cli->terminal && n > 0)
-        printf("%-19s  %-16s  %-10s  %26s  %-32s  %s\n", "TIME", "NODE", "USER", "CHANGES", "COMMIT",
+        printf("%-19s  %-16s  %26s  %-32s  %-10s  %s\n", "TIME", "NODE", "CHANGES", "COMMIT", "USER",
                "MESSAGE");
     listing->begun = true;
     for (size_t i = 0; i < n && listing->left > 0; i++, listing->left--) {

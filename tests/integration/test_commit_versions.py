@@ -78,7 +78,7 @@ class Alone(remora.AloneTest):
         message = "größer \x1b[2J\n\nsecond\rline"
         commit = put(self.node, "a", b"1", "-m", message)
         self.assertEqual(show(self.node, "v", commit)["message"], message)
-        self.assertTrue(self.node.cli("log", "v").stdout.decode().endswith(f"  {commit}  größer ?[2J\n"))
+        self.assertRegex(self.node.cli("log", "v").stdout.decode(), rf"  {commit}  \S+ +größer \?\[2J\n\Z")
         self.assertIn("\n    größer ?[2J\n    \n    second?line\n\nadded    a\n", self.node.cli("show", f"v@{commit[:6]}").stdout.decode())
         for bad in ("x" * 1025, os.fsdecode(b"\xff")):
             self.assertIn(b"at most 1024 bytes", self.node.cli("rm", "v", "a", "-m", bad, check=2).stderr)

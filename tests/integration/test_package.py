@@ -24,7 +24,7 @@ ExecStart=/bin/sh -ex /test/script
 
 SCRIPT = """
 export HOME=/root PS4='+ $(date +%T) '
-names() { find /etc /usr /var /run -xdev -name '*remora*'; }
+names() { find /etc /usr /var /run -xdev -path /var/tmp -prune -o -name '*remora*' -print; }
 names >/test/before                                  # what the machine had under such a name is not the package's
 dpkg --no-triggers -i /test/remora_*.deb
 [ "$(systemctl is-active remora)" = inactive ]      # its first start is for people to decide

@@ -87,7 +87,7 @@ class RawImage(OnImage):
 
         volume = mark("volume")
         node.start().wait_cluster()
-        node.cli("volume", "create", volume)
+        node.cli("volume", "create", volume, "--audit")
         for size in 100, 20000, 3 * MIB:
             node.cli("put", volume, "-", "/" + mark(f"name {size}"), "-m", mark("message"), input=filled(mark(f"data {size}"), size))
         node.cli("tag", volume, "t" + mark("tag"))
@@ -172,7 +172,8 @@ class Keys(OnImage):
         self.run_guide("When the directory is readable")
         self.assertFalse(is_unlocked(node))
 
-    def test_doctor_warns_of_a_key_on_the_data_disk(self):
+    def test_doctor_warns_of_a_plain_audit_log_and_of_a_key_on_the_data_disk(self):
+        self.assertRegex(doctor(self.node("--audit-dir", self.disk.path)), "^warning: .*audit log")
         self.key = shutil.copy(self.key, self.disk.path)
         self.assertRegex(doctor(self.node()), "^warning: .*same file system.*well: the first start")
 

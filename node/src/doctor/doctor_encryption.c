@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define CHECK "encryption"
 
@@ -32,6 +33,15 @@ static void look_at_key_location(struct doctor_report *report, const char *key_p
             "rotate to a key on another device or in memory, such as below /run",
             "the key file %s is on the same file system as the data, so a stolen disk includes the key",
             key_path);
+}
+
+static void look_at_audit_location(struct doctor_report *report, const char *directory)
+{
+    if (directory != NULL && access(directory, R_OK) == 0 &&
+        node_encryption_detect(directory) == NODE_ENCRYPTION_NONE)
+        doctor_say(report, CHECK, DOCTOR_WARNING,
+                   "omit --audit-dir, or put that directory on encrypted storage",
+                   "the audit log in %s is not encrypted, and contains file names", directory);
 }
 
 static int check_new(const struct node_config *config, const char *path, const char *disk, char **ret_message)
@@ -77,6 +87,8 @@ bool doctor_encryption(struct doctor_report *report, const struct node_config *c
     snprintf(vault, sizeof vault, "%s", config->data);
     snprintf(ret_store, PATH_MAX, "%s", config->data);
     node_config_disk(config, disk);
+    if (config->encrypt_key != NULL || node_encryption_detect(disk) != NODE_ENCRYPTION_NONE)
+        look_at_audit_location(report, config->audit_dir);
     if (config->encrypt_key == NULL) {
         if (!node_vault_exists(vault)) /* Otherwise the check of the store asks for the key. */
             look_without_key(report, config, disk);

@@ -3,7 +3,8 @@
 #
 # usage: kernel.sh BUILD [TEST …]   needs root, an x86-64 machine, and the targets remora, remora-faulty and remora-crashing in BUILD
 #
-# A TEST is a file, or FILE:Class or FILE:Class.test_name for a part of one. The default is all tests of the mount and of `remora run`.
+# A TEST is a file, or FILE:Class or FILE:Class.test_name for a part of one. The default is all tests of the mount and of `remora run`,
+# and that of dm-crypt.
 # The guest sees this machine's files through a read-only share. What it writes goes to an ext4 image that is deleted afterwards.
 # The kernel is unpacked into build/kernel and not installed; delete that directory to get a newer kernel.
 #
@@ -19,7 +20,7 @@ set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
 build=$(cd "$1" && pwd)
 shift
-[ $# -gt 0 ] || set -- "$top"/tests/integration/test_mount*.py "$top/tests/integration/test_run.py"
+[ $# -gt 0 ] || set -- "$top"/tests/integration/test_mount*.py "$top/tests/integration/test_run.py" "$top/tests/integration/test_encryption.py:DmCrypt"
 . "$top/node/packages.sh"
 install_packages cpio cryptsetup-bin dmsetup e2fsprogs kmod qemu-system-x86
 

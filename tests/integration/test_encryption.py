@@ -10,6 +10,7 @@ import sys
 import unittest
 from pathlib import Path
 
+import buckets
 import remora
 from disks import MIB, Image
 from mountd import USER, Helper, as_user, install_programs
@@ -154,7 +155,9 @@ class Keys(OnImage):
         first = secrets.token_hex(32)
         for text in f"\ufeff{first.upper()}\r\n{Path(self.key).read_text()}", first:  # A start rotates to the first key.
             Path(self.key).write_text(text, encoding="utf-8")
+            self.assertEqual("next start rotates" in doctor(node), text != first)
             self.assert_starts(node)
+        self.assertEqual(node.tail(MIB).count("store_rekeyed"), 1)
 
     def test_only_a_graceful_stop_or_the_command_locks_the_directory(self):
         node = self.with_file(self.node())
@@ -199,13 +202,16 @@ class Directories(OnImage):
         self.run_guide("Encrypting an existing node")
         self.assert_starts(self.node())
 
-    def test_a_decrypted_copy_does_not_start(self):
+    def test_a_decrypted_copy_does_not_count_as_encrypted(self):
         node = self.with_file(self.node())
         node.cli("volume", "set", "v", "--require-encryption")
         node.kill()
         copy = shutil.copytree(node.data, f"{self.disk.path}/copy")
         self.assert_refuses(self.node(data=copy), 1, "is not encrypted")
-        self.assert_refuses(self.node(data=f"{copy}/encrypted", encrypted=False), 7, "voter of volume v")
+        plain = self.node(data=f"{copy}/encrypted", encrypted=False).start()
+        self.assertIn(b"requires encrypted storage", plain.cli("volume", "info", "v", check=7).stderr)
+        plain.cli("volume", "set", "v", "--require-encryption=off")
+        self.assertEqual(plain.cli("cat", "v", "/file").stdout, b"kept")
 
     def test_a_first_start_that_ended_before_the_policy_is_completed(self):
         node = self.node()
@@ -250,6 +256,23 @@ class Directories(OnImage):
 
 
 class Required(OnImage):
+    def test_every_new_bucket_of_the_volume_is_encrypted(self):
+        server = self.enterContext(buckets.Minio())
+        url = "s3://bucket"
+        node = self.node("--default-bucket", f"{url}/default")
+        node.environment = server.environment()
+        node.start().wait_cluster()
+        self.assertIn(b"--bucket-key", node.cli("volume", "create", "v", "--require-encryption", check=None).stderr)
+        node.stop()
+        node.arguments += ["--bucket-key", self.keygen("bucket.key")]
+        node.start().cli("volume", "create", "v", "--require-encryption")
+        node.cli("volume", "create", "later", "--require-encryption", "--no-bucket")
+        node.cli("volume", "clone", "later", "clone")
+        node.cli("volume", "bucket", "later", f"{url}/later")
+        volumes = json.loads(node.cli("volume", "list", "--json").stdout)["volumes"]
+        self.assertEqual([volume["bucket"]["encrypted"] for volume in volumes], [True] * 3)
+        node.kill()
+
     def test_a_volume_stays_off_unencrypted_nodes(self):
         """The founder and the caches `plain` and `older` are unencrypted. All stores are in the one image."""
         cluster = remora.Cluster(1)
@@ -286,7 +309,7 @@ class Required(OnImage):
         plain.cli("volume", "set", "v", "--require-encryption=off")
         remora.wait_for("the voter serves the volume", lambda: plain.cli("cat", "v", "/small").stdout == mark.encode())
         plain.cli("volume", "set", "v", "--require-encryption")
-        self.assertRegex(doctor(plain), "wrong: .*volume v from before")
+        self.assertRegex(doctor(plain), "wrong: .*earlier data of volume v")
 
 
 @unittest.skipUnless(shutil.which("cryptsetup") and os.path.exists("/sys/module/dm_crypt"), "needs cryptsetup and the module dm-crypt")

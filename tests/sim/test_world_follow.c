@@ -402,6 +402,18 @@ static void pushes_skip_plain_nodes_once_encryption_is_required(void **state)
         assert_int_equal(replica_volume_state(world_volume(scene.world, i, &scene.volume))->applied_seq,
                          i < encrypted);
     assert_int_equal(world_view_open(scene.world, NODES - 1, &scene.volume, &scene.view), REPLICA_E_DENIED);
+
+    /* A voter that returns on a plain disk stores nothing more, and the other two commit without it. */
+    world_node_crash(scene.world, 2, true);
+    world_set_principal(scene.world, 2,
+                        &(struct gossip_principal){.role = GOSSIP_ROLE_VOTER, .every_volume = true});
+    world_node_boot(scene.world, 2);
+    world_run_for(scene.world, 10000);
+    (void)commit(&scene);
+    world_run_for(scene.world, 10000);
+    assert_false(
+        replica_vector_covers(&replica_volume_state(world_volume(scene.world, 2, &scene.volume))->stored,
+                              &replica_volume_state(world_volume(scene.world, 0, &scene.volume))->stored));
     end(&scene);
 }
 

@@ -10,6 +10,13 @@
  * encrypted if the volume requires it. */
 bool gossip_scope_allows(const struct gossip_principal *principal, const struct gossip_volume *volume,
                          bool write);
+/* For messages, after "volume NAME ". */
+#define GOSSIP_SCOPE_NOT_ENCRYPTED                                                                           \
+    "requires encrypted storage, and this node's data directory is not encrypted; use a node with "          \
+    "--encrypt-key or on dm-crypt (docs/encryption.md)"
+/* Whether a member is known to have the storage that the volume requires. */
+bool gossip_scope_may_store(const struct gossip_member *member, const struct replica_id *store,
+                            const struct gossip_volume *volume);
 bool gossip_scope_requires_encryption(const struct gossip_volume *volume);
 
 bool gossip_scope_confines(const struct gossip_principal *principal);

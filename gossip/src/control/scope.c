@@ -19,6 +19,14 @@ bool gossip_scope_allows(const struct gossip_principal *principal, const struct 
            gossip_principal_may(principal, volume->name, write);
 }
 
+bool gossip_scope_may_store(const struct gossip_member *member, const struct replica_id *store,
+                            const struct gossip_volume *volume)
+{
+    struct gossip_member_record record;
+    return !gossip_scope_requires_encryption(volume) ||
+           (gossip_member_find(member, store, &record) && (record.features & GOSSIP_MEMBER_ENCRYPTED) != 0);
+}
+
 bool gossip_scope_confines(const struct gossip_principal *principal)
 {
     return principal->role != GOSSIP_ROLE_VOTER && !principal->every_volume;

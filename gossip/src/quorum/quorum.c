@@ -117,10 +117,7 @@ bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *vol
     if (entry == NULL || gossip_scope_allows(&quorum->self, entry, write))
         return true;
     if (gossip_principal_may(&quorum->self, entry->name, write))
-        snprintf(reason, sizeof reason,
-                 "volume %s requires encrypted storage, and this node's data directory is not encrypted; use "
-                 "a node with --encrypt-key or on dm-crypt (docs/encryption.md)",
-                 entry->name);
+        snprintf(reason, sizeof reason, "volume %s " GOSSIP_SCOPE_NOT_ENCRYPTED, entry->name);
     else
         snprintf(reason, sizeof reason, "this node's credential may not %s the volume \"%s\"",
                  write ? "write to" : "read", entry->name);

@@ -2,6 +2,7 @@
  * proposal goes through here. */
 #include "quorum/quorum_voter.h"
 
+#include "gossip/scope.h"
 #include "quorum/quorum_group.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -160,6 +161,9 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
         return quorum_amnesia_receive_question(event, &reader, attached, volume, update);
     if (event->message.type == QUORUM_HEARD)
         return quorum_amnesia_receive_heard(quorum, event, &reader, attached, volume, update);
+    /* A voter whose storage is no longer encrypted takes no commits, and is replaced like one that is down. */
+    if (!quorum->self.is_encrypted && gossip_scope_requires_encryption(volume))
+        return 0;
     /* While it checks for amnesia it is silent, as if it were still down. But readers are remembered, and
      * told once it votes. */
     if (attached->voting->is_checking && event->message.type != QUORUM_ASK)

@@ -2,6 +2,7 @@
 #include "replication/replication.h"
 
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "replica/error.h"
 #include "replication/image.h"
 
@@ -272,7 +273,8 @@ int deltas_store(struct gossip_replication *replication, struct attached_volume 
     int rv = replica_delta_decode(record, n, &delta);
     if (rv != 0)
         return rv;
-    if (entry == NULL || !attached_volume_admits(attached, &entry->configuration, &delta.dot))
+    if (entry == NULL || !attached_volume_admits(attached, &entry->configuration, &delta.dot) ||
+        !gossip_scope_may_store(replication->member, &replication->self, entry))
         return REPLICA_E_EXPIRED;
     rv = replica_volume_store(attached->volume, record, n, &update->log);
     if (rv != 0)

@@ -48,12 +48,9 @@ const struct gossip_configuration *replication_configuration(const struct gossip
 bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct replica_id *store)
 {
-    struct gossip_member_record record;
-    if (gossip_scope_requires_encryption(gossip_control_volume(replication->control, volume)) &&
-        (!gossip_member_find(replication->member, store, &record) ||
-         (record.features & GOSSIP_MEMBER_ENCRYPTED) == 0))
-        return false;
-    return gossip_access_check_metadata(replication->control, volume, store, true) == 0;
+    return gossip_scope_may_store(replication->member, store,
+                                  gossip_control_volume(replication->control, volume)) &&
+           gossip_access_check_metadata(replication->control, volume, store, true) == 0;
 }
 
 bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,

@@ -302,7 +302,7 @@ static void look_at_required_encryption(struct api_call *call, struct doctor_rep
             replica_volume_state(replica)->ordered_seq > 0)
             doctor_say(
                 report, "encryption", DOCTOR_WRONG, "see docs/encryption.md, \"Encrypting an existing node\"",
-                "this unencrypted node has data of volume %s from before that volume required encryption",
+                "this node is not encrypted, but has earlier data of volume %s, which requires encryption",
                 volume->name);
         if (!volume->deleted && volume->bucket.address[0] != '\0' &&
             replica_id_is_zero(&volume->bucket.encryption.key))

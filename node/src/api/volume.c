@@ -253,6 +253,8 @@ static int read_creation(struct api_call *call, struct creating *creating)
     if (api_need(call, name, NODE_RIGHT_WRITE) != 0 ||
         api_volume_bucket_choose(call, name, NULL, &creating->bucket) != 0)
         return REPLICA_E_INVALID;
+    creating->bucket.requires_encryption =
+        (request->settings.safeguards_on & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0;
     request->kind = GOSSIP_CONTROL_CREATE;
     request->name = name;
     request->version = creating->naming.version = (uint32_t)version;

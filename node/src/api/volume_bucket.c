@@ -2,6 +2,7 @@
 
 #include "api/methods.h"
 #include "gossip/bucket_address.h"
+#include "gossip/scope.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -94,6 +95,7 @@ int api_volume_bucket_choose(struct api_call *call, const char *name, const stru
         return REPLICA_E_INVALID;
     }
     ret_choice->encrypts |= source != NULL && gossip_bucket_encryption_is_on(&source->bucket.encryption);
+    ret_choice->requires_encryption = source != NULL && gossip_scope_requires_encryption(source);
     return 0;
 }
 
@@ -101,6 +103,10 @@ void api_volume_bucket_probe(struct api_call *call, const struct replica_id *vol
                              struct api_bucket_choice *choice, api_done_fn done)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_BUCKET, .bucket = &choice->probe};
+    const struct gossip_volume *existing =
+        volume == NULL ? NULL : gossip_control_volume(gossip_peer_control(api_peer(call)), volume);
+    choice->encrypts |=
+        existing != NULL ? gossip_scope_requires_encryption(existing) : choice->requires_encryption;
     if (choice->is_explicit && api_volume_bucket_need_operator(call) != 0)
         return;
     choice->probe = (struct gossip_bucket_request){

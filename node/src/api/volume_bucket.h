@@ -12,6 +12,8 @@ struct api_bucket_choice {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* "": no bucket */
     bool is_explicit;                            /* The caller has named the address. */
     bool encrypts;
+    bool
+        requires_encryption; /* The new volume requires encrypted storage, so a new bucket is encrypted too. */
     struct gossip_bucket_request probe; /* private */
 };
 

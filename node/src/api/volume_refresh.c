@@ -1,6 +1,7 @@
 /* Bringing this node's copy of a volume up to what a majority holds. For that a private view that nobody owns
  * is opened at the newest state; if the call ends first, the next sweep (background.c) closes it. */
 #include "api/methods.h"
+#include "gossip/scope.h"
 #include "replica/pin_path.h"
 
 #include <assert.h>
@@ -123,10 +124,16 @@ void api_volume_refresh_fail(struct api_call *call, int code)
 {
     const struct gossip_volume *volume =
         gossip_control_volume(gossip_peer_control(api_peer(call)), api_volume_refresh_of(call));
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self;
+    gossip_member_self(member, &self);
     if (code == REPLICA_E_UNAVAILABLE)
         api_call_fail(call, code,
                       "no majority of the volume's voters answered in time; `local` (--local) reads this "
                       "node's state, which may be stale");
+    else if (code == REPLICA_E_DENIED && volume != NULL &&
+             !gossip_scope_may_store(member, &self.store, volume))
+        api_call_fail(call, code, "volume %s " GOSSIP_SCOPE_NOT_ENCRYPTED, volume->name);
     else if (code == REPLICA_E_DENIED && volume != NULL)
         api_call_fail(call, code, "this node's credential may not read the volume \"%s\"", volume->name);
     else

@@ -56,6 +56,7 @@ static int check_new(const struct node_config *config, const char *path, const c
 static bool look_with_key(struct doctor_report *report, const struct node_config *config, const char *path,
                           const char *disk)
 {
+    struct node_vault_rotation rotation;
     struct node_vault vault;
     char *message;
     int rv = node_vault_open(&vault, path, false, &message);
@@ -64,16 +65,23 @@ static bool look_with_key(struct doctor_report *report, const struct node_config
         free(message);
         rv = check_new(config, path, disk, &message);
     } else if (rv == 0) {
-        rv = node_vault_rekey(&vault, config->encrypt_key, NULL, &message);
+        rv = node_vault_rekey(&vault, config->encrypt_key, NULL, &rotation, &message);
     }
     if (rv != 0)
         doctor_say(report, CHECK, DOCTOR_WRONG, "correct this before the node's next start, which would fail",
                    "%s", message != NULL ? message : replica_error_text(rv));
     else if (is_new)
         doctor_say(report, CHECK, DOCTOR_WELL, "", "the first start will encrypt %s with fscrypt", path);
+    else if (strcmp(rotation.from, rotation.to) != 0)
+        doctor_say(report, CHECK, DOCTOR_WARNING,
+                   "keep both keys until then; to prevent the rotation, move the present key to the top",
+                   "%s is encrypted with fscrypt and needs the key %s; the next start rotates to %s, the "
+                   "first key in %s",
+                   path, rotation.from, rotation.to, config->encrypt_key);
     else
-        doctor_say(report, CHECK, DOCTOR_WELL, "", "%s is encrypted with fscrypt, and %s opens it; it is %s",
-                   path, config->encrypt_key,
+        doctor_say(report, CHECK, DOCTOR_WELL, "",
+                   "%s is encrypted with fscrypt and needs the key %s, the first one in %s; it is %s", path,
+                   rotation.from, config->encrypt_key,
                    is_unlocked ? "unlocked" : "locked, so the store was not checked");
     node_vault_close(&vault);
     free(message);

@@ -3,7 +3,6 @@
 
 #include "audit/life.h"
 #include "dashboard/dashboard.h"
-#include "gossip/scope.h"
 #include "lease/lease.h"
 #include "mirror/mirror.h"
 #include "replica/contents_files.h"
@@ -59,23 +58,6 @@ static int open_store(struct node *node, char **ret_message)
         return rv;
     node->principal.store = node->store->id;
     node->principal.is_encrypted = node_encryption_detect(options.path) != NODE_ENCRYPTION_NONE;
-    return 0;
-}
-
-/* Writers send commits to every voter, so a voter whose store has moved to a plain disk must stay offline. */
-static int check_encryption(const struct node *node, char **ret_message)
-{
-    const struct gossip_control *control = gossip_peer_control(node->peer);
-    for (size_t i = 0; !node->principal.is_encrypted && i < gossip_control_volumes(control); i++) {
-        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
-        if (gossip_scope_requires_encryption(volume) &&
-            gossip_control_has_seat(control, &volume->id, &node->store->id))
-            return node_complain(
-                REPLICA_E_DENIED, ret_message,
-                "data: this node is a voter of volume %s, which requires encrypted storage, but %s is not "
-                "encrypted; see docs/encryption.md, \"Encrypting an existing node\"",
-                volume->name, node->config->data);
-    }
     return 0;
 }
 
@@ -151,7 +133,7 @@ static int make_peer(struct node *node, char **ret_message)
     switch (rv) {
     case 0:
         gossip_peer_set_auditor(node->peer, audit_peers_admit, node->audit);
-        return check_encryption(node, ret_message);
+        return 0;
     case REPLICA_E_STALE:
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,
                                   "data: %s/log lacks commits that %s/map shows: restore it, or start with "

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The holder of the mounts closes its descriptors of the store a moment after the node has disconnected. */
 #define LOCK_TRIES    10
@@ -19,6 +20,18 @@ static void keep_memory_out_of_core_dumps(void)
         return; /* This kernel writes no core dumps. */
     fputs("0", filter);
     fclose(filter);
+}
+
+/* This also repairs a damaged copy of the master key. */
+static int rotate_to_first_key(const struct node_vault *vault, const char *key_path, char **ret_message)
+{
+    struct node_vault_rotation rotation;
+    const int rv = node_vault_rekey(vault, key_path, key_path, &rotation, ret_message);
+    if (rv == 0 && strcmp(rotation.from, rotation.to) != 0)
+        node_log(NODE_LOG_WARNING, "store_rekeyed",
+                 "from=%s to=%s text=\"the data directory now needs the first key of --encrypt-key\"",
+                 rotation.from, rotation.to);
+    return rv;
 }
 
 int node_unlock_begin(struct node_config *config, struct node_vault *ret_vault, char **ret_message)
@@ -40,8 +53,7 @@ int node_unlock_begin(struct node_config *config, struct node_vault *ret_vault, 
         return REPLICA_E_NOMEM;
     free(config->data);
     config->data = store;
-    /* This rotates to the first key of the file, and repairs a damaged copy of the master key. */
-    return node_vault_rekey(ret_vault, config->encrypt_key, config->encrypt_key, ret_message);
+    return rotate_to_first_key(ret_vault, config->encrypt_key, ret_message);
 }
 
 static void lock(const struct node_vault *vault)

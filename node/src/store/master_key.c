@@ -59,7 +59,7 @@ static bool read_copy(int fd, int index, struct copy *ret_copy)
 
 /* Returns the index of the first copy that one of the keys opens, or an error. */
 static int find_copy(int fd, const struct node_key_file *keys, struct store_master_key *ret_master,
-                     struct replica_id *ret_needed)
+                     struct replica_id *ret_key)
 {
     int rv = REPLICA_E_CORRUPT;
     for (int index = 0; index < COPIES; index++) {
@@ -68,10 +68,10 @@ static int find_copy(int fd, const struct node_key_file *keys, struct store_mast
             continue;
         if (copy.version != COPY_VERSION)
             return REPLICA_E_VERSION;
+        *ret_key = copy.key;
         for (size_t i = 0; i < keys->n; i++)
             if (unwrap(&copy, keys->keys[i], ret_master))
                 return index;
-        *ret_needed = copy.key;
         rv = REPLICA_E_MISMATCH;
     }
     return rv;
@@ -103,14 +103,14 @@ int store_master_key_create(int directory, const struct store_master_key *master
 }
 
 int store_master_key_open(int directory, const struct node_key_file *keys, const uint8_t *new_key,
-                          struct store_master_key *ret_master, struct replica_id *ret_needed)
+                          struct store_master_key *ret_master, struct replica_id *ret_key)
 {
     const int fd = openat(directory, STORE_MASTER_KEY_FILE,
                           (new_key != NULL ? O_RDWR : O_RDONLY) | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return store_record_errno();
     const int found =
-        flock(fd, LOCK_EX) == 0 ? find_copy(fd, keys, ret_master, ret_needed) : store_record_errno();
+        flock(fd, LOCK_EX) == 0 ? find_copy(fd, keys, ret_master, ret_key) : store_record_errno();
     int rv = found < 0 ? found : 0;
     /* The copy that was opened may be the only good one, so it is overwritten last. */
     for (int i = 1; rv == 0 && new_key != NULL && i <= COPIES; i++)

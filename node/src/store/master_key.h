@@ -19,8 +19,9 @@ struct store_master_key {
 int store_master_key_create(int directory, const struct store_master_key *master,
                             const uint8_t key[NODE_KEY_FILE_KEY_SIZE]);
 /* Unwraps the master key with any of `keys`. Unless new_key is NULL, both copies are then intact and wrapped by new_key.
- * Errors: MISMATCH: it needs the key *ret_needed; CORRUPT: no copy is intact; VERSION; NOTFOUND, DENIED, NOSPACE, IO. */
+ * *ret_key is the id of the key that wrapped it so far, also after MISMATCH.
+ * Errors: MISMATCH: that key is not among them; CORRUPT: no copy is intact; VERSION; NOTFOUND, DENIED, NOSPACE, IO. */
 int store_master_key_open(int directory, const struct node_key_file *keys, const uint8_t *new_key,
-                          struct store_master_key *ret_master, struct replica_id *ret_needed);
+                          struct store_master_key *ret_master, struct replica_id *ret_key);
 
 #endif

@@ -142,22 +142,21 @@ static int create_master_key(const struct node_vault *vault, const char *key_pat
 /* Keys */
 
 static int open_master_key(const struct node_vault *vault, const char *key_path, const uint8_t *new_key,
-                           struct store_master_key *ret_master, char **ret_message)
+                           struct store_master_key *ret_master, char ret_id[33], char **ret_message)
 {
     struct node_key_file keys;
     struct replica_id needed = {{0}};
-    char id[33];
     int rv = node_key_file_read(key_path, &keys, ret_message);
     if (rv != 0)
         return rv;
     rv = store_master_key_open(vault->directory, &keys, new_key, ret_master, &needed);
     node_key_file_close(&keys);
-    replica_id_format(&needed, id);
+    replica_id_format(&needed, ret_id);
     if (rv == REPLICA_E_MISMATCH)
         return node_complain(REPLICA_E_DENIED, ret_message,
                              "data: \"%s\" is the wrong key file for %s, which needs the key with the id %s; "
                              "nothing was changed",
-                             key_path, vault->path, id);
+                             key_path, vault->path, ret_id);
     if (rv == REPLICA_E_CORRUPT)
         return node_complain(rv, ret_message,
                              "data: %s/" STORE_MASTER_KEY_FILE
@@ -169,14 +168,17 @@ static int open_master_key(const struct node_vault *vault, const char *key_path,
 }
 
 int node_vault_rekey(const struct node_vault *vault, const char *key_path, const char *new_key_path,
-                     char **ret_message)
+                     struct node_vault_rotation *ret_rotation, char **ret_message)
 {
     struct store_master_key master;
     struct node_key_file new_keys;
-    int rv = new_key_path == NULL ? 0 : node_key_file_read(new_key_path, &new_keys, ret_message);
-    if (rv == 0)
-        rv = open_master_key(vault, key_path, new_key_path == NULL ? NULL : new_keys.keys[0], &master,
-                             ret_message);
+    int rv = node_key_file_read(new_key_path != NULL ? new_key_path : key_path, &new_keys, ret_message);
+    if (rv != 0)
+        return rv;
+    const struct replica_id new_id = node_key_file_id(new_keys.keys[0]);
+    replica_id_format(&new_id, ret_rotation->to);
+    rv = open_master_key(vault, key_path, new_key_path != NULL ? new_keys.keys[0] : NULL, &master,
+                         ret_rotation->from, ret_message);
     node_key_file_close(&new_keys);
     sodium_memzero(&master, sizeof master);
     return rv;
@@ -217,10 +219,12 @@ int node_vault_unlock(const struct node_vault *vault, const char *key_path, char
 {
     struct store_master_key master;
     struct store_fscrypt_id id;
+    char key_id[33];
     int rv = claim(vault, ret_message);
     if (rv == 0)
-        rv = has(vault, STORE_MASTER_KEY_FILE) ? open_master_key(vault, key_path, NULL, &master, ret_message)
-                                               : create_master_key(vault, key_path, &master, ret_message);
+        rv = has(vault, STORE_MASTER_KEY_FILE)
+                 ? open_master_key(vault, key_path, NULL, &master, key_id, ret_message)
+                 : create_master_key(vault, key_path, &master, ret_message);
     if (rv == 0)
         rv = check_file_system(vault, ret_message);
     if (rv == 0 && store_fscrypt_add_key(vault->directory, master.bytes, &id) != 0)

@@ -35,10 +35,14 @@ int node_vault_unlock(const struct node_vault *vault, const char *key_path, char
 int node_vault_lock(const struct node_vault *vault, char **ret_message);
 bool node_vault_is_unlocked(const struct node_vault *vault);
 
+/* Key ids, as text. */
+struct node_vault_rotation {
+    char from[33], to[33];
+};
 /* Wraps the master key with the first key of new_key_path, also while a node runs. If new_key_path is NULL, this only checks that
- * key_path opens the vault. Errors: those of node_vault_unlock that concern keys. */
+ * key_path opens the vault, and reports the rotation to its first key. Errors: those of node_vault_unlock that concern keys. */
 int node_vault_rekey(const struct node_vault *vault, const char *key_path, const char *new_key_path,
-                     char **ret_message);
+                     struct node_vault_rotation *ret_rotation, char **ret_message);
 /* Whether a vault could be created at path, which lies at or below the existing directory `ancestor`. Changes nothing.
  * Errors: EXISTS, REFUSED, CORRUPT, DENIED, IO. */
 int node_vault_examine_new(const char *path, const char *ancestor, char **ret_message);

@@ -57,15 +57,16 @@ int cli_verb_store_lock(struct cli *cli)
 int cli_verb_store_rekey(struct cli *cli)
 {
     const char *new_key = cli->args.words[2];
+    struct node_vault_rotation rotation;
     struct node_vault vault;
     char *message;
     int error = node_vault_open(&vault, cli->args.words[0], false, &message);
     if (error == 0)
-        error = node_vault_rekey(&vault, cli->args.words[1], new_key, &message);
+        error = node_vault_rekey(&vault, cli->args.words[1], new_key, &rotation, &message);
     if (error == 0)
-        cli_say(
-            cli,
-            "%s now needs the key in %s; make sure that --encrypt-key has it before the node's next start",
-            vault.path, new_key);
+        cli_say(cli,
+                "%s now needs the key %s from %s; make it the first key of --encrypt-key before the node's "
+                "next start",
+                vault.path, rotation.to, new_key);
     return report_vault(cli, &vault, error, message);
 }

@@ -113,6 +113,8 @@ class Routes(AuditTest):
                 ("mv v /d/small /moved", dict(event="rename", path="/d/small", to="/moved")),
                 ("rm v /moved", dict(event="delete", path="/moved")),
                 ("mkdir v /new", dict(event="commit")),
+                ("purge twin /d/large --force", dict(event="propose", message="purge")),
+                ("purge v /d/small --force", dict(event="volume.purge", path="/d/small", dry_run=False)),
                 ("volume delete v -y", dict(event="volume.delete")),
                 ("volume undelete v", dict(event="volume.undelete"))):
             before = len(records(node, volume="v", **fields))
@@ -131,6 +133,9 @@ class Routes(AuditTest):
             api.call("fs.put", view=view, entries=[{"path": "link", "kind": "symlink", "target": "large"}])
             api.call("fs.read", view=view, path="link", offset=1, length=1)
             api.call("fs.remove", view=view, path="./" * 5000 + "small", name="other", paths=["x"], entries=[{"path": "x"}], **{"from": "x"})
+            for _ in range(100):
+                self.assertRaises(remora.ApiError, api.call, "fs.remove", view=view, path="missing")
+        self.expect(node, 100, event="delete", error="NOTFOUND")
         self.expect(node, 1, event="open", path="/d/large", pid=os.getpid())
         self.expect(node, 1, event="delete", path="/d/small")
 
@@ -205,6 +210,7 @@ class Routes(AuditTest):
         endpoints[0].status(resolve("o/m"))
         self.expect(node, 2, route="hub", event="open", url=resolve("o/m"), address="127.0.0.1")
         self.expect(node, 1, route="hub", error="DENIED")
+        remora.wait_for("the limit", lambda: [endpoints[0].status("/unknown") for _ in range(50)] and records(node, event="suppressed"))
         self.assertNotIn("hf_secret", segments(node)[0].read_text())
 
     def test_other_nodes_and_their_keys(self):
@@ -299,14 +305,14 @@ class Tampering(AuditTest):
         populate(node, "--audit")
         with node.api() as api:
             view = api.view("v")
-            for _ in range(40):
+            for _ in range(100):
                 api.call("fs.open", view=view, path="d/small")
         node.kill()
         self.assertGreater(len(segments(node)), 3)
         with segments(node)[-1].open("a") as file:
             file.write('{"seq":')
         node.start().wait_cluster()
-        self.expect(node, 40, event="open")
+        self.expect(node, 100, event="open")
         self.expect(node, 1, event="begin", torn_bytes=7)
         node.cli("audit", "--verify")
         segments(node)[0].unlink()

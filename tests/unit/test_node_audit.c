@@ -23,7 +23,7 @@ static const struct replica_id STORE = {{1}};
 static struct audit_writer *open_writer(const char *directory)
 {
     return audit_writer_new(&(struct audit_writer_options){
-        .directory = directory, .node = "n", .store = STORE, .file_size = 100000});
+        .directory = directory, .node = "n", .store = STORE, .file_size = 50000});
 }
 
 static int append_one(struct audit_writer *writer)
@@ -115,8 +115,17 @@ static void add_head(struct replica_kv *kv, struct audit_head head, uint64_t tim
 {
     struct replica_kv_batch batch;
     replica_kv_batch_init(&batch);
-    assert_int_equal(
-        audit_heads_add(kv, &(struct audit_heads_entry){STORE, "n", head, time_ms}, 1 /* day */, &batch), 0);
+    assert_int_equal(audit_heads_add(kv, &(struct audit_heads_entry){STORE, "n", head, time_ms}, &batch), 0);
+    assert_int_equal(replica_kv_write(kv, &batch), 0);
+    replica_kv_batch_close(&batch);
+}
+
+static void expire(struct replica_kv *kv, uint64_t before_ms)
+{
+    struct replica_id position = {{0}};
+    struct replica_kv_batch batch;
+    replica_kv_batch_init(&batch);
+    assert_int_equal(audit_heads_expire(kv, before_ms, &position, &batch), 0);
     assert_int_equal(replica_kv_write(kv, &batch), 0);
     replica_kv_batch_close(&batch);
 }
@@ -140,16 +149,23 @@ static void expect_page(struct replica_kv *kv, uint64_t after, struct audit_head
 static void a_head_is_never_replaced_and_expires_only_by_age(void **state)
 {
     struct replica_kv *kv;
+    bool has_keys;
     (void)state;
     assert_int_equal(replica_kv_memory_new(&kv), 0);
     for (uint64_t seq = 1; seq <= AUDIT_HEADS_PAGE + 1; seq++)
         add_head(kv, (struct audit_head){seq, {7}}, seq);
     add_head(kv, (struct audit_head){1, {8}}, 5000);
-    add_head(kv, (struct audit_head){2000, {7}}, AUDIT_DAY_MS + 1);
+    add_head(kv, (struct audit_head){2000, {7}}, 5000);
+    expire(kv, 1);
     expect_page(kv, 0, (struct audit_head){1, {7}}, AUDIT_HEADS_PAGE);
     expect_page(kv, AUDIT_HEADS_PAGE, (struct audit_head){AUDIT_HEADS_PAGE + 1, {7}}, 2);
-    add_head(kv, (struct audit_head){2001, {7}}, AUDIT_DAY_MS + 2);
+    expire(kv, 2);
     expect_page(kv, 0, (struct audit_head){2, {7}}, AUDIT_HEADS_PAGE);
+    for (int page = 0; page < 2; page++) {
+        expire(kv, 5001);
+        assert_int_equal(replica_kv_has_prefix(kv, "h", 1, &has_keys), 0);
+        assert_true(has_keys == (page == 0));
+    }
     replica_kv_destroy(&kv);
 }
 

@@ -1,6 +1,7 @@
 #include "bucket/bucket_data_key.h"
 
 #include "bucket/bucket_job.h"
+#include "gossip/access.h"
 #include "peer/peer.h"
 
 #include <stdlib.h>
@@ -22,12 +23,14 @@ int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *vo
                           struct replica_pack_reader *payload)
 {
     struct bucket_job *job = bucket_job_serve(bucket, sizeof *job, volume, caller);
-    (void)from;
     (void)payload;
     if (job == NULL)
         return REPLICA_E_NOMEM;
     if (!gossip_bucket_encryption_is_on(&job->entry.bucket.encryption))
         return bucket_job_fail(bucket, job, REPLICA_E_INVALID, "the volume's bucket is not encrypted");
+    /* After DENIED, the caller asks the other voters. */
+    if (gossip_access_check_request(bucket->peer->control, &volume->id, &from->store, "data_key", true) != 0)
+        return bucket_job_fail(bucket, job, REPLICA_E_DENIED, "the voter cannot write its audit log");
     return bucket_call_shell(bucket, bucket_call_new_order(GOSSIP_BUCKET_DATA_KEY, &job->entry, NULL),
                              bucket_job_finish, job);
 }

@@ -348,19 +348,19 @@ void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller
     end_working(bucket->remote, caller);
 }
 
-static bool is_allowed(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
-                       const struct gossip_principal *from, enum permission permission)
+/* Errors: those of gossip_access_check. */
+static int admit_ask(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                     const struct gossip_principal *from, enum permission permission)
 {
     const struct gossip_volume *entry;
     bool is_permitted;
     if (permission == IS_OPERATOR)
-        return gossip_bucket_address_may_choose(from);
+        return gossip_bucket_address_may_choose(from) ? 0 : REPLICA_E_DENIED;
     entry = bucket_entry(bucket, volume);
     is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
                                           : gossip_scope_allows(from, entry, permission == MAY_WRITE);
-    /* Only a read URL has to fail with the audit log, and bucket_read_urls.c checks each one. */
     return gossip_access_check_request(bucket->peer->control, &entry->id, &from->store, "bucket",
-                                       is_permitted) != REPLICA_E_DENIED;
+                                       is_permitted);
 }
 
 static int receive_ask(struct gossip_bucket *bucket, const struct gossip_principal *from,
@@ -370,7 +370,7 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
     struct bucket_volume *volume = bucket_find(bucket, &caller->volume);
     struct bucket_remote *remote = open_remote(bucket);
     struct replica_pack_reader reader;
-    int rv = 0;
+    int rv = 0, refusal;
     if (method->permission != IS_OPERATOR &&
         (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self)))
         return 0;
@@ -380,13 +380,16 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
         send_answer(bucket, caller, REPLICA_E_AGAIN, NULL, 0);
         return 0;
     }
+    refusal = admit_ask(bucket, volume, from, method->permission);
+    if (refusal == REPLICA_E_IO && number == BUCKET_METHOD_READ_URLS)
+        return 0; /* The URLs cannot be audited here. Silence makes the reader ask another voter. */
     if (begin_working(remote, caller) != 0)
         return REPLICA_E_NOMEM;
     replica_pack_reader_init(&reader, payload, n);
     if (method->run == NULL)
         bucket_remote_fail(bucket, caller, REPLICA_E_VERSION,
                            "the voter does not know this request; upgrade it");
-    else if (!is_allowed(bucket, volume, from, method->permission))
+    else if (refusal == REPLICA_E_DENIED)
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "this node's credential does not allow that for the volume");
     else

@@ -50,6 +50,7 @@ static const struct rule {
     {"lease.release", REFUSALS, NULL},
     {"lease.query", REFUSALS, NULL},
     {"tag.list", REFUSALS, NULL},
+    {"volume.purge_status", REFUSALS, NULL},
     {"volume.info", REFUSALS, NULL},
     {"volume.evict", REFUSALS, NULL},
     {"volume.unpin", REFUSALS, NULL},
@@ -276,6 +277,7 @@ static int record_subject(const struct api_call *call, struct rule rule, const s
     const size_t n = error == 0 ? find_items(call, &items) : 0;
     int rv;
     record.is_repetitive = rule.treatment == IN_PARTS;
+    record.is_outcome = rule.treatment != REFUSALS && may_read(call, subject);
     begin_record(call, subject, &record);
     if (find_subject(call,
                      !subject->is_source               ? "source"

@@ -1,6 +1,7 @@
 #include "audit/anchor.h"
 
 #include "audit/heads.h"
+#include "audit/segment.h"
 #include "gossip/scope.h"
 
 #include <stdlib.h>
@@ -24,6 +25,7 @@ struct audit_anchor {
     } confirmed[GOSSIP_VOTERS_MAX]; /* in the order of the voters */
     LIST_HEAD(, audit_question) questions;
     unsigned taken, taken_by_slot[SLOTS];
+    struct replica_id expiry_position;
 };
 
 struct audit_anchor *audit_anchor_new(const struct audit_anchor_options *options)
@@ -74,12 +76,26 @@ static void store_head(struct audit_anchor *anchor, const struct replica_id *fro
     gossip_update_init(&update);
     gossip_update_send(&update, from, (enum gossip_module)NODE_MODULE_AUDIT, AUDIT_MESSAGE_STORED, &payload,
                        true);
-    if (audit_heads_add(anchor->options.log, &entry, node_get_config(node)->audit_keep_days, &update.log) ==
-            0 &&
-        !update.failed && !update.log.failed)
+    if (audit_heads_add(anchor->options.log, &entry, &update.log) == 0 && !update.failed &&
+        !update.log.failed)
         anchor->options.apply(node, &update);
     gossip_update_close(&update);
     replica_buffer_close(&payload);
+}
+
+static void expire_heads(struct audit_anchor *anchor)
+{
+    const uint64_t keep_ms = node_get_config(anchor->options.node)->audit_keep_days * AUDIT_DAY_MS,
+                   now_ms = node_wall_ms();
+    struct gossip_update update;
+    if (keep_ms == 0 || keep_ms > now_ms)
+        return;
+    gossip_update_init(&update);
+    if (audit_heads_expire(anchor->options.log, now_ms - keep_ms, &anchor->expiry_position, &update.log) ==
+            0 &&
+        update.log.count > 0 && !update.log.failed)
+        anchor->options.apply(anchor->options.node, &update);
+    gossip_update_close(&update);
 }
 
 /* The holder of a scoped credential can invent stores, so they all share the slot of that credential. */
@@ -207,6 +223,7 @@ static void deliver_answer(struct audit_anchor *anchor, const struct replica_id 
 
 void audit_anchor_tick(struct audit_anchor *anchor)
 {
+    expire_heads(anchor);
     anchor->debt_ticks -= anchor->debt_ticks > 0;
     anchor->taken = 0;
     memset(anchor->taken_by_slot, 0, sizeof anchor->taken_by_slot);

@@ -39,6 +39,10 @@ struct audit_record {
     bool has_user;
     uint32_t uid, pid; /* pid 0: unknown */
     int error;         /* a code, if the access was refused or has failed */
+    bool
+        is_outcome; /* The attempt has a record, which would look like a success if this one were suppressed. */
+    uint8_t
+        source; /* Refusals are rate-limited for each uid and source, so that one caller does not hide another. */
     /* The access comes in many parts. A record that equals one of the last minute may be left out, unless it is that of a
  * first part. Unless it is a refusal, only the loop may write such a record. */
     bool is_repetitive, is_first_part;

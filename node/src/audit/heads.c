@@ -1,15 +1,17 @@
 #include "audit/heads.h"
 
-#include "audit/segment.h"
+#include "gossip/member.h"
 #include "replica/error.h"
 #include "replica/pack.h"
 
-#define PREFIX_HEAD     'H' /* store, seq u64 → hash, time u64 */
-#define PREFIX_CHAIN    'h' /* store → highest seq u64, its time u64, highest expired seq u64, the node's name */
-#define CHAIN_KEY_SIZE  (1 + REPLICA_ID_SIZE)
-#define CHAIN_SIZE      24
-#define HEAD_VALUE_SIZE (REPLICA_HASH_SIZE + 8)
-#define EXPIRED_PER_ADD 4 /* more than one, so that a backlog shrinks */
+#include <stdio.h>
+
+#define PREFIX_HEAD       'H' /* store, seq u64 → hash, time u64 */
+#define PREFIX_CHAIN      'h' /* store → highest seq u64, its time u64, highest expired seq u64, the node's name */
+#define CHAIN_KEY_SIZE    (1 + REPLICA_ID_SIZE)
+#define CHAIN_SIZE        24
+#define HEAD_VALUE_SIZE   (REPLICA_HASH_SIZE + 8)
+#define CHAINS_PER_EXPIRY 64
 
 struct key {
     uint8_t bytes[CHAIN_KEY_SIZE + 8];
@@ -18,6 +20,7 @@ struct key {
 struct chain {
     uint64_t seq, time_ms;
     uint64_t expired_seq; /* A scan starts after it, and so need not skip LevelDB's tombstones. */
+    char node[GOSSIP_NAME_MAX + 1];
 };
 
 static struct key make_key(uint8_t prefix, const struct replica_id *store, uint64_t seq)
@@ -34,25 +37,28 @@ static int load_chain(struct replica_kv *kv, const struct replica_id *store, str
     struct replica_buffer value = {0};
     int rv = replica_kv_get(kv, key.bytes, CHAIN_KEY_SIZE, &value);
     *ret_chain = (struct chain){0};
-    if (rv == 0 && value.size < CHAIN_SIZE)
+    if (rv == 0 && (value.size < CHAIN_SIZE || value.size > CHAIN_SIZE + GOSSIP_NAME_MAX))
         rv = REPLICA_E_CORRUPT;
-    if (rv == 0)
-        *ret_chain = (struct chain){replica_u64_decode(value.data), replica_u64_decode(value.data + 8),
-                                    replica_u64_decode(value.data + 16)};
+    if (rv == 0) {
+        ret_chain->seq = replica_u64_decode(value.data);
+        ret_chain->time_ms = replica_u64_decode(value.data + 8);
+        ret_chain->expired_seq = replica_u64_decode(value.data + 16);
+        memcpy(ret_chain->node, value.data + CHAIN_SIZE, value.size - CHAIN_SIZE);
+    }
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static void store_chain(const struct audit_heads_entry *entry, const struct chain *chain,
+static void store_chain(const struct replica_id *store, const struct chain *chain,
                         struct replica_kv_batch *batch)
 {
-    const struct key key = make_key(PREFIX_CHAIN, &entry->store, 0);
-    uint8_t value[CHAIN_SIZE + NAME_MAX];
-    const size_t name_size = strnlen(entry->node, NAME_MAX);
+    const struct key key = make_key(PREFIX_CHAIN, store, 0);
+    uint8_t value[CHAIN_SIZE + GOSSIP_NAME_MAX];
+    const size_t name_size = strlen(chain->node);
     replica_u64_encode(chain->seq, value);
     replica_u64_encode(chain->time_ms, value + 8);
     replica_u64_encode(chain->expired_seq, value + 16);
-    memcpy(value + CHAIN_SIZE, entry->node, name_size);
+    memcpy(value + CHAIN_SIZE, chain->node, name_size);
     replica_kv_batch_put(batch, key.bytes, CHAIN_KEY_SIZE, value, CHAIN_SIZE + name_size);
 }
 
@@ -67,27 +73,53 @@ static bool read_head(const struct replica_kv_cursor *cursor, const struct key *
     return n >= HEAD_VALUE_SIZE;
 }
 
-static int expire_heads(struct replica_kv *kv, const struct audit_heads_entry *entry, uint32_t keep_days,
-                        struct chain *chain, struct replica_kv_batch *batch)
+static int expire_chain(struct replica_kv_cursor *cursor, const struct replica_id *store, uint64_t before_ms,
+                        struct replica_kv_batch *batch)
 {
-    const struct key from = make_key(PREFIX_HEAD, &entry->store, chain->expired_seq + 1);
-    struct replica_kv_cursor *cursor;
+    const struct key chain_key = make_key(PREFIX_CHAIN, store, 0);
+    const size_t count = batch->count;
     const uint8_t *key, *value;
-    const int rv = replica_kv_cursor_open(kv, &cursor);
+    struct chain chain;
+    const int rv = load_chain(cursor->kv, store, &chain);
+    const struct key from = make_key(PREFIX_HEAD, store, chain.expired_seq + 1);
     if (rv != 0)
         return rv;
     replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
-    for (int i = 0; i < EXPIRED_PER_ADD && read_head(cursor, &from, &key, &value) &&
-                    replica_u64_decode(value + REPLICA_HASH_SIZE) + keep_days * AUDIT_DAY_MS < entry->time_ms;
-         i++) {
-        chain->expired_seq = replica_u64_decode(key + CHAIN_KEY_SIZE);
+    while (batch->count < AUDIT_HEADS_PAGE && read_head(cursor, &from, &key, &value) &&
+           replica_u64_decode(value + REPLICA_HASH_SIZE) < before_ms) {
+        chain.expired_seq = replica_u64_decode(key + CHAIN_KEY_SIZE);
         replica_kv_batch_delete(batch, key, sizeof from);
         replica_kv_cursor_next(cursor);
     }
-    return replica_kv_cursor_close(&cursor);
+    if (chain.expired_seq == chain.seq)
+        replica_kv_batch_delete(batch, chain_key.bytes, CHAIN_KEY_SIZE);
+    else if (batch->count > count)
+        store_chain(store, &chain, batch);
+    return 0;
 }
 
-int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry, uint32_t keep_days,
+int audit_heads_expire(struct replica_kv *kv, uint64_t before_ms, struct replica_id *position,
+                       struct replica_kv_batch *batch)
+{
+    struct replica_kv_cursor *cursor;
+    int rv = replica_kv_cursor_open(kv, &cursor);
+    if (rv != 0)
+        return rv;
+    for (int i = 0; i < CHAINS_PER_EXPIRY && batch->count < AUDIT_HEADS_PAGE && rv == 0; i++) {
+        const struct key from = make_key(PREFIX_CHAIN, position, 0);
+        const uint8_t *key;
+        size_t n;
+        *position = (struct replica_id){{0}};
+        replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
+        if (!replica_kv_cursor_within(cursor, from.bytes, 1, REPLICA_ID_SIZE, &key, &n))
+            break;
+        memcpy(position->bytes, key + 1, REPLICA_ID_SIZE);
+        rv = expire_chain(cursor, position, before_ms, batch);
+    }
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
+int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry,
                     struct replica_kv_batch *batch)
 {
     const struct key key = make_key(PREFIX_HEAD, &entry->store, entry->head.seq);
@@ -97,16 +129,19 @@ int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry
     int rv = load_chain(kv, &entry->store, &chain);
     if (rv == 0 && entry->head.seq <= chain.seq)
         rv = replica_kv_has_prefix(kv, key.bytes, sizeof key, &exists);
-    if (rv == 0 && !exists && keep_days > 0)
-        rv = expire_heads(kv, entry, keep_days, &chain, batch);
     if (rv != 0 || exists)
         return rv;
-    if (entry->head.seq > chain.seq)
-        chain = (struct chain){entry->head.seq, entry->time_ms, chain.expired_seq};
+    if (entry->head.seq > chain.seq) {
+        chain.seq = entry->head.seq;
+        chain.time_ms = entry->time_ms;
+    }
+    if (entry->head.seq <= chain.expired_seq)
+        chain.expired_seq = entry->head.seq - 1;
+    snprintf(chain.node, sizeof chain.node, "%s", entry->node);
     memcpy(value, entry->head.hash, REPLICA_HASH_SIZE);
     replica_u64_encode(entry->time_ms, value + REPLICA_HASH_SIZE);
     replica_kv_batch_put(batch, key.bytes, sizeof key, value, sizeof value);
-    store_chain(entry, &chain, batch);
+    store_chain(&entry->store, &chain, batch);
     return 0;
 }
 

@@ -17,9 +17,12 @@ struct audit_heads_entry {
     struct audit_head head;
     uint64_t time_ms; /* by the voter's clock */
 };
-/* Also deletes a few of that store's heads that are older than keep_days, unless that is 0. */
-int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry, uint32_t keep_days,
+int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry,
                     struct replica_kv_batch *batch);
+/* Deletes a page of the heads that arrived before before_ms, and forgets the stores that have no others. Each call continues after
+ * the store *position, and advances it in a circle. */
+int audit_heads_expire(struct replica_kv *kv, uint64_t before_ms, struct replica_id *position,
+                       struct replica_kv_batch *batch);
 
 /* These append the results of the API methods audit.heads and audit.nodes. */
 int audit_heads_pack_page(struct replica_kv *kv, const struct replica_id *store, uint64_t after,

@@ -10,6 +10,7 @@
 #include <sodium.h>
 
 #define AUDIT_RECENT_SLOTS 4096 /* A collision only repeats a record. */
+#define AUDIT_CALLER_SLOTS 16
 #define AUDIT_USER_SLOTS   64
 
 struct audit_volume {
@@ -38,7 +39,7 @@ struct node_audit {
     struct audit_volume *volumes;   /* ordered by id; only the loop changes them */
     atomic_size_t volumes_n;
     size_t volumes_capacity;
-    uint64_t refusals[AUDIT_ROUTES];             /* in this tick */
+    uint64_t refusals[AUDIT_ROUTES][AUDIT_CALLER_SLOTS], suppressed[AUDIT_ROUTES]; /* in this tick */
     struct replica_user users[AUDIT_USER_SLOTS]; /* looked up in this tick */
     struct audit_recent {
         uint64_t hash, until_ms;

@@ -74,6 +74,7 @@ int audit_peers_admit(void *context, const struct gossip_volume *volume, const s
     struct node_audit *audit = context;
     struct audit_record record = {.route = AUDIT_ROUTE_PEER,
                                   .event = EVENTS[access->kind],
+                                  .source = access->peer->bytes[0],
                                   .error = access->is_denied ? REPLICA_E_DENIED : 0,
                                   .is_repetitive = true};
     audit_record_begin(audit, &record);

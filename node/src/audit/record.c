@@ -8,7 +8,7 @@
 #define RECORD_SIZE 512 /* enough for most, so that they need one allocation */
 #define REPEAT_MS   60000
 /* A refusal needs no permission, so without a limit anybody could fill the disk and block the audited volumes. */
-#define REFUSALS_PER_TICK 50
+#define REFUSALS_PER_TICK 20
 
 static const char *const ROUTES[AUDIT_ROUTES] = {"node", "mount", "api", "dashboard", "hub", "peer"};
 
@@ -67,13 +67,15 @@ void audit_record_next(struct audit_record *batch, const struct audit_record *co
 
 static bool is_suppressed(struct node_audit *audit, const struct audit_record *record)
 {
-    uint64_t count;
-    if (record->error == 0)
+    bool is_over;
+    if (record->error == 0 || record->is_outcome)
         return false;
     pthread_mutex_lock(&audit->lock);
-    count = ++audit->refusals[record->route];
+    is_over = ++audit->refusals[record->route][(record->uid + record->source) % AUDIT_CALLER_SLOTS] >
+              REFUSALS_PER_TICK;
+    audit->suppressed[record->route] += is_over;
     pthread_mutex_unlock(&audit->lock);
-    return count > REFUSALS_PER_TICK;
+    return is_over;
 }
 
 /* Remembers the fields, and returns whether they were new. The hash has a secret key, so that nobody can hide one access behind
@@ -138,18 +140,19 @@ void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_
 
 void audit_record_tick(struct node_audit *audit)
 {
-    uint64_t refusals[AUDIT_ROUTES];
+    uint64_t suppressed[AUDIT_ROUTES];
     pthread_mutex_lock(&audit->lock);
-    memcpy(refusals, audit->refusals, sizeof refusals);
+    memcpy(suppressed, audit->suppressed, sizeof suppressed);
+    memset(audit->suppressed, 0, sizeof audit->suppressed);
     memset(audit->refusals, 0, sizeof audit->refusals);
     memset(audit->users, 0, sizeof audit->users);
     pthread_mutex_unlock(&audit->lock);
     for (enum audit_route route = 0; route < AUDIT_ROUTES; route++) {
         struct audit_record record = {.route = route, .event = "suppressed"};
-        if (refusals[route] <= REFUSALS_PER_TICK)
+        if (suppressed[route] == 0)
             continue;
         audit_record_begin(audit, &record);
-        audit_line_number(&record.fields, "count", refusals[route] - REFUSALS_PER_TICK);
+        audit_line_number(&record.fields, "count", suppressed[route]);
         (void)audit_record_end(audit, &record);
     }
 }

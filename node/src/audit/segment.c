@@ -66,13 +66,21 @@ static int visit_lines(int fd, char *buffer, audit_segment_visit_fn visit, void 
 
 int audit_segment_read(const char *directory, uint64_t first, audit_segment_visit_fn visit, void *context)
 {
+    return audit_segment_read_from(directory, first, 0, visit, context);
+}
+
+int audit_segment_read_from(const char *directory, uint64_t first, uint64_t offset,
+                            audit_segment_visit_fn visit, void *context)
+{
     char path[PATH_MAX], *buffer;
     const int fd = open(audit_segment_path(directory, first, path), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     int error;
     if (fd < 0)
         return errno;
     buffer = malloc(AUDIT_LINE_MAX + READ_SIZE);
-    error = buffer == NULL ? ENOMEM : visit_lines(fd, buffer, visit, context);
+    error = buffer == NULL || lseek(fd, (off_t)offset, SEEK_SET) < 0
+                ? errno
+                : visit_lines(fd, buffer, visit, context);
     free(buffer);
     close(fd);
     return error;

@@ -24,6 +24,10 @@ const char *audit_segment_path(const char *directory, uint64_t first, char ret_p
 typedef bool (*audit_segment_visit_fn)(void *context, const char *line, size_t n);
 int audit_segment_read(const char *directory, uint64_t first, audit_segment_visit_fn visit, void *context);
 
+/* The same from a byte offset, which may lie within a line. */
+int audit_segment_read_from(const char *directory, uint64_t first, uint64_t offset,
+                            audit_segment_visit_fn visit, void *context);
+
 /* Returns false if the first record cannot be read. */
 bool audit_segment_read_begin(const char *directory, uint64_t first, struct audit_begin *ret_begin);
 

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define FILE_SIZE_MIN 4096
+#define TAIL_BYTES    4096
 #define RESUME_BYTES  ((uint64_t)256 << 10) /* With less free space, a new file would fail again at once. */
 
 struct audit_writer {
@@ -44,6 +45,21 @@ static bool scan_line(void *context, const char *line, size_t n)
     return true;
 }
 
+/* Reads the whole file only if its end has no record. */
+static int scan_tail(const char *directory, uint64_t first, struct tail *ret_tail)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    if (stat(audit_segment_path(directory, first, path), &status) == 0 && status.st_size > TAIL_BYTES) {
+        *ret_tail = (struct tail){.size = (uint64_t)(status.st_size - TAIL_BYTES)};
+        if (audit_segment_read_from(directory, first, ret_tail->size, scan_line, ret_tail) == 0 &&
+            ret_tail->head.seq != 0)
+            return 0;
+    }
+    *ret_tail = (struct tail){0};
+    return audit_segment_read(directory, first, scan_line, ret_tail);
+}
+
 /* The last run may not have synced the file, and the next head will vouch for it. */
 static int cut_and_sync(const char *path, const struct tail *tail)
 {
@@ -59,9 +75,9 @@ static int cut_and_sync(const char *path, const struct tail *tail)
 /* Removes only a torn last line. Any other damage stays, as evidence for the verifier. */
 static int recover_segment(struct audit_writer *writer, uint64_t first)
 {
-    struct tail tail = {0};
+    struct tail tail;
     char path[PATH_MAX];
-    int error = audit_segment_read(writer->options.directory, first, scan_line, &tail);
+    int error = scan_tail(writer->options.directory, first, &tail);
     audit_segment_path(writer->options.directory, first, path);
     if (error == 0)
         error = cut_and_sync(path, &tail);
@@ -235,7 +251,7 @@ static void rotate_if_due(struct audit_writer *writer)
         return;
     else if (!is_at(writer->file, audit_segment_path(writer->options.directory, writer->first, path)))
         rotate(writer, "removed");
-    else if (node_wall_ms() >= writer->began_ms + AUDIT_DAY_MS)
+    else if (writer->size >= writer->options.file_size || node_wall_ms() >= writer->began_ms + AUDIT_DAY_MS)
         rotate(writer, "rotated");
 }
 
@@ -280,8 +296,8 @@ void audit_writer_maintain(struct audit_writer *writer)
 {
     bool expires;
     pthread_mutex_lock(&writer->lock);
+    sync_segment(writer); /* This leaves little for a rotation to sync under the lock. */
     rotate_if_due(writer);
-    sync_segment(writer);
     expires = writer->may_expire || (writer->status.error == ENOSPC && writer->options.keep_days > 0);
     writer->may_expire = false;
     pthread_mutex_unlock(&writer->lock);
@@ -293,7 +309,8 @@ int audit_writer_append(struct audit_writer *writer, const struct replica_buffer
 {
     int error;
     pthread_mutex_lock(&writer->lock);
-    if (writer->status.error == 0 && (writer->file < 0 || writer->size >= writer->options.file_size))
+    /* audit_writer_maintain rotates, unless the file fills too quickly for that. */
+    if (writer->status.error == 0 && (writer->file < 0 || writer->size / 2 >= writer->options.file_size))
         rotate(writer, writer->file < 0 ? "started" : "rotated");
     if (writer->status.error == 0)
         set_error(writer, write_records(writer, records));

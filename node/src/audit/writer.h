@@ -31,8 +31,8 @@ void audit_writer_destroy(struct audit_writer **writer);
 /* Appends all records or none. `records` has the fields of each one, followed by a newline. */
 int audit_writer_append(struct audit_writer *writer, const struct replica_buffer *records);
 
-/* Syncs the log, deletes expired files, and starts a new file if the last one has failed, was removed or is a day old. It blocks,
- * and is to be called about once a second. */
+/* Syncs the log, deletes expired files, and starts a new file if the last one has failed, was removed, is full or is a day old.
+ * It blocks, and is to be called about once a second. */
 void audit_writer_maintain(struct audit_writer *writer);
 
 struct audit_writer_status audit_writer_status(struct audit_writer *writer);

@@ -55,7 +55,7 @@ class Completion(unittest.TestCase):
         self.assertEqual(self.complete("node", "--fr"), ["--free-space"])
         self.assertEqual(self.complete("volume", "create", "--version", ""), ["1", "2"])
         self.assertEqual(self.complete("volume", "create", "--version="), ["1", "2"])
-        self.assertEqual(self.complete("volume", "pu"), ["put"])
+        self.assertEqual(self.complete("volume", "pu"), ["purge", "put"])
         self.assertEqual(self.complete("volume", "ls", "--r"), ["--recursive"])
         self.assertEqual(self.complete("version", ""), [])
 

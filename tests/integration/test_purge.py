@@ -201,6 +201,25 @@ class OnOneNode(remora.AloneTest):
         self.assertTrue(found(node, edits["other"]))
         self.assertIn("quarantine_kept", node.tail())
 
+    def test_files_that_are_only_equal_stay(self):
+        node = self.node
+        node.cli("volume", "create", "tenant", "--audit")
+        small, large = put(node, "/d/small", 100), put(node, "/d/large", 5000)
+        for volume, path, data in (("v", "/same", small), ("tenant", "/small", small), ("tenant", "/large", large)):
+            node.cli("put", volume, "-", path, input=data)
+        result = answer(node, "purge", "v", "/d", "-rf", check=4)
+        self.assertEqual((result["staying"], result["volumes"], list(states(result).values())), (3, ["v"], ["copies"]))
+        self.assertEqual(node.cli("cat", "tenant", "/small", "/large").stdout, small + large)
+        node.cli("purge", "tenant", "/large")
+        node.cli("purge", "v", "/same", "--force", "--equal")
+        self.assertEqual(found(node, small, large), [])
+        records = map(json.loads, node.cli("audit", "--json").stdout.splitlines())
+        self.assertIn(("tenant", "/small", False), [(one["volume"], one["path"], one["dry_run"]) for one in records if one["event"] == "volume.purge"])
+
+        put(node, "/f", 100)
+        node.cli("volume", "delete", "tenant", "-y")
+        self.assertIn(b"tenant was not fully searched", node.cli("purge", "v", "/f", "--no-wait", check=4).stderr)
+
     def test_mistakes_purge_nothing(self):
         data = put(self.node, "/f", 100)
         self.node.cli("tag", "v", "t")

@@ -243,8 +243,30 @@ static void data_that_another_volume_has_is_reported_until_it_goes(void **state)
     assert_int_equal(world_view_commit(three.world, 0, &view), 0);
     purge(&three);
     assert_int_equal(replica_purge_state(world_volume(three.world, 1, &three.volume))->copies_n, 1);
+    assert_int_equal(purge_on(&three, 0, "unrelated"), 0);
+    world_run_for(three.world, 15000);
+    assert_int_equal(replica_purge_state(world_volume(three.world, 1, &three.volume))->copies_n, 1);
     assert_int_equal(world_call_wait(three.world, world_purge_start(three.world, 0, &view, WORLD_SECRET)), 0);
     world_run_for(three.world, 15000);
+    end(&three);
+}
+
+static void a_file_that_the_plan_has_missed_is_reported(void **state)
+{
+    struct test_three three;
+    struct world_call *call;
+    (void)state;
+    test_three_default(&three, 10, NODES);
+    test_publish(&three, 0, "d/" WORLD_SECRET, "known");
+    world_link_isolate(three.world, 0);
+    put(&three, 1, "d/new/" WORLD_SECRET, SIZES[0]);
+    commit(&three, 1);
+    call = world_purge_start(three.world, 0, &three.views[0], "d");
+    world_link_rejoin(three.world, 0);
+    assert_int_equal(world_call_wait(three.world, call), 0);
+    world_run_for(three.world, 15000);
+    assert_int_equal(replica_purge_state(world_volume(three.world, 2, &three.volume))->copies_n, 1);
+    assert_int_equal(purge_on(&three, 0, "d"), 0);
     end(&three);
 }
 
@@ -342,6 +364,7 @@ int main(void)
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),
         cmocka_unit_test(data_that_another_volume_has_is_reported_until_it_goes),
+        cmocka_unit_test(a_file_that_the_plan_has_missed_is_reported),
         cmocka_unit_test(the_credential_of_a_cache_cannot_purge),
         cmocka_unit_test(a_single_voter_rebuilds_its_map_after_purges),
         cmocka_unit_test(a_rescue_loses_the_file),

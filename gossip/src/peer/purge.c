@@ -51,8 +51,8 @@ static int discard_in_view(const struct purge_step *step, struct replica_view *v
         return rv;
     rv = quorum_writer_end_fail(
         &step->peer->quorum, commit, REPLICA_E_STALE,
-        "a file that this commit renames, copies or changes has been purged, so that change was "
-        "discarded; the other changes are kept: commit again",
+        "a file that this commit renames, copies or changes has been purged, so it is now deleted "
+        "under its new name too; the other changes are kept: commit again",
         step->update);
     return rv != 0 ? rv : REPLICA_E_AGAIN;
 }

@@ -1,11 +1,13 @@
 /* volume.purge
  *
- *   plan in the volume ──▶ for each other volume: search it, and with `force` commit its purge ──▶ commit the volume's purge
+ *   plan in the volume ──▶ search each other volume, and with `force` purge it ──▶ plan again, and purge the volume
  *
- * The volume itself comes last, because its versions say which data to search for. An interrupted call can thus be repeated. */
+ * The volume itself comes last, because its versions say which data to search for. An interrupted call can thus be repeated.
+ * It is planned twice, because the search can take minutes. */
 #include "api/feature.h"
 #include "api/methods.h"
 #include "api/tree.h"
+#include "audit/audit.h"
 #include "credential/credential.h"
 #include "process/log.h"
 #include "replica/purge.h"
@@ -24,23 +26,22 @@ struct purging {
     struct api_tree tree; /* with the view and the op list of the current volume */
     struct api_call *call;
     struct api_path path;
-    bool is_recursive, is_forced, is_dry_run;
+    bool is_recursive, is_forced, is_dry_run, includes_equal;
+    bool is_last; /* No other volume is left to search. */
     struct replica_purge_plan *plan;
-    struct replica_id home, home_view; /* the volume that the call names */
-    struct replica_op_list home_ops;
+    struct replica_id home;                /* the volume that the call names */
     struct replica_id current, searched;   /* Other volumes are searched in the order of their ids. */
     char name[GOSSIP_VOLUME_NAME_MAX + 1]; /* of the current volume */
-    uint64_t shared_n;
+    uint64_t shared_n, staying_n;
+    int audit_error;
     struct listing shared, unsearched, volumes;
 };
 
 static void free_purging(void *state)
 {
     struct purging *purging = state;
-    api_view_owner_drop(purging->call, &purging->tree.target); /* The next sweep closes the views. */
-    api_view_owner_drop(purging->call, &purging->home_view);
+    api_view_owner_drop(purging->call, &purging->tree.target); /* The next sweep closes the view. */
     api_tree_close(&purging->tree);
-    replica_op_list_close(&purging->home_ops);
     replica_purge_plan_destroy(&purging->plan);
     replica_buffer_close(&purging->shared.items);
     replica_buffer_close(&purging->unsearched.items);
@@ -69,20 +70,43 @@ static const struct gossip_volume *enter_volume(struct api_call *call, const str
 
 /* The answer */
 
+/* The call's own record names only its volume and its path. */
+static int audit_sharer(const struct purging *purging, const struct replica_purge_sharer *sharer)
+{
+    struct node_audit *audit = node_get_audit(api_node(purging->call->api));
+    struct audit_record record = {.route = AUDIT_ROUTE_API,
+                                  .event = "volume.purge",
+                                  .volume = &purging->current,
+                                  .has_user = true,
+                                  .uid = purging->call->uid};
+    if (!audit_volumes_any(audit) || !audit_volumes_has(audit, &purging->current))
+        return 0;
+    audit_record_begin(audit, &record);
+    if (sharer->tag[0] != '\0')
+        audit_line_string(&record.fields, "version", sharer->tag);
+    audit_record_path(&record, "path", (struct replica_path){"", 0}, sharer->path);
+    audit_line_bool(&record.fields, "dry_run", purging->is_dry_run || !purging->is_forced || sharer->stays);
+    return audit_record_end(audit, &record);
+}
+
 static void list_sharer(void *context, const struct replica_purge_sharer *sharer)
 {
     struct purging *purging = context;
     struct replica_buffer *out = &purging->shared.items;
     purging->shared_n++;
+    purging->staying_n += sharer->stays;
+    if (purging->audit_error == 0)
+        purging->audit_error = audit_sharer(purging, sharer);
     if (purging->shared.n == API_ENTRIES_MAX || out->size > API_REPLY_MAX / 2)
         return;
     purging->shared.n++;
-    replica_pack_map(out, 4);
+    replica_pack_map(out, 5);
     api_pack_cstr(out, "volume", purging->name);
     api_pack_cstr(out, "tag", sharer->tag);
     api_pack_key(out, "path");
     replica_pack_str(out, sharer->path.text, sharer->path.size);
     api_pack_bool(out, "current", sharer->is_current);
+    api_pack_bool(out, "stays", sharer->stays);
 }
 
 static void list_unsearched(struct purging *purging, const char *reason)
@@ -107,11 +131,12 @@ static void reply_purged(struct api_call *call)
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
     struct replica_buffer reply;
     api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 6);
+    replica_pack_map(&reply, 7);
     api_pack_uint(&reply, "versions", totals.versions);
     api_pack_uint(&reply, "bytes", totals.bytes);
     pack_listing(&reply, "shared", &purging->shared);
     api_pack_uint(&reply, "shared_total", purging->shared_n);
+    api_pack_uint(&reply, "staying", purging->staying_n);
     pack_listing(&reply, "unsearched", &purging->unsearched);
     pack_listing(&reply, "volumes", &purging->volumes);
     api_call_reply(call, &reply);
@@ -154,9 +179,6 @@ static void purge_volume(struct api_call *call, const struct replica_id *id)
 static void purge_home(struct api_call *call)
 {
     struct purging *purging = call->state;
-    purging->tree.target = purging->home_view;
-    purging->tree.ops = purging->home_ops;
-    purging->home_ops = (struct replica_op_list){.op_count = 0};
     if (purging->is_dry_run)
         reply_purged(call);
     else if (purging->shared_n > 0 && !purging->is_forced)
@@ -174,24 +196,22 @@ static void purge_home(struct api_call *call)
 static int build_purge(struct api_call *call, struct replica_view *source, struct replica_view *target)
 {
     struct purging *purging = call->state;
-    const int rv =
-        purging->plan == NULL ? replica_purge_plan_new(target, purging->path.path, &purging->plan) : 0;
     struct replica_id id;
     (void)source;
+    if (is_at_home(purging)) {
+        const int rv =
+            replica_purge_plan_new(target, purging->path.path, purging->includes_equal, &purging->plan);
+        if (rv != 0 || !purging->is_last)
+            return rv;
+    }
     api_random_id(&id);
-    return rv != 0 ? rv
-                   : replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging,
-                                              &purging->tree.ops);
+    return replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging, &purging->tree.ops);
 }
 
 static void on_planned(struct api_call *call)
 {
     struct purging *purging = call->state;
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
-    purging->home_view = purging->tree.target;
-    purging->home_ops = purging->tree.ops;
-    purging->tree.target = (struct replica_id){{0}};
-    purging->tree.ops = (struct replica_op_list){.op_count = 0};
     if (!totals.is_known && !purging->is_forced)
         api_call_fail(call, REPLICA_E_NOTFOUND,
                       "/%s is neither in volume %s nor in its history; if its history has expired, use the "
@@ -201,17 +221,26 @@ static void on_planned(struct api_call *call)
         api_call_fail(call, REPLICA_E_ISDIR,
                       "/%s is or was a directory; use the recursive option to purge everything in it",
                       purging->path.text);
-    else if (totals.bytes == 0)
+    else if (purging->is_last)
         purge_home(call);
     else
         search_next(call);
+}
+
+static void fail_unaudited(struct api_call *call, int code)
+{
+    char text[AUDIT_PROBLEM_MAX];
+    audit_record_explain(node_get_audit(api_node(call->api)), text);
+    api_call_fail(call, code, "%s", text);
 }
 
 static void on_searched(struct api_call *call, int code)
 {
     struct purging *purging = call->state;
     api_call_progress_steps(call, 1);
-    if (code == REPLICA_E_LIMIT)
+    if (purging->audit_error != 0)
+        fail_unaudited(call, purging->audit_error);
+    else if (code == REPLICA_E_LIMIT)
         api_call_fail(
             call, REPLICA_E_NOSPACE,
             "volume %s has reached the limit of %d purged versions; clone it, and delete the original",
@@ -294,8 +323,11 @@ static void search_next(struct api_call *call)
     const struct gossip_volume *volume = find_unsearched(call);
     api_view_owner_drop(call, &purging->tree.target);
     replica_op_list_close(&purging->tree.ops);
-    if (volume == NULL) {
-        purge_home(call);
+    purging->is_last = volume == NULL || replica_purge_plan_totals(purging->plan).bytes == 0;
+    if (purging->is_last) {
+        replica_purge_plan_destroy(&purging->plan);
+        if (enter_volume(call, &purging->home) != NULL)
+            open_purge_view(call);
         return;
     }
     purging->searched = volume->id;
@@ -326,10 +358,12 @@ void api_volume_purge(struct api_call *call)
         return;
     purging->call = call;
     purging->home = volume->id;
+    purging->is_last = find_unsearched(call) == NULL;
     strcpy(purging->tree.message.text, "purge");
     if (api_params_get_path(call, "path", true, &purging->path) != 0 ||
         api_params_get_bool(call, "recursive", &purging->is_recursive) != 0 ||
         api_params_get_bool(call, "force", &purging->is_forced) != 0 ||
+        api_params_get_bool(call, "equal", &purging->includes_equal) != 0 ||
         api_params_get_bool(call, "dry_run", &purging->is_dry_run) != 0)
         return;
     if (purging->path.path.size == 0 || replica_tag_has_reserved_name(purging->path.path))

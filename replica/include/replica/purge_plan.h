@@ -15,8 +15,11 @@
 struct replica_purge_plan;
 
 /* Collects the retained versions at path and below it, also those in tags. path is not the root, and is copied.
+ *
+ * Another file with the same bytes is purged too if it derives from one of them: if it has the same mtime, if it is at the path
+ * in another volume, or if it is in this volume and is not inline. With includes_equal, the bytes are enough.
  * Errors: TOOBIG, CORRUPT, IO, NOMEM. */
-int replica_purge_plan_new(struct replica_view *view, struct replica_path path,
+int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
                            struct replica_purge_plan **ret_plan);
 void replica_purge_plan_destroy(struct replica_purge_plan **plan);
 
@@ -33,6 +36,7 @@ struct replica_purge_sharer {
     struct replica_path path;
     const char *tag; /* empty: the path is in the volume's own tree */
     bool is_current; /* Otherwise only the path's history has the data. */
+    bool stays;      /* Its bytes may be equal by coincidence, so it is not purged. */
 };
 typedef void replica_purge_sharer_fn(void *context, const struct replica_purge_sharer *sharer);
 

@@ -32,7 +32,9 @@ struct replica_id purge_digest_of_object(const struct replica_id *object);
 struct replica_id purge_digest_of_content(const struct replica_content_id *content);
 /* Of a file's bytes; zero if the entry has none. It is never stored, because short data could be guessed from it. */
 struct replica_id purge_digest_of_bytes(const struct replica_entry *entry);
-/* The same for a record: inline data is hashed with its mtime, which is erased with it. */
+/* Of those bytes together with the mtime, which renames, tags and clones preserve. It is not stored either. */
+struct replica_id purge_digest_of_origin(const struct replica_entry *entry);
+/* Of a file's data, for a record: inline data is hashed with its mtime, which is erased with it. */
 struct replica_id purge_digest_of_data(const struct replica_entry *entry);
 
 /* The newest stamp and place of the digests that a target matches; zeros: none. A path in a tag matches like its original. */

@@ -108,6 +108,12 @@ struct replica_id purge_digest_of_bytes(const struct replica_entry *entry)
     return digest_of_file(entry, 0);
 }
 
+struct replica_id purge_digest_of_origin(const struct replica_entry *entry)
+{
+    const struct replica_id bytes = purge_digest_of_bytes(entry);
+    return digest_of('t', (uint64_t)entry->mtime_ns, bytes.bytes, sizeof bytes.bytes);
+}
+
 struct replica_id purge_digest_of_data(const struct replica_entry *entry)
 {
     return digest_of_file(entry, (uint64_t)entry->mtime_ns);

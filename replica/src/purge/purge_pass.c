@@ -63,7 +63,7 @@ void replica_purge_pass_adopt(struct replica_purge_pass *pass, struct replica_kv
     struct replica_purge_state *state = &pass->volume->purge.state;
     if (replica_id_equal(&state->digest, &pass->next.digest))
         return;
-    if (!state->needs_wipe)
+    if (!state->needs_wipe && state->copies_n == 0)
         state->settled_seq = state->loaded_seq;
     state->records_n = pass->next.records_n;
     state->digest = pass->next.digest;

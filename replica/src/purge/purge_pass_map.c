@@ -74,10 +74,11 @@ static int erase_version(void *context, const struct purge_item *item)
     const struct erasing *erasing = context;
     struct replica_purge_pass *pass = erasing->pass;
     const struct replica_entry *entry = &item->version->entry;
-    bool stays = item->number > pass->seq || !is_purged(pass, item);
+    const bool matches = is_purged(pass, item);
+    bool stays = item->number > pass->seq || !matches;
     int rv = stays ? 0 : is_live(pass, item, &stays);
     if (rv != 0 || stays) {
-        pass->next.copies_n += purge_pass_has_data(pass, entry);
+        pass->next.copies_n += matches || purge_pass_has_data(pass, entry);
         return rv;
     }
     if (!item->version->tombstone && !replica_tag_is_target(&item->name))

@@ -10,8 +10,9 @@ struct replica_purge_plan {
     struct replica_id volume;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
+    bool includes_equal;
     struct purge_digests
-        found; /* the link objects that the path has named, and the bytes of all its versions */
+        found; /* the link objects that the path has named, and the bytes and origins of its versions */
     struct replica_purge_totals totals;
 };
 
@@ -62,13 +63,15 @@ static int collect_entry(struct replica_purge_plan *plan, const struct purge_ite
 {
     const struct replica_entry *entry = &item->version->entry;
     const struct replica_id bytes = purge_digest_of_bytes(entry);
+    int rv;
     if (entry->kind == REPLICA_KIND_LINK)
         return insert(&plan->found, purge_digest_of_object(&entry->object));
     if (entry->kind == 0 || entry->kind == REPLICA_KIND_DIRECTORY)
         return 0;
     plan->totals.versions += !item->version->tombstone && !replica_tag_is_target(&item->name);
     plan->totals.bytes += contains(&plan->found, bytes) ? 0 : entry->size;
-    return insert(&plan->found, bytes);
+    rv = insert(&plan->found, bytes);
+    return rv != 0 ? rv : insert(&plan->found, purge_digest_of_origin(entry));
 }
 
 static int collect_path(void *context, const struct purge_item *item)
@@ -90,7 +93,7 @@ static int collect_object(void *context, const struct purge_item *item)
     return contains(&plan->found, purge_digest_of_object(&item->name.object)) ? collect_entry(plan, item) : 0;
 }
 
-int replica_purge_plan_new(struct replica_view *view, struct replica_path path,
+int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
                            struct replica_purge_plan **ret_plan)
 {
     const struct replica_map map = view_volume_map(view);
@@ -101,6 +104,7 @@ int replica_purge_plan_new(struct replica_view *view, struct replica_path path,
     if (plan == NULL)
         return REPLICA_E_NOMEM;
     plan->volume = map.volume;
+    plan->includes_equal = includes_equal;
     memcpy(plan->text, path.text, path.size);
     plan->path = (struct replica_path){plan->text, path.size};
     rv = each_version(&map, REPLICA_TARGET_PATH, collect_path, plan);
@@ -139,6 +143,7 @@ struct purge_build {
     struct purge_digests
         affected;                 /* the link objects with the data in any version, and the visited sharers */
     struct purge_digests removed; /* the link objects whose current version has it */
+    struct purge_digests equal;   /* as `affected`, for what stays */
     uint64_t earlier_n;           /* about how many digests the volume's records have */
     bool removes_path;
     struct map_newest newest;
@@ -163,6 +168,13 @@ static int add_removal(struct purge_build *build, const struct purge_item *item)
     return replica_op_list_add(build->ops, &op);
 }
 
+/* The entry has the bytes of a purged version. */
+static bool is_derived(const struct purge_build *build, const struct replica_entry *entry)
+{
+    return build->plan->includes_equal || (build->is_home && entry->blob.kind == REPLICA_BLOB_CONTENT) ||
+           contains(&build->plan->found, purge_digest_of_origin(entry));
+}
+
 static int build_object(void *context, const struct purge_item *item)
 {
     struct purge_build *build = context;
@@ -173,6 +185,8 @@ static int build_object(void *context, const struct purge_item *item)
     if (item->version->entry.kind == 0 ||
         (!is_named && !contains(&build->plan->found, purge_digest_of_bytes(&item->version->entry))))
         return 0;
+    if (!is_named && !is_derived(build, &item->version->entry))
+        return insert(&build->equal, object);
     rv = insert(&build->recorded, purge_digest_of_data(&item->version->entry));
     if (rv == 0 && is_named)
         rv = insert(&build->recorded, object);
@@ -189,6 +203,7 @@ static int report_sharer(struct purge_build *build, const struct purge_item *ite
 {
     const struct replica_id name = purge_digest_of_path(item->name.path);
     const bool is_in_tree = !replica_id_is_zero(tree);
+    struct purge_digests *visited = sharer.stays ? &build->equal : &build->affected;
     if (is_in_tree && !replica_id_equal(tree, &build->tree)) {
         const int rv = replica_tag_find_name(&build->map, tree, build->tag);
         if (rv == REPLICA_E_NOTFOUND)
@@ -197,11 +212,11 @@ static int report_sharer(struct purge_build *build, const struct purge_item *ite
             return rv;
         build->tree = *tree;
     }
-    if (contains(&build->affected, name) || (is_in_tree && (build->tag[0] == '\0' || !sharer.is_current)))
+    if (contains(visited, name) || (is_in_tree && (build->tag[0] == '\0' || !sharer.is_current)))
         return 0;
     sharer.tag = is_in_tree ? build->tag : "";
     build->visit(build->context, &sharer);
-    return insert(&build->affected, name);
+    return insert(visited, name);
 }
 
 static int build_path(void *context, const struct purge_item *item)
@@ -213,15 +228,18 @@ static int build_path(void *context, const struct purge_item *item)
         is_link ? purge_digest_of_object(&entry->object) : purge_digest_of_bytes(entry);
     struct replica_purge_sharer sharer = {.is_current = is_winner(build, item)};
     struct replica_id tree;
-    bool is_named;
+    bool is_named, has_data;
     int rv;
     if (replica_purge_has_path(item->name.path))
         build->earlier_n += entry->xattrs_size / REPLICA_ID_SIZE;
     if (item->version->tombstone || !locate(item->name.path, &tree, &sharer.path))
         return 0;
     is_named = build->is_home && is_within(build->plan, sharer.path);
-    if (!is_named && !contains(is_link ? &build->affected : &build->plan->found, data))
-        return 0;
+    has_data = contains(is_link ? &build->affected : &build->plan->found, data);
+    sharer.stays = is_link ? !has_data && contains(&build->equal, data)
+                           : has_data && !is_within(build->plan, sharer.path) && !is_derived(build, entry);
+    if (!is_named && (sharer.stays || !has_data))
+        return sharer.stays ? report_sharer(build, item, &tree, sharer) : 0;
     if (!is_named && is_link && !contains(&build->removed, data))
         sharer.is_current = false;
     rv = insert(&build->recorded, purge_digest_of_data(entry));
@@ -265,6 +283,7 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
         rv = purge_digest_write(&build.recorded, id, ops);
     free(build.recorded.slots);
     free(build.affected.slots);
+    free(build.equal.slots);
     free(build.removed.slots);
     return rv;
 }

@@ -8,7 +8,7 @@
 #define WORLD_SECRET       "secret"
 #define WORLD_SECRET_BYTES 16
 
-/* Purges a path and all that shares its data in the view's volume. NULL: the view is missing, or its map cannot be read. */
+/* Purges a path and all files with the same bytes in the view's volume. NULL: the view is missing, or its map cannot be read. */
 struct world_call *world_purge_start(struct world *world, size_t node, const struct replica_id *view,
                                      const char *path);
 /* Whether a node that is up has a file's bytes as a content, or their beginning in any record. */

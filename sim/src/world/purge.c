@@ -29,7 +29,7 @@ struct world_call *world_purge_start(struct world *world, size_t node, const str
     replica_u64_encode(world->calls_n, id.bytes);
     world_trace(world, "node %zu purges %s", node, path);
     if (found != NULL &&
-        replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, &plan) == 0 &&
+        replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, true, &plan) == 0 &&
         replica_purge_plan_build(plan, found, &id, ignore_sharer, NULL, &ops) == 0 &&
         replica_op_list_finish(&ops) == 0)
         call = world_call_request(world, node, &request);

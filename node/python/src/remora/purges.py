@@ -13,7 +13,7 @@ from .view import call
 if TYPE_CHECKING:
     from .volume import Volume
 
-POLL_S = 0.25
+POLL_S = 1.0  # Each poll asks all nodes.
 
 
 @dataclass(frozen=True)
@@ -21,6 +21,7 @@ class Purge:
     versions: int
     size: int  # bytes of distinct file data
     shared: list[str]  # the first 1,000 other names of the data, as VOLUME:/PATH or VOLUME@TAG:/PATH
+    staying: list[str]  # files with the same bytes that only `equal` purges
     unsearched: dict[str, str]  # the volumes that were not fully searched, with the reasons
     volumes: list[str]  # in which a purge was committed
 
@@ -33,22 +34,30 @@ class PurgeStatus:
     bucket_clean: bool | None  # None if the volume has no bucket
 
 
+def _name(shared: dict[str, str]) -> str:
+    return f"{shared['volume']}{'@' if shared['tag'] else ''}{shared['tag']}:/{shared['path']}"
+
+
 def purge(
-    self: Volume, path: str | PurePosixPath, *, recursive: bool = False, force: bool = False, dry_run: bool = False
+    self: Volume, path: str | PurePosixPath, *, recursive: bool = False, force: bool = False,
+    equal: bool = False, dry_run: bool = False,
 ) -> Purge:
     """[Erases](purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
     share the data, it raises FileExistsError, or with `force` purges them too. The result has `versions`, `size`,
-    `shared`, `unsearched` and `volumes`. The nodes erase the data in the background; see `purge_status`.
+    `shared`, `staying` (files with the same bytes that only `equal` purges), `unsearched` and `volumes`.
+    The nodes erase the data in the background; see `purge_status`.
 
         print(volume.purge("patients/4711.dcm", dry_run=True).shared)
     """
     answer = call(
-        self._socket, "volume.purge", name=self.name, path=str(path), recursive=recursive, force=force, dry_run=dry_run
+        self._socket, "volume.purge", name=self.name, path=str(path), recursive=recursive, force=force,
+        equal=equal, dry_run=dry_run,
     )
     return Purge(
         versions=answer["versions"],
         size=answer["bytes"],
-        shared=[f"{one['volume']}{'@' if one['tag'] else ''}{one['tag']}:/{one['path']}" for one in answer["shared"]],
+        shared=[_name(one) for one in answer["shared"] if not one["stays"]],
+        staying=[_name(one) for one in answer["shared"] if one["stays"]],
         unsearched={one["volume"]: one["reason"] for one in answer["unsearched"]},
         volumes=answer["volumes"],
     )

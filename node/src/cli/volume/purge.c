@@ -9,10 +9,11 @@
 #include <poll.h>
 #include <string.h>
 
-#define LABEL_SIZE      256
-#define PURGE_POLL_MS   250
-#define PURGE_NOTICE_MS 15000  /* After this time, the command says what it is waiting for. */
-#define PURGE_WAIT_MS   600000 /* without --timeout: a large store takes minutes to rewrite */
+#define LABEL_SIZE        256
+#define PURGE_POLL_MS     250 /* at first. Each poll asks all nodes, so the pauses grow. */
+#define PURGE_POLL_MS_MAX 5000
+#define PURGE_NOTICE_MS   15000  /* After this time, the command says what it is waiting for. */
+#define PURGE_WAIT_MS     600000 /* without --timeout: a large store takes minutes to rewrite */
 
 /* Status */
 
@@ -52,6 +53,7 @@ static void print_purge_status(FILE *out, const char *volume, const struct repli
 static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms)
 {
     uint64_t notice_ms = node_now_ms() + PURGE_NOTICE_MS;
+    int pause_ms = PURGE_POLL_MS;
     for (bool is_running = true; is_running && node_now_ms() < until_ms;) {
         struct replica_pack_reader status;
         struct cli_result result;
@@ -65,7 +67,9 @@ static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms)
         }
         cli_result_close(&result);
         if (is_running)
-            (void)poll(NULL, 0, PURGE_POLL_MS);
+            (void)poll(NULL, 0, pause_ms);
+        if (pause_ms < PURGE_POLL_MS_MAX)
+            pause_ms += pause_ms / 4;
         if (code != 0 || cli_interrupted())
             return code != 0 ? code : CLI_INTERRUPTED;
     }
@@ -100,8 +104,8 @@ static int report_volume(struct cli *cli, const char *volume, struct cli_json *j
 static struct cli_json *begin_report(const struct cli *cli, const struct replica_pack_reader *purge,
                                      struct cli_json *json)
 {
-    static const char *const KEYS[] = {"versions",     "bytes",      "shared",
-                                       "shared_total", "unsearched", "volumes"};
+    static const char *const KEYS[] = {"versions", "bytes",      "shared", "shared_total",
+                                       "staying",  "unsearched", "volumes"};
     struct replica_pack_reader value;
     if (!cli->json)
         return NULL;
@@ -176,7 +180,9 @@ static void print_shared(const struct replica_pack_reader *purge)
         cli_result_label(&item, "volume", volume, sizeof volume);
         cli_result_label(&item, "tag", tag, sizeof tag);
         cli_result_label(&item, "path", path, sizeof path);
-        printf("shared with %s%s%s:/%s%s\n", volume, tag[0] != '\0' ? "@" : "", tag, path,
+        printf("%s %s%s%s:/%s%s\n",
+               cli_result_bool(&item, "stays") ? "not purged without --equal:" : "shared with", volume,
+               tag[0] != '\0' ? "@" : "", tag, path,
                cli_result_bool(&item, "current") ? "" : " (in its history)");
     }
     if (cli_result_number(purge, "shared_total") > n)
@@ -215,7 +221,7 @@ static int call_purge(struct cli *cli, bool is_dry_run, struct cli_result *ret_r
     struct replica_buffer params;
     int error;
     replica_buffer_init(&params);
-    replica_pack_map(&params, 5);
+    replica_pack_map(&params, 6);
     replica_pack_cstr(&params, "name");
     replica_pack_cstr(&params, cli->args.words[0]);
     replica_pack_cstr(&params, "path");
@@ -224,12 +230,27 @@ static int call_purge(struct cli *cli, bool is_dry_run, struct cli_result *ret_r
     replica_pack_bool(&params, cli_flag(cli, "recursive"));
     replica_pack_cstr(&params, "force");
     replica_pack_bool(&params, cli_flag(cli, "force"));
+    replica_pack_cstr(&params, "equal");
+    replica_pack_bool(&params, cli_flag(cli, "equal"));
     replica_pack_cstr(&params, "dry_run");
     replica_pack_bool(&params, is_dry_run);
     error = remora_call(cli->remora, "volume.purge", params.data, params.size, NULL, 0, &ret_result->data,
                         &ret_result->size, NULL, NULL);
     replica_buffer_close(&params);
     return error;
+}
+
+static int check_coverage(const struct replica_pack_reader *purge)
+{
+    struct replica_pack_reader items;
+    if (cli_result_array(purge, "unsearched", &items) > 0)
+        return cli_fail(
+            CLI_INDETERMINATE,
+            "the volumes that were not fully searched may still have the data; purge the path there too");
+    if (cli_result_number(purge, "staying") > 0)
+        return cli_fail(CLI_INDETERMINATE,
+                        "other files still have the same bytes; purge those that are copies");
+    return 0;
 }
 
 static int purge_path(struct cli *cli)
@@ -245,6 +266,8 @@ static int purge_path(struct cli *cli)
     cli_result_reader(&result, &purge);
     print_purge(cli, &purge, is_shared || cli_flag(cli, "dry-run"));
     code = report_volumes(cli, &purge);
+    if (code == 0 && !is_shared && !cli_flag(cli, "dry-run"))
+        code = check_coverage(&purge);
     cli_result_close(&result);
     return is_shared
                ? cli_fail(CLI_REFUSED,

@@ -134,6 +134,7 @@ class Keys(OnImage):
         self.assert_refuses(wrong, 7, re.search("key ([0-9a-f]{32})", Path(self.key).read_text())[1])
         self.assertRegex(doctor(wrong), "^wrong: .*wrong key file")
         self.assert_refuses(self.node(encrypted=False), 7, "--encrypt-key")
+        self.assert_refuses(self.node("--bucket-key", self.key), 2, "separate file")
         self.assert_refuses(self.node("--encrypt-key", self.key + ".gone", encrypted=False), 1, "No such file")
         os.rename(f"{node.data}/ENCRYPTION", f"{self.disk.path}/aside")
         self.assert_refuses(node, 1, "ENCRYPTION is missing")

@@ -6,6 +6,7 @@
 #include "replica/plural.h"
 
 #include <assert.h>
+#include <sys/stat.h>
 
 /* Bytes a second. Four chunks of a MiB are on their way at once, and a holder whose first ones take 20 s counts
  * as unreachable. */
@@ -45,6 +46,13 @@ static int check_limit(const char *name, uint64_t limit, char **ret_message)
                          (unsigned long long)(LIMIT_MIN >> 10));
 }
 
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat first, second;
+    return a != NULL && b != NULL && stat(a, &first) == 0 && stat(b, &second) == 0 &&
+           first.st_dev == second.st_dev && first.st_ino == second.st_ino;
+}
+
 int node_config_check(const struct node_config *config, char **ret_message)
 {
     int code = check_limit("upload-limit", config->upload_limit, ret_message);
@@ -56,6 +64,10 @@ int node_config_check(const struct node_config *config, char **ret_message)
         config->bucket.object_bytes > REPLICA_OBJECT_DATA_MAX)
         return node_complain(REPLICA_E_INVALID, ret_message,
                              "bucket-object-size: give a size from 1M to 64M");
+    if (is_same_file(config->encrypt_key, config->bucket_key))
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "bucket-key: this is also the file of encrypt-key, and rotating that key would "
+                             "make the buckets unreadable; use a separate file");
     if (config->http_url != NULL && config->http == NULL)
         return node_complain(REPLICA_E_INVALID, ret_message,
                              "http-url: the dashboard is off; also set http to the address that the proxy "

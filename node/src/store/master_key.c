@@ -12,7 +12,7 @@
 #define COPY_VERSION 1
 #define COPIES       2
 #define COPY_SPACING 4096       /* A torn write damages one block. */
-#define KDF_CONTEXT  "remstore" /* The same key file may also serve buckets. */
+#define KDF_CONTEXT  "remstore" /* The same key may also serve buckets. */
 
 struct copy {
     uint8_t version;

@@ -83,7 +83,7 @@ class Routes(AuditTest):
         node = self.start()
         script = re.search(r"```sh\n(.*?)```", pathlib.Path(DOCS, "audit.md").read_text(), re.S)[1]
         output = subprocess.check_output(["sh", "-ec", script], env=environment(node), stderr=subprocess.STDOUT, text=True)
-        self.assertRegex(output, r"api +open +patients +/visits.csv.*\n.*are intact")
+        self.assertRegex(output, r"api +open +patients +/visits.csv.*\n.*one node's log.*\n.*are intact")
 
     def test_only_audited_volumes_are_recorded(self):
         node = self.start()
@@ -120,7 +120,9 @@ class Routes(AuditTest):
             before = len(records(node, volume="v", **fields))
             node.cli(*command.split())
             self.expect(node, before + 1, volume="v", uid=os.geteuid(), **fields)
-        self.expect(node, 0, volume="other")
+        self.assertIn(b"no record of a volume", node.cli("audit", "other", check=1).stderr)
+        self.assertIn(b"no record matches", node.cli("audit", "v", "unread").stderr)
+        self.assertRegex(node.cli("audit", "v@first", "d").stdout.decode(), r"\A.* open .*version=first.*\n\Z")
         self.assertNotIn(b"diagnosis", segments(node)[0].read_bytes())
         self.assertRegex(node.cli("audit", "v", "moved").stdout.decode(), r"\A.* rename .*\n.* delete .*\n\Z")
         self.assertRegex(node.cli("audit", "v", "moved", "-n", "1").stdout.decode(), r"\A.* delete .*\n\Z")

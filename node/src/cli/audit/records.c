@@ -11,8 +11,9 @@
 struct listing {
     struct cli *cli;
     /* What a line must contain, in the encoding of the log. The paths lack their closing quote. Empty: no filter. */
-    struct replica_buffer volume, path, to;
+    struct replica_buffer volume, version, path, to;
     uint64_t skip, matches, limit, damaged;
+    bool has_volume; /* Some record is of that volume. */
 };
 
 static bool has_path(const char *line, size_t n, const struct replica_buffer *field)
@@ -21,11 +22,17 @@ static bool has_path(const char *line, size_t n, const struct replica_buffer *fi
     return at != NULL && (at[field->size] == '"' || at[field->size] == '/');
 }
 
-static bool is_selected(const struct listing *listing, const char *line, size_t n)
+static bool has_field(const char *line, size_t n, const struct replica_buffer *field)
 {
-    return line[n - 1] == '\n' &&
-           (listing->volume.size == 0 ||
-            memmem(line, n, listing->volume.data, listing->volume.size) != NULL) &&
+    return field->size == 0 || memmem(line, n, field->data, field->size) != NULL;
+}
+
+static bool is_selected(struct listing *listing, const char *line, size_t n)
+{
+    if (line[n - 1] != '\n' || !has_field(line, n, &listing->volume))
+        return false;
+    listing->has_volume = true;
+    return has_field(line, n, &listing->version) &&
            (listing->path.size == 0 || has_path(line, n, &listing->path) || has_path(line, n, &listing->to));
 }
 
@@ -133,13 +140,37 @@ static int set_filters(struct listing *listing, const struct cli_args *args)
     if (args->words_n > 1 &&
         replica_path_canonicalize(args->words[1], strlen(args->words[1]), path + 1, &n) != 0)
         return cli_fail(CLI_REFUSED, "%.200s: the path is too long, or contains \"..\"", args->words[1]);
-    if (args->words_n > 0)
-        audit_line_string(&listing->volume, "volume", args->words[0]);
+    if (args->words_n > 0) {
+        const char *word = args->words[0], *at = strchr(word, '@');
+        audit_line_text(&listing->volume, "volume", word, strcspn(word, "@"));
+        audit_line_string(&listing->version, "version", at == NULL ? NULL : at + 1);
+    }
     if (n > 0) {
         encode_path(&listing->path, "path", path);
         encode_path(&listing->to, "to", path);
     }
-    return listing->volume.failed || listing->path.failed || listing->to.failed ? cli_no_memory() : 0;
+    return listing->volume.failed || listing->version.failed || listing->path.failed || listing->to.failed
+               ? cli_no_memory()
+               : 0;
+}
+
+/* An empty result must not read as proof that nobody has accessed the file. */
+static int summarize(const struct listing *listing, const char *directory)
+{
+    const struct cli_args *args = &listing->cli->args;
+    if (!listing->has_volume && args->words_n > 0)
+        return cli_fail(CLI_FAILED,
+                        "%s has no record of a volume \"%.*s\"; check the name, and whether `remora volume "
+                        "info` shows it as audited",
+                        directory, (int)strcspn(args->words[0], "@"), args->words[0]);
+    fflush(stdout);
+    if (!listing->has_volume)
+        cli_say(listing->cli, "%s has no records; `remora volume set VOL --audit` enables auditing",
+                directory);
+    else
+        cli_say(listing->cli, "%s one node's log; `remora audit --nodes` lists all nodes that have one",
+                listing->matches > 0 ? "these records are from" : "no record matches in this");
+    return 0;
 }
 
 int cli_audit_records(struct cli *cli, const char *directory)
@@ -154,10 +185,11 @@ int cli_audit_records(struct cli *cli, const char *directory)
     if (code == 0 && listing.damaged > 0)
         code = cli_fail(CLI_FAILED, "damaged lines were left out: %" PRIu64 "; run `remora audit --verify`",
                         listing.damaged);
-    if (code == 0 && listing.matches == 0)
-        cli_say(cli, "%s has no such records; `remora volume set VOL --audit` enables auditing", directory);
+    if (code == 0 && listing.limit > 0 && !cli_interrupted())
+        code = summarize(&listing, directory);
     free(segments.firsts);
     replica_buffer_close(&listing.volume);
+    replica_buffer_close(&listing.version);
     replica_buffer_close(&listing.path);
     replica_buffer_close(&listing.to);
     return cli_interrupted() ? CLI_INTERRUPTED : code;

@@ -244,10 +244,10 @@ int node_vault_lock(const struct node_vault *vault, char **ret_message)
     if (store_fscrypt_remove_key(vault->directory, &id) == 0)
         return 0;
     if (errno == EBUSY)
-        return node_complain(
-            REPLICA_E_BUSY, ret_message,
-            "data: files in %s are open and stay readable; once they are closed, run `remora store lock %s`",
-            vault->path, vault->path);
+        return node_complain(REPLICA_E_BUSY, ret_message,
+                             "data: files in %s are open and stay readable; close them, remove the node's "
+                             "mounts with `remora umount`, and run `remora store lock %s`",
+                             vault->path, vault->path);
     if (errno == EUSERS)
         return node_complain(REPLICA_E_DENIED, ret_message,
                              "data: another user has unlocked %s; run `remora store lock %s` as root",

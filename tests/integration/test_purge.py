@@ -199,7 +199,7 @@ class OnOneNode(remora.AloneTest):
         node.cli("purge", "v", "/secret")
         self.assertEqual(found(node, tiny, edits["secret"]), [])
         self.assertTrue(found(node, edits["other"]))
-        self.assertIn("quarantine_kept", node.tail())
+        self.assertIn(b"quarantine", node.cli("purge", "v", "--status").stdout)
 
     def test_files_that_are_only_equal_stay(self):
         node = self.node

@@ -4,6 +4,7 @@
 #include "gossip/bucket_recover.h"
 #include "gossip/bucket_wipe.h"
 #include "replica/purge.h"
+#include "replica/purge_bucket.h"
 #include "sim/purge.h"
 #include "trials.h"
 
@@ -76,17 +77,17 @@ static const char *wait_reason;
 static bool is_wiped(void *test)
 {
     const struct test_three *three = &((struct test_bucket *)test)->three;
+    size_t clean = 0;
     wait_reason = "";
     for (size_t node = 0; node < VOTERS; node++) {
         const char *reason = NULL;
         const struct replica_volume *replica =
             world_node_is_up(three->world, node) ? world_volume(three->world, node, &three->volume) : NULL;
-        if (replica != NULL && replica_purge_state(replica)->records_n == purges &&
-            gossip_peer_bucket_is_wiped(world_peer(three->world, node), &three->volume, &reason))
-            return true;
+        clean += replica != NULL && replica_purge_state(replica)->records_n == purges &&
+                 gossip_peer_bucket_is_wiped(world_peer(three->world, node), &three->volume, &reason);
         wait_reason = reason != NULL ? reason : wait_reason;
     }
-    return false;
+    return clean == VOTERS;
 }
 
 static void await_wiped(struct test_bucket *test)
@@ -110,21 +111,28 @@ static void expect_neighbours_and_end(struct test_bucket *test)
     test_bucket_end(test);
 }
 
+/* An object with a version of the secret, which no catalog has. */
+static void abandon_upload(struct test_bucket *test, uint8_t number)
+{
+    const struct replica_id id =
+        replica_catalog_object_id(&(struct replica_id){{number}}, world_time(test->three.world, 0).wall_ms);
+    char path[WORLD_BUCKET_PATH_SIZE] = TEST_BUCKET "/";
+    uint8_t bytes[SMALL];
+    replica_catalog_object_key(&id, path + strlen(path));
+    test_fill(bytes, SMALL, SMALL);
+    world_bucket_write(test->bucket, path, bytes, SMALL);
+}
+
 static void all_versions_and_abandoned_uploads_go_and_clean_objects_stay(void **state)
 {
-    char clean[WORLD_BUCKET_PATH_SIZE], abandoned[WORLD_BUCKET_PATH_SIZE] = TEST_BUCKET "/";
-    struct replica_id id = {{1}};
+    char clean[WORLD_BUCKET_PATH_SIZE];
     struct test_bucket test;
-    uint8_t bytes[SMALL];
     (void)state;
     begin_cluster(&test, 1, 0);
     test_bucket_publish(&test, WRITER, "clean", LARGE, 9);
     strcpy(clean, world_bucket_object(test.bucket, TEST_BUCKET_DATA, 0)->path);
     write_versions(&test);
-    id = replica_catalog_object_id(&id, world_time(test.three.world, 0).wall_ms);
-    replica_catalog_object_key(&id, abandoned + strlen(abandoned));
-    test_fill(bytes, SMALL, SMALL);
-    world_bucket_write(test.bucket, abandoned, bytes, SMALL);
+    abandon_upload(&test, 1);
     purge(&test);
     await_wiped(&test);
     assert_int_equal(world_bucket_count(test.bucket, clean), 1);
@@ -170,6 +178,58 @@ static void a_version_that_only_one_voter_keeps_is_moved(void **state)
         assert_true(is_in_bucket(&test, 2 /* the seed of the old version */));
         test_bucket_end(&test);
     }
+}
+
+static int outdate_note(void *replica, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)view;
+    replica_purge_bucket_save(replica, &(struct replica_id){{1}}, log);
+    return 0;
+}
+
+/* That happens if a voter drops a copy which it had kept during the last wipe. */
+static void any_voter_with_an_outdated_note_causes_another_wipe(void **state)
+{
+    struct test_bucket test;
+    struct test_three *three = &test.three;
+    (void)state;
+    begin_cluster(&test, 8, 0);
+    write_versions(&test);
+    purge(&test);
+    await_wiped(&test);
+    for (size_t node = 0; node < VOTERS; node++) {
+        abandon_upload(&test, (uint8_t)node);
+        assert_int_equal(world_edit(three->world, node, &three->views[node], outdate_note,
+                                    (void *)world_volume(three->world, node, &three->volume)),
+                         0);
+        world_node_crash(three->world, node, true);
+        world_node_boot(three->world, node);
+        await_wiped(&test);
+    }
+    expect_neighbours_and_end(&test);
+}
+
+static void the_next_archiver_does_not_wipe_again(void **state)
+{
+    struct test_bucket test;
+    struct bucket_key point;
+    (void)state;
+    begin_cluster(&test, 9, 0);
+    write_versions(&test);
+    purge(&test);
+    await_wiped(&test);
+    point = test_point_key(&test, BUCKET_KEY_POINT, 0);
+    for (size_t node = 0; node < VOTERS; node++) {
+        const char *reason;
+        world_node_crash(test.three.world, node, true);
+        world_run_for(test.three.world, 20000);
+        assert_true(gossip_peer_bucket_is_wiped(world_peer(test.three.world, (node + 1) % VOTERS),
+                                                &test.three.volume, &reason));
+        world_node_boot(test.three.world, node);
+        await_wiped(&test);
+    }
+    assert_int_equal(test_point_key(&test, BUCKET_KEY_POINT, 0).value, point.value);
+    expect_neighbours_and_end(&test);
 }
 
 static void a_wipe_waits_for_all_voters_and_for_the_bucket(void **state)
@@ -283,6 +343,8 @@ int main(void)
         cmocka_unit_test(all_versions_and_abandoned_uploads_go_and_clean_objects_stay),
         cmocka_unit_test(versions_that_had_expired_go_too),
         cmocka_unit_test(a_version_that_only_one_voter_keeps_is_moved),
+        cmocka_unit_test(any_voter_with_an_outdated_note_causes_another_wipe),
+        cmocka_unit_test(the_next_archiver_does_not_wipe_again),
         cmocka_unit_test(a_wipe_waits_for_all_voters_and_for_the_bucket),
         cmocka_unit_test(a_recovered_volume_knows_of_the_purge),
         cmocka_unit_test(a_wipe_survives_crashes_and_errors_while_others_commit),

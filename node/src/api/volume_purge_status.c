@@ -72,14 +72,21 @@ static struct standing judge_member(const struct purge_status *status,
     if (report->progress == GOSSIP_PURGE_DONE && report->copies_n > 0)
         return (struct standing){STATE_COPIES, "another volume, a newer commit or an uncommitted change has "
                                                "the data or the path; purge that too"};
+    if (report->progress == GOSSIP_PURGE_DONE && report->store.has_quarantine)
+        return (struct standing){STATE_CONFIRMED, "except for its contents/quarantine, which has files of "
+                                                  "other or unknown paths; inspect and delete them"};
+    if (report->progress == GOSSIP_PURGE_WIPING && report->store.has_failed)
+        return (struct standing){
+            STATE_ERASING, "it could not rewrite its files, and will try again; see wipe_failed in its log"};
     return BY_PROGRESS[report->progress];
 }
 
 /* Returns whether the bucket is clean, or there is none. */
-static bool pack_bucket_state(const struct purge_status *status, struct replica_buffer *out)
+static bool pack_bucket_state(const struct purge_status *status, bool lacks_voter, struct replica_buffer *out)
 {
     const char *reason = "";
-    bool is_clean = status->expected.records_n == 0;
+    size_t voters = 0, clean = 0;
+    bool is_clean;
     api_pack_key(out, "bucket");
     if (!status->has_bucket) {
         replica_pack_nil(out);
@@ -89,10 +96,14 @@ static bool pack_bucket_state(const struct purge_status *status, struct replica_
         const struct node_survey_member *member = &status->survey.members[i];
         if (!member->is_voter || !is_up_to_date(status, member))
             continue;
-        is_clean = is_clean || member->report.is_bucket_clean;
+        voters++;
+        clean += member->report.is_bucket_clean;
         if (member->report.bucket_reason[0] != '\0')
             reason = member->report.bucket_reason;
     }
+    if (lacks_voter)
+        reason = "a voter is offline; nothing can be deleted until it returns or is replaced";
+    is_clean = status->expected.records_n == 0 || (voters > 0 && clean == voters);
     replica_pack_map(out, 2);
     api_pack_bool(out, "clean", is_clean);
     api_pack_cstr(out, "reason", is_clean ? "" : reason);
@@ -122,7 +133,7 @@ static void reply_purge_status(struct api_call *call)
         api_pack_cstr(&reply, "state", STATE_NAMES[standing.state]);
         api_pack_cstr(&reply, "reason", standing.reason);
     }
-    is_bucket_clean = pack_bucket_state(status, &reply);
+    is_bucket_clean = pack_bucket_state(status, lacks_voter, &reply);
     api_pack_bool(&reply, "complete",
                   is_bucket_clean && counts[STATE_CONFIRMED] + counts[STATE_UNUSED] == status->survey.n);
     api_pack_bool(&reply, "running", counts[STATE_ERASING] > 0 || (!is_bucket_clean && !lacks_voter));

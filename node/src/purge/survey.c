@@ -9,8 +9,9 @@
 
 enum { SURVEY_ASK = 1, SURVEY_REPORT = 2 };
 
-static struct node_survey_report own_report(const struct gossip_peer *peer, const struct replica_id *volume)
+static struct node_survey_report own_report(struct node *node, const struct replica_id *volume)
 {
+    const struct gossip_peer *peer = node_get_peer(node);
     const struct replica_volume *replica = gossip_peer_volume(peer, volume);
     struct node_survey_report report = {.progress = gossip_purge_progress(peer, volume)};
     const char *reason = NULL;
@@ -18,6 +19,7 @@ static struct node_survey_report own_report(const struct gossip_peer *peer, cons
         return report;
     report.digest = replica_purge_state(replica)->digest;
     report.copies_n = replica_purge_state(replica)->copies_n;
+    report.store = node_purge_examine_store(node);
     report.is_bucket_clean = gossip_peer_bucket_is_wiped(peer, volume, &reason);
     snprintf(report.bucket_reason, sizeof report.bucket_reason, "%s", reason == NULL ? "" : reason);
     return report;
@@ -56,7 +58,7 @@ static void ask_member(struct node_survey *survey, struct node_survey_member *me
     gossip_member_self(membership, &record);
     if (replica_id_equal(&member->store, &record.store)) {
         member->reach = NODE_SURVEY_ANSWERED;
-        member->report = own_report(peer, volume);
+        member->report = own_report(survey->node, volume);
     } else if (!gossip_member_is_alive(membership, &member->store) ||
                !gossip_member_find(membership, &member->store, &record)) {
         member->reach = NODE_SURVEY_OFFLINE;
@@ -116,15 +118,17 @@ static void answer_survey(struct node *node, const struct gossip_principal *from
     struct replica_id volume;
     if (replica_pack_read_id(reader, &volume) != 0 || !may_ask(node_get_peer(node), from, &volume))
         return;
-    report = own_report(node_get_peer(node), &volume);
+    report = own_report(node, &volume);
     replica_buffer_init(&answer);
-    replica_pack_array(&answer, 6);
+    replica_pack_array(&answer, 8);
     replica_pack_id(&answer, id);
     replica_pack_uint(&answer, report.progress);
     replica_pack_id(&answer, &report.digest);
     replica_pack_uint(&answer, report.copies_n);
     replica_pack_bool(&answer, report.is_bucket_clean);
     replica_pack_cstr(&answer, report.bucket_reason);
+    replica_pack_bool(&answer, report.store.has_failed);
+    replica_pack_bool(&answer, report.store.has_quarantine);
     node_wire_tell(node, &from->store, NODE_MODULE_PURGE, SURVEY_REPORT, &answer);
     replica_buffer_close(&answer);
 }
@@ -143,6 +147,8 @@ static void take_report(struct node_survey *survey, const struct replica_id *fro
     replica_pack_read_uint(reader, UINT64_MAX, &report.copies_n);
     replica_pack_read_bool(reader, &report.is_bucket_clean);
     replica_pack_read_str(reader, NODE_SURVEY_REASON_MAX, &reason.text, &reason.size);
+    replica_pack_read_bool(reader, &report.store.has_failed);
+    replica_pack_read_bool(reader, &report.store.has_quarantine);
     if (reader->failed || member == NULL || member->reach != NODE_SURVEY_SILENT)
         return;
     report.progress =

@@ -9,10 +9,16 @@
 #define NODE_MODULE_PURGE      69
 #define NODE_SURVEY_REASON_MAX 255
 
+struct node_survey_store {
+    bool has_failed;     /* The last wipe has. */
+    bool has_quarantine; /* Its files may have purged data. */
+};
+
 struct node_survey_report {
     enum gossip_purge_progress progress;
     struct replica_id digest; /* of the purges that the progress is about */
     uint64_t copies_n;
+    struct node_survey_store store;
     bool is_bucket_clean;
     char bucket_reason[NODE_SURVEY_REASON_MAX + 1]; /* what the bucket waits for; may be empty */
 };
@@ -45,5 +51,6 @@ void node_survey_receive(struct node *node, const struct gossip_message *message
 
 /* The head of the list of running surveys, which the shell keeps. */
 struct node_survey **node_purge_surveys(struct node *node);
+struct node_survey_store node_purge_examine_store(const struct node *node);
 
 #endif

@@ -335,7 +335,8 @@ struct node {
 
     struct node_timer *every_second; /* node_purge.c */
     struct {
-        uint64_t wipe_ms; /* No wipe begins before this time. */
+        uint64_t wipe_ms;  /* No wipe begins before this time. */
+        unsigned failures; /* of wipes, in a row */
         struct node_survey *surveys;
     } purge;
 

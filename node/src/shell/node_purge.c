@@ -4,8 +4,10 @@
 #include "purge/survey.h"
 #include "replica/contents_wipe.h"
 #include "shell/node_wipe.h"
+#include "store/wipe.h"
 
-#define WIPE_RETRY_MS 10000 /* A wipe rewrites both databases, so a failed one is not repeated at once. */
+#define WIPE_RETRY_MS      10000 /* A wipe rewrites both databases, so a failed one is not repeated at once. */
+#define WIPE_DOUBLINGS_MAX 5u    /* of that pause */
 
 static bool is_path_purged(void *context, const struct replica_id *volume, struct replica_path path)
 {
@@ -16,7 +18,8 @@ static bool is_path_purged(void *context, const struct replica_id *volume, struc
 static void on_wiped(void *context, int code)
 {
     struct node *node = context;
-    node->purge.wipe_ms = code == 0 ? 0 : node_now_ms() + WIPE_RETRY_MS;
+    node->purge.wipe_ms = code == 0 ? 0 : node_now_ms() + ((uint64_t)WIPE_RETRY_MS << node->purge.failures);
+    node->purge.failures = code == 0 ? 0 : node->purge.failures + (node->purge.failures < WIPE_DOUBLINGS_MAX);
     gossip_purge_end_wipe(node->peer, code == 0);
     node_step_timer(node);
 }
@@ -47,4 +50,10 @@ void node_purge_check(struct node *node)
 struct node_survey **node_purge_surveys(struct node *node)
 {
     return &node->purge.surveys;
+}
+
+struct node_survey_store node_purge_examine_store(const struct node *node)
+{
+    return (struct node_survey_store){.has_failed = node->purge.failures > 0,
+                                      .has_quarantine = store_wipe_has_quarantine(node->store)};
 }

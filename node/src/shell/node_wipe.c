@@ -18,7 +18,6 @@ struct node_wipe {
     struct replica_kv_batch labels; /* deletes those of the purged drafts */
     atomic_bool is_cancelled;
     int code;
-    size_t quarantined;
 };
 
 /* Lost drafts */
@@ -85,7 +84,7 @@ static void run_wipe(struct node_job *job)
     if (wipe->code == 0)
         wipe->code = replica_kv_write(store->log, &wipe->labels);
     if (wipe->code == 0)
-        wipe->code = store_wipe_run(store, &wipe->is_cancelled, &wipe->quarantined);
+        wipe->code = store_wipe_run(store, &wipe->is_cancelled);
 }
 
 static void log_result(const struct node_wipe *wipe)
@@ -96,12 +95,11 @@ static void log_result(const struct node_wipe *wipe)
                  replica_error_symbol(wipe->code),
                  wipe->code == REPLICA_E_NOSPACE ? "; free some space, so that its files can be rewritten"
                                                  : ", and the node will try again");
-    else if (wipe->quarantined > 0)
-        node_log(
-            NODE_LOG_WARNING, "quarantine_kept",
-            "files=%zu text=\"%s/contents/quarantine has files that may be the only copy of other data, so "
-            "the purge has kept them; inspect and delete them\"",
-            wipe->quarantined, wipe->node->config->data);
+    else if (store_wipe_has_quarantine(wipe->node->store))
+        node_log(NODE_LOG_WARNING, "quarantine_kept",
+                 "text=\"%s/contents/quarantine has files that may be the only copy of other data, so "
+                 "the purge has kept them; inspect and delete them\"",
+                 wipe->node->config->data);
 }
 
 static void end_wipe(struct node_job *job)

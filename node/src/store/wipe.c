@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -13,7 +14,7 @@
 #define POLLS_MAX                                                                                            \
     600 /* Mounts renew their snapshots every few seconds, but a diff keeps one until it ends. */
 
-/* Damaged maps */
+/* What was set aside */
 
 struct directory {
     struct replica_disk *disk;
@@ -38,27 +39,34 @@ static int remove_damaged_map(void *context, const char *name)
     return rv != 0 && rv != REPLICA_E_NOTFOUND ? rv : disk->ops->remove(disk, name);
 }
 
-static int count_name(void *count, const char *name)
-{
-    (void)name;
-    ++*(size_t *)count;
-    return 0;
-}
-
-static int wipe_directory(const struct node_store *store, size_t *ret_quarantined)
+static int list_directory(const struct node_store *store, const char *path,
+                          int (*visit)(void *disk, const char *name))
 {
     struct replica_disk *disk;
     int rv = replica_disk_posix_open(store->path, &disk);
     if (rv != 0)
         return rv;
-    *ret_quarantined = 0;
-    rv = disk->ops->list(disk, ".", remove_damaged_map, disk);
-    if (rv == 0)
-        rv = disk->ops->sync(disk, store->directory);
-    if (rv == 0)
-        rv = disk->ops->list(disk, "contents/quarantine", count_name, ret_quarantined);
+    rv = disk->ops->list(disk, path, visit, disk);
     disk->ops->destroy(disk);
     return rv;
+}
+
+static int remove_damaged_maps(const struct node_store *store)
+{
+    const int rv = list_directory(store, ".", remove_damaged_map);
+    return rv == 0 && fsync(store->directory) != 0 ? replica_error_of_errno(errno) : rv;
+}
+
+static int stop_listing(void *disk, const char *name)
+{
+    (void)disk;
+    (void)name;
+    return 1;
+}
+
+bool store_wipe_has_quarantine(const struct node_store *store)
+{
+    return list_directory(store, "contents/quarantine", stop_listing) != 0;
 }
 
 /* Contents and databases */
@@ -83,7 +91,7 @@ static int wipe_database(struct replica_kv *kv, atomic_bool *is_cancelled)
     return REPLICA_E_BUSY;
 }
 
-int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled, size_t *ret_quarantined)
+int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled)
 {
     int rv;
     replica_kv_leveldb_begin_wipe(store->log);
@@ -93,5 +101,5 @@ int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled, size_t *
         rv = wipe_database(store->log, is_cancelled);
     if (rv == 0)
         rv = wipe_database(store->map, is_cancelled);
-    return rv != 0 ? rv : wipe_directory(store, ret_quarantined);
+    return rv != 0 ? rv : remove_damaged_maps(store);
 }

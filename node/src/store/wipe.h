@@ -6,9 +6,11 @@
 
 #include <stdatomic.h>
 
-/* Blocks while it rewrites both databases; other threads may use the store. One wipe runs at a time. *ret_quarantined: the
- * files that stay in the quarantine. Errors: BUSY (a reader keeps an old state of a database), NOSPACE, CANCELLED, CORRUPT,
- * IO, NOMEM. */
-int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled, size_t *ret_quarantined);
+/* Blocks while it rewrites both databases; other threads may use the store. One wipe runs at a time.
+ * Errors: BUSY (a reader keeps an old state of a database), NOSPACE, CANCELLED, CORRUPT, IO, NOMEM. */
+int store_wipe_run(struct node_store *store, atomic_bool *is_cancelled);
+
+/* Whether the quarantine has any file, or cannot be read. */
+bool store_wipe_has_quarantine(const struct node_store *store);
 
 #endif

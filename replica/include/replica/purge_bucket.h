@@ -1,4 +1,4 @@
-/* purge_bucket: a voter's durable note of the purges (replica/purge.h) for which it has wiped the volume's bucket. Pure. */
+/* purge_bucket: a voter's durable note of the purges (replica/purge.h) for which the volume's bucket was wiped. Pure. */
 #ifndef REPLICA_PURGE_BUCKET_H
 #define REPLICA_PURGE_BUCKET_H
 

@@ -92,16 +92,15 @@ static bool has_wiped_bucket(void *context)
 {
     struct purged *purged = context;
     const struct gossip_volume *entry = find_bucket_owner(purged);
+    bool is_clean = true;
     purged->bucket_reason = "no voter works on it";
     for (size_t node = 0; entry != NULL && node < purged->world->options.nodes; node++) {
-        const struct replica_volume *replica = oracle_replica(purged->world, node, purged->volume);
         const char *reason = NULL;
-        if (replica != NULL && replica_purge_state(replica)->hlc >= purged->hlc &&
-            gossip_peer_bucket_is_wiped(world_peer(purged->world, node), &entry->id, &reason))
-            return true;
+        if (world_node_is_up(purged->world, node) && oracle_is_voter(purged->world, node, purged->volume))
+            is_clean &= gossip_peer_bucket_is_wiped(world_peer(purged->world, node), &entry->id, &reason);
         purged->bucket_reason = reason != NULL ? reason : purged->bucket_reason;
     }
-    return entry == NULL;
+    return is_clean;
 }
 
 static void check_bucket(const struct purged *purged)

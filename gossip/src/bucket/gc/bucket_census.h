@@ -4,7 +4,7 @@
 
 #include "bucket/gc/bucket_usage.h"
 
-#define BUCKET_CENSUS_MAX        (1u << 19) /* objects; 64 MiB of memory. More are counted in several shards. */
+#define BUCKET_CENSUS_MAX        (1u << 19) /* objects; 72 MiB of memory. More are counted in several shards. */
 #define BUCKET_CENSUS_DIGITS_MAX 4          /* of a shard's prefix */
 
 enum bucket_fate {
@@ -21,8 +21,9 @@ enum bucket_fate {
 struct bucket_tally {
     struct replica_id id; /* zero: the slot is free */
     uint64_t size, index_size, used_bytes;
-    uint64_t retired_hlc; /* 0: it is not retired */
-    uint32_t used_n;      /* locations */
+    uint64_t covered_bytes; /* bucket_ranges.h */
+    uint64_t retired_hlc;   /* 0: it is not retired */
+    uint32_t used_n;        /* locations */
     enum bucket_fate fate;
     bool is_registered, is_listed, has_locations;
 };

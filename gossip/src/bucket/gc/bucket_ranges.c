@@ -1,8 +1,10 @@
 #include "bucket/gc/bucket_ranges.h"
 
+#include "replica/merkle.h"
+
 #include <stdlib.h>
 
-#define RANGES_MAX (1u << 20) /* 32 MiB of memory, which one step sorts */
+#define RANGES_MAX (1u << 17) /* One step sorts them. */
 
 struct bucket_range {
     struct replica_id object;
@@ -37,7 +39,16 @@ static void join_ranges(struct bucket_ranges *ranges)
     ranges->n = (size_t)(last - ranges->items) + 1;
 }
 
-int bucket_ranges_add(struct bucket_ranges *ranges, const struct bucket_census *census,
+/* A claim and its verified location name the same bytes. */
+static bool repeats_object(const struct bucket_group *group, const struct replica_location *location)
+{
+    const struct replica_location *first = group->locations;
+    while (!replica_id_equal(&first->object, &location->object))
+        first++;
+    return first != location;
+}
+
+int bucket_ranges_add(struct bucket_ranges *ranges, struct bucket_census *census,
                       const struct bucket_group *group)
 {
     if (ranges->n + group->n > RANGES_MAX) {
@@ -46,8 +57,13 @@ int bucket_ranges_add(struct bucket_ranges *ranges, const struct bucket_census *
             return REPLICA_E_TOOBIG;
     }
     for (const struct replica_location *at = group->locations; at < group->locations + group->n; at++) {
-        if (at->extent.is_hole || bucket_census_find(census, &at->object) == NULL)
+        struct bucket_tally *tally = bucket_census_find(census, &at->object);
+        if (at->extent.is_hole || tally == NULL)
             continue;
+        if (at->extent.content.length < REPLICA_CHUNK_SIZE) { /* No other content can share its only chunk. */
+            tally->covered_bytes += repeats_object(group, at) ? 0 : at->extent.content.length;
+            continue;
+        }
         if (replica_grow(&ranges->items, ranges->n, &ranges->capacity, sizeof *ranges->items) != 0)
             return REPLICA_E_NOMEM;
         ranges->items[ranges->n++] = (struct bucket_range){
@@ -56,20 +72,16 @@ int bucket_ranges_add(struct bucket_ranges *ranges, const struct bucket_census *
     return 0;
 }
 
-static bool is_covered(const struct bucket_ranges *ranges, const struct bucket_tally *tally)
-{
-    const struct bucket_range data = {tally->id, tally->index_size, tally->size};
-    const struct bucket_range *found =
-        ranges->n == 0 ? NULL : bsearch(&data, ranges->items, ranges->n, sizeof data, compare_starts);
-    return data.offset == data.end || (found != NULL && found->end >= data.end);
-}
-
 void bucket_ranges_decide(struct bucket_ranges *ranges, struct bucket_census *census)
 {
     join_ranges(ranges);
+    for (size_t i = 0; i < ranges->n; i++)
+        bucket_census_find(census, &ranges->items[i].object)->covered_bytes +=
+            ranges->items[i].end - ranges->items[i].offset;
     for (size_t i = 0; i < census->capacity; i++) {
         struct bucket_tally *tally = &census->tallies[i];
-        if (tally->is_listed && tally->fate == BUCKET_FATE_STAYS && !is_covered(ranges, tally))
+        if (tally->is_listed && tally->fate == BUCKET_FATE_STAYS &&
+            tally->covered_bytes != tally->size - tally->index_size)
             tally->fate = BUCKET_FATE_REPACK;
     }
 }

@@ -13,7 +13,7 @@ struct bucket_ranges {
 void bucket_ranges_clear(struct bucket_ranges *ranges);
 
 /* Adds the locations of a referenced content that lie in the census's objects. Errors: TOOBIG (split the shard), NOMEM. */
-int bucket_ranges_add(struct bucket_ranges *ranges, const struct bucket_census *census,
+int bucket_ranges_add(struct bucket_ranges *ranges, struct bucket_census *census,
                       const struct bucket_group *group);
 /* After bucket_census_decide: an object stays only if the ranges cover all of its data. */
 void bucket_ranges_decide(struct bucket_ranges *ranges, struct bucket_census *census);

@@ -14,19 +14,47 @@
 /* The pause after a failure doubles, because an attempt may list the whole bucket. */
 #define PAUSE_MS_MIN 200
 #define PAUSE_MS_MAX 30000
+#define ASK_MS       300 /* between a voter's questions to the archiver */
+/* The note of a voter whose first wipe has not ended. It is no goal. */
+#define POLLED_NOTE ((struct replica_id){{0xff}})
 
 enum wipe_stage { WIPE_POLLING, WIPE_REBASING, WIPE_RETIRING, WIPE_EVACUATING, WIPE_DELETING, WIPE_DONE };
 
 struct bucket_wiper {
     struct bucket_volume *volume;
-    struct replica_id goal;        /* replica_purge_bucket_goal */
-    struct replica_vector applied; /* when the goal was set */
+    bool is_archiver;
+    /* Goals (replica_purge_bucket_goal): the durable note, and that of the running wipe or question */
+    struct replica_id noted, goal;
+    struct replica_id polled_by,
+        polled_goal;               /* the last wipe that this voter has answered, and its own goal then */
+    struct replica_id id;          /* of this archiver's latest wipe */
+    struct replica_vector applied; /* when that began */
     enum wipe_stage stage;
     size_t calls; /* of the running attempt */
     uint64_t attempt_at_ms;
     uint32_t pause_ms;
     char error[BUCKET_REASON_MAX]; /* of the last attempt */
 };
+
+static void save_note(struct gossip_bucket *bucket, struct bucket_wiper *wiper, struct replica_id goal)
+{
+    wiper->noted = goal;
+    replica_purge_bucket_save(bucket_replica(bucket, wiper->volume), &goal, &bucket->update->log);
+    bucket->update->sync = true;
+}
+
+static void begin_wipe(struct gossip_bucket *bucket, struct bucket_wiper *wiper)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, wiper->volume);
+    gossip_random_id(&bucket->random, &wiper->id);
+    wiper->goal = replica_purge_bucket_goal(replica);
+    wiper->applied = replica_volume_state(replica)->applied;
+    wiper->stage = WIPE_POLLING;
+    wiper->attempt_at_ms = 0;
+    wiper->pause_ms = PAUSE_MS_MIN;
+    wiper->error[0] = '\0';
+    bucket->update->again = true;
+}
 
 static void cancel_attempt(struct gossip_bucket *bucket, struct bucket_wiper *wiper)
 {
@@ -51,11 +79,21 @@ static int end_call(struct gossip_bucket *bucket, void *context, const struct bu
         wiper->error[0] = '\0';
     }
     if (wiper->stage == WIPE_DONE)
-        replica_purge_bucket_save(bucket_replica(bucket, wiper->volume), &wiper->goal, &bucket->update->log);
+        save_note(bucket, wiper, wiper->goal);
     return 0;
 }
 
 /* Calls to all voters */
+
+static void accept_poll(struct gossip_bucket *bucket, struct bucket_wiper *wiper, const struct replica_id *id,
+                        const struct bucket_caller *caller)
+{
+    wiper->polled_by = *id;
+    wiper->polled_goal = replica_purge_bucket_goal(bucket_replica(bucket, wiper->volume));
+    if (replica_id_is_zero(&wiper->noted))
+        save_note(bucket, wiper, POLLED_NOTE);
+    bucket_remote_answer(bucket, caller, NULL);
+}
 
 int bucket_wipe_purged(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct bucket_caller *caller, const struct gossip_principal *from,
@@ -63,18 +101,21 @@ int bucket_wipe_purged(struct gossip_bucket *bucket, struct bucket_volume *volum
 {
     const struct replica_volume *replica = bucket_replica(bucket, volume);
     struct replica_vector applied;
+    struct replica_id id;
     bool is_due;
-    const int rv = replica_vector_read(payload, &applied) != 0 ? REPLICA_E_MALFORMED
-                                                               : replica_purge_is_due(replica, &is_due);
+    const int rv = replica_pack_read_id(payload, &id) != 0 || replica_vector_read(payload, &applied) != 0
+                       ? REPLICA_E_MALFORMED
+                       : replica_purge_is_due(replica, &is_due);
     (void)from;
     if (rv != 0)
         return rv;
-    if (is_due || !replica_vector_covers(&replica_volume_state(replica)->applied, &applied))
+    if (is_due || volume->wiper == NULL ||
+        !replica_vector_covers(&replica_volume_state(replica)->applied, &applied))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it has not erased the files yet");
     else if (bucket_point_is_running(volume) && !replica_id_equal(&caller->store, &bucket->peer->self))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it is writing a recovery point");
     else
-        bucket_remote_answer(bucket, caller, NULL);
+        accept_poll(bucket, volume->wiper, &id, caller);
     return 0;
 }
 
@@ -106,13 +147,81 @@ static int poll_voters(struct gossip_bucket *bucket, struct bucket_wiper *wiper,
     struct replica_buffer payload = {.size = 0};
     struct bucket_question question = {.volume = wiper->volume->id, .method = method, .payload = &payload};
     int rv = 0;
-    if (method == BUCKET_METHOD_PURGED)
+    if (configuration->phase != GOSSIP_PHASE_FINAL)
+        return end_call(
+            bucket, wiper,
+            &(struct bucket_answer){.code = REPLICA_E_BUSY, .reason = "the volume's voters are changing"});
+    if (method == BUCKET_METHOD_PURGED) {
+        replica_pack_id(&payload, &wiper->id);
         replica_vector_pack(&payload, &wiper->applied);
+    }
     wiper->calls = configuration->voters_n;
     for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
         question.to = configuration->voters[i];
         rv = bucket_remote_ask(bucket, &question, on_polled, wiper);
     }
+    replica_buffer_close(&payload);
+    return rv;
+}
+
+/* The notes of the other voters */
+
+static bool is_finished(const struct gossip_bucket *bucket, const struct bucket_wiper *wiper,
+                        const struct replica_id *digest)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, wiper->volume);
+    const struct replica_id goal = replica_purge_bucket_goal(replica);
+    return wiper->is_archiver && wiper->stage == WIPE_DONE && replica_id_equal(&goal, &wiper->noted) &&
+           replica_id_equal(digest, &replica_purge_state(replica)->digest);
+}
+
+int bucket_wipe_wiped(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                      const struct bucket_caller *caller, const struct gossip_principal *from,
+                      struct replica_pack_reader *payload)
+{
+    struct bucket_wiper *wiper = volume->wiper;
+    struct replica_id digest, polled_by;
+    bool is_new;
+    (void)from;
+    if (replica_pack_read_id(payload, &digest) != 0 || replica_pack_read_id(payload, &polled_by) != 0 ||
+        replica_pack_read_bool(payload, &is_new) != 0)
+        return REPLICA_E_MALFORMED;
+    if (wiper != NULL && is_finished(bucket, wiper, &digest)) {
+        if (is_new || (!replica_id_is_zero(&polled_by) && replica_id_equal(&polled_by, &wiper->id))) {
+            bucket_remote_answer(bucket, caller, NULL);
+            return 0;
+        }
+        begin_wipe(bucket, wiper);
+    }
+    bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "the bucket is not clean yet");
+    return 0;
+}
+
+static int on_asked(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_wiper *wiper = context;
+    wiper->calls = 0;
+    wiper->attempt_at_ms = bucket->time.now_ms + ASK_MS;
+    gossip_update_wake(bucket->update, wiper->attempt_at_ms);
+    if (answer->code == 0)
+        save_note(bucket, wiper, wiper->goal);
+    return 0;
+}
+
+static int ask_archiver(struct gossip_bucket *bucket, struct bucket_wiper *wiper, struct replica_id goal)
+{
+    struct replica_buffer payload = {.size = 0};
+    const struct bucket_question question = {
+        .volume = wiper->volume->id, .to_archiver = true, .method = BUCKET_METHOD_WIPED, .payload = &payload};
+    int rv;
+    if (!replica_id_equal(&goal, &wiper->polled_goal))
+        wiper->polled_by = (struct replica_id){{0}};
+    replica_pack_id(&payload, &replica_purge_state(bucket_replica(bucket, wiper->volume))->digest);
+    replica_pack_id(&payload, &wiper->polled_by);
+    replica_pack_bool(&payload, replica_id_is_zero(&wiper->noted));
+    wiper->goal = goal;
+    wiper->calls = 1;
+    rv = bucket_remote_ask(bucket, &question, on_asked, wiper);
     replica_buffer_close(&payload);
     return rv;
 }
@@ -139,8 +248,9 @@ static int open_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume
     volume->wiper = malloc(sizeof *volume->wiper);
     if (volume->wiper == NULL)
         return REPLICA_E_NOMEM;
-    *volume->wiper = (struct bucket_wiper){.volume = volume, .stage = WIPE_DONE};
-    return replica_purge_bucket_load(bucket_replica(bucket, volume), &volume->wiper->goal);
+    *volume->wiper = (struct bucket_wiper){
+        .volume = volume, .is_archiver = bucket_is_archiver(bucket, volume), .stage = WIPE_DONE};
+    return replica_purge_bucket_load(bucket_replica(bucket, volume), &volume->wiper->noted);
 }
 
 static void close_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume)
@@ -157,27 +267,29 @@ static int continue_wipe(struct gossip_bucket *bucket, struct bucket_wiper *wipe
     const struct replica_id goal = replica_purge_bucket_goal(replica);
     if (wiper->calls > 0 || replica_purge_state(replica)->is_due || bucket->is_stopping)
         return 0;
-    if (!replica_id_equal(&goal, &wiper->goal))
-        *wiper = (struct bucket_wiper){.volume = wiper->volume,
-                                       .goal = goal,
-                                       .applied = replica_volume_state(replica)->applied,
-                                       .stage = WIPE_POLLING,
-                                       .pause_ms = PAUSE_MS_MIN};
+    if (wiper->stage == WIPE_DONE && replica_id_equal(&goal, &wiper->noted))
+        return 0;
+    if (wiper->is_archiver && (wiper->stage == WIPE_DONE || !replica_id_equal(&goal, &wiper->goal)))
+        begin_wipe(bucket, wiper);
     if (bucket->time.now_ms < wiper->attempt_at_ms) {
         gossip_update_wake(bucket->update, wiper->attempt_at_ms);
         return 0;
     }
-    return wiper->stage == WIPE_DONE ? 0 : start_attempt(bucket, wiper);
+    return wiper->is_archiver ? start_attempt(bucket, wiper) : ask_archiver(bucket, wiper, goal);
 }
 
 static int tick_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
+    const struct gossip_volume *entry = bucket_entry(bucket, volume);
     int rv;
-    if (replica_purge_state(bucket_replica(bucket, volume))->records_n == 0 ||
-        !bucket_is_archiver(bucket, volume)) {
+    if (replica_purge_state(bucket_replica(bucket, volume))->records_n == 0 || entry->deleted ||
+        entry->bucket.is_fenced ||
+        !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self)) {
         close_wiper(bucket, volume);
         return 0;
     }
+    if (volume->wiper != NULL && volume->wiper->is_archiver != bucket_is_archiver(bucket, volume))
+        close_wiper(bucket, volume);
     rv = volume->wiper == NULL ? open_wiper(bucket, volume) : 0;
     return rv != 0 ? rv : continue_wipe(bucket, volume->wiper);
 }
@@ -200,7 +312,7 @@ static const char *explain_wait(const struct gossip_bucket *bucket, const struct
     if (bucket_owner_is_fenced(bucket, volume))
         return "the volume no longer owns its bucket; purge the files in the volume that was recovered from "
                "it";
-    if (wiper == NULL)
+    if (wiper == NULL || !wiper->is_archiver)
         return NULL;
     return wiper->error[0] != '\0' ? wiper->error : ACTIVITIES[wiper->stage];
 }
@@ -222,10 +334,13 @@ bool gossip_peer_bucket_is_wiped(const struct gossip_peer *peer, const struct re
     *ret_reason = NULL;
     if (replica == NULL || gossip_control_volume(peer->control, volume) == NULL)
         return false;
-    if (has_reached_goal(replica))
-        return true;
-    for (size_t i = 0; i < bucket->volumes_n; i++)
-        if (replica_id_equal(&bucket->volumes[i]->id, volume))
-            *ret_reason = explain_wait(bucket, bucket->volumes[i]);
+    for (size_t i = 0; i < bucket->volumes_n; i++) {
+        const struct bucket_volume *each = bucket->volumes[i];
+        if (!replica_id_equal(&each->id, volume))
+            continue;
+        if ((each->wiper == NULL || each->wiper->stage == WIPE_DONE) && has_reached_goal(replica))
+            return true;
+        *ret_reason = explain_wait(bucket, each);
+    }
     return false;
 }

@@ -1,5 +1,6 @@
 /* What calls have workers do. What one reads, up to a message's worth, is held until the loop has taken it:
  * so there are only so many on their way to the workers and back, and the rest waits here, in order. */
+#include "api/job.h"
 #include "api/api_internal.h"
 
 #include <assert.h>
@@ -66,4 +67,15 @@ void api_job(struct api_call *call, void (*run)(struct api_call *call), void (*d
         jobs->last->next_job = call;
     jobs->last = call;
     start_jobs(call->api, jobs);
+}
+
+bool api_job_cancel_reading(struct node_api *api)
+{
+    bool is_done = true;
+    for (struct api_call *call = api->calls; call != NULL; call = call->next) {
+        if (call->fds_n > 0 && call->session != NULL)
+            api_connection_hang_up(api_session_connection(call->session));
+        is_done &= call->fds_n == 0;
+    }
+    return is_done;
 }

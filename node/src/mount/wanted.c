@@ -34,8 +34,7 @@ struct wanted {
     bool is_dead;
     bool was_mounted; /* of an earlier life: when this node began, or when the last one ended in order */
     bool is_under_way, is_done;
-    bool
-        is_delayed; /* An attempt has failed although the volume exists, or a restored mount is at the path. */
+    bool is_delayed; /* It has failed although its volume exists, or a restored mount is at its path. */
     uint64_t again_ms, wait_ms;
     char said[MOUNT_MESSAGE_MAX]; /* in the log, last */
 };

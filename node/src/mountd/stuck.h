@@ -13,7 +13,10 @@
 
 /* Fails the requests of that process with EIO. Nobody else may be reading `fuse`. The next node answers the other
  * requests; before Linux 6.9 they fail too, but only if the process is stuck. node 0: it is in another PID namespace,
- * where its requests cannot be told from others, so nothing happens. */
+ * where its requests cannot be told from others, so nothing happens.
+ *
+ * Since Linux 6.9 the queue is read even if the process is merely slow to end. That consumes FORGETs, which are never resent, so
+ * the next node keeps those inodes in memory until the mount ends. */
 void mountd_stuck_release(int fuse, pid_t node);
 
 #endif

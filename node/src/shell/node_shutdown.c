@@ -20,6 +20,7 @@
 #include "shell/node_internal.h"
 #include "shell/node_orders.h"
 
+#include "api/job.h"
 #include "audit/life.h"
 #include "gossip/bucket_status.h"
 #include "replica/error.h"
@@ -111,10 +112,11 @@ static void finish_commits(struct node *node)
     node_mounts_write_back(node->mounts, leave, node);
 }
 
+/* A client's file may be in a kept mount, which must be served until the node has closed that file. */
 static void finish_if_done(struct node *node)
 {
     if (node->stopping && !node->leaving && node->last_commits == 0 && node->commits_open == 0 &&
-        node_bucket_wait_continue(node))
+        node_bucket_wait_continue(node) && (!node->keeps_mounts || api_job_cancel_reading(node->api)))
         finish_commits(node);
 }
 

@@ -29,18 +29,21 @@ def pauses(bench, service, top):
 
 
 def mount_pause(bench):
-    """restarts under a mount of 1,000,000 files, before and after the kernel has cached their inodes"""
+    """restarts under a mount of 1,000,000 files, with and without their inodes in the kernel's cache"""
     with remora.scratch() as at:
         node, top = remora.Node(at, "n", remora.free_ports(1)[0], [], {}), f"{at}/mnt"
         service = Service(node)
         node.cli("volume", "create", "v")
         fill(node, bench.scaled(FILES), 1)
         node.cli("mount", "v", top)
-        few = pauses(bench, service, top)
         subprocess.run(["find", top, "-type", "f", "-empty"], check=True)
         many = pauses(bench, service, top)
         # The kernel may have evicted inodes, so the row states how many the last node restored.
         inodes = int(re.findall(r"mount_resumed .* inodes=(\d+)", node.tail())[-1])
+        # The baseline comes last, because the first starts after the fill are slower.
+        node.cli("umount", top)
+        node.cli("mount", "v", top)
+        few = pauses(bench, service, top)
         for stop in STOPS:
             start, whole = statistics.median(few[stop]), statistics.median(many[stop])
             bench.add({"work": f"pause after {stop.name} with {inodes:,} inodes", "goal": f"≤ {GOAL_S} s more", "met": whole - start <= GOAL_S,

@@ -19,6 +19,7 @@ int64_t mount_inodes_now_ns(void)
 void mount_inodes_close(struct mount_inodes *inodes)
 {
     for (size_t i = 0; i < inodes->buckets; i++) {
+        inodes_tables_prefetch(inodes, i);
         while (inodes->names != NULL && inodes->names[i] != NULL) {
             struct mount_name *gone = inodes->names[i];
             inodes->names[i] = gone->next;

@@ -41,9 +41,11 @@ void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer 
 {
     pthread_mutex_lock(&inodes->lock);
     add_number(&inodes->root, numbers);
-    for (size_t i = 0; i < inodes->buckets; i++)
+    for (size_t i = 0; i < inodes->buckets; i++) {
+        inodes_tables_prefetch(inodes, i);
         for (const struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
             add_number(inode, numbers);
+    }
     pthread_mutex_unlock(&inodes->lock);
 }
 

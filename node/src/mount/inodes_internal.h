@@ -40,6 +40,8 @@ void inodes_tables_add_object(struct mount_inodes *inodes, struct mount_inode *i
 void inodes_tables_remove_object(struct mount_inodes *inodes, struct mount_inode *inode);
 /* Before one more comes. */
 void inodes_tables_grow(struct mount_inodes *inodes);
+/* For a walk over all buckets that has come to this one: lets its cache misses overlap. */
+void inodes_tables_prefetch(const struct mount_inodes *inodes, size_t bucket);
 
 /* inodes_bind.c */
 /* Whether what was found is that inode: the same directory, or the same bytes by whichever of their names. A file may gain a

@@ -36,7 +36,8 @@ void inodes_memory_close(struct inodes_memory *memory)
 
 /* Of pages that lie behind one another, and its alignment, by which a thing finds its run. Small enough that a few
  * things that stay hold little, and large enough that the kernel is seldom asked. */
-#define RUN_SIZE ((size_t)64 << 10)
+#define RUN_SIZE  ((size_t)64 << 10)
+#define HUGE_SIZE ((size_t)2 << 20)
 
 struct thing {
     struct thing *next; /* that was given back */
@@ -76,23 +77,36 @@ static void unlink_run(struct inodes_run *run)
 }
 
 /* The system maps at any page: what lies before and behind the aligned part goes back. */
-static struct inodes_run *map_run(void)
+static char *map_aligned(size_t size)
 {
     char *all =
-        mmap(NULL, 2 * RUN_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+        mmap(NULL, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     size_t before;
     if (all == MAP_FAILED)
         return NULL;
-    before = (RUN_SIZE - (uintptr_t)all % RUN_SIZE) % RUN_SIZE;
+    before = (size - (uintptr_t)all % size) % size;
     if (before > 0)
         munmap(all, before);
-    munmap(all + before + RUN_SIZE, RUN_SIZE - before);
-    return (struct inodes_run *)(void *)(all + before);
+    munmap(all + before + size, size - before);
+    return all + before;
+}
+
+/* With small pages, a million inodes cost 100,000 page faults. */
+static void *map_run(struct inodes_memory *memory)
+{
+    if (memory->spare_size == 0 && memory->is_bulk && (memory->spare = map_aligned(HUGE_SIZE)) != NULL) {
+        memory->spare_size = HUGE_SIZE;
+        (void)madvise(memory->spare, HUGE_SIZE, MADV_HUGEPAGE);
+    }
+    if (memory->spare_size == 0)
+        return map_aligned(RUN_SIZE);
+    memory->spare_size -= RUN_SIZE;
+    return memory->spare + memory->spare_size;
 }
 
 static struct inodes_run *new_run(struct inodes_memory *memory, size_t size)
 {
-    struct inodes_run *run = map_run();
+    struct inodes_run *run = map_run(memory);
     if (run == NULL)
         return NULL;
     run->size = size;
@@ -154,6 +168,8 @@ void inodes_memory_close(struct inodes_memory *memory)
     for (size_t size = INODES_MEMORY_STEP; size <= INODES_MEMORY_MAX; size += INODES_MEMORY_STEP)
         while (*open_runs(memory, size) != NULL)
             end_run(memory, *open_runs(memory, size));
+    if (memory->spare_size > 0)
+        munmap(memory->spare, memory->spare_size);
     assert(memory->runs == 0); /* a full run is in no list: something on it was not given back */
 }
 

@@ -9,6 +9,7 @@
 #ifndef NODE_MOUNT_INODES_MEMORY_H
 #define NODE_MOUNT_INODES_MEMORY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #define INODES_MEMORY_STEP 16  /* bytes by which sizes differ */
@@ -17,6 +18,9 @@
 struct inodes_memory {
     struct inodes_run *open[INODES_MEMORY_MAX / INODES_MEMORY_STEP]; /* by size: those with room for more */
     size_t runs;
+    char *spare; /* the unused rest of a huge page */
+    size_t spare_size;
+    bool is_bulk; /* The user is about to take a lot, so new runs come from huge pages. */
 };
 
 /* Not cleared. NULL: there is no memory. */

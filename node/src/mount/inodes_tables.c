@@ -11,6 +11,7 @@
 
 #define BUCKETS_FIRST 1024
 #define HUGE_BUCKETS  (1 << 19) /* 4 MiB, which contain an aligned huge page */
+#define AHEAD_BUCKETS 32        /* about as many objects as a core can fetch at once */
 #define LOAD_MAX      2         /* inodes or names a bucket, before there are twice as many */
 
 int mount_inodes_init(struct mount_inodes *inodes)
@@ -127,6 +128,19 @@ void inodes_tables_place_name(struct mount_inodes *inodes, struct mount_name *na
         inodes_tables_name_bucket(inodes, name->parent->number, name->text, name->size);
     name->next = *bucket;
     *bucket = name;
+}
+
+void inodes_tables_prefetch(const struct mount_inodes *inodes, size_t bucket)
+{
+    const size_t ahead = bucket + AHEAD_BUCKETS;
+    if (ahead >= inodes->buckets || inodes->names == NULL || inodes->numbers == NULL)
+        return;
+    if (inodes->names[ahead] != NULL)
+        __builtin_prefetch(inodes->names[ahead]);
+    if (inodes->numbers[ahead] != NULL) {
+        __builtin_prefetch(inodes->numbers[ahead]);
+        __builtin_prefetch(&inodes->numbers[ahead]->file);
+    }
 }
 
 /* Without memory the tables stay as they are, and finding takes longer. */

@@ -113,7 +113,7 @@ static void run_invalidation(struct node_job *job)
         mount_inodes_cached_all(&mount->inodes, &invalidation->numbers);
     numbers = (void *)invalidation->numbers.data;
     n = invalidation->numbers.size / sizeof *numbers;
-    if (n > 1)
+    if (n > 1 && !invalidation->is_everything) /* The sort only serves to skip duplicates. */
         qsort(numbers, n, sizeof *numbers, compare_numbers);
     for (size_t i = 0; i < n && !atomic_load(&mount->is_closed); i++) {
         struct mount_inode *inode =

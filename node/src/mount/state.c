@@ -12,6 +12,7 @@
 
 #define BYTES_PER_INODE 150               /* in a journal without obsolete records, with a typical name */
 #define OBSOLETE_MIN    ((size_t)1 << 20) /* A rewrite that frees fewer bytes is not worth its time. */
+#define BULK_INODES     20000             /* These fill several huge pages. */
 #define BATCH_RECORDS   96                /* that are restored together */
 
 /* Saving; the lock of inodes is held */
@@ -320,9 +321,11 @@ static int replay_journal(struct restoring *restoring, const struct mount_journa
     int rv;
     pthread_mutex_lock(&inodes->lock);
     mount_inodes_tables_reserve(inodes, journal->length / BYTES_PER_INODE);
+    inodes->memory.is_bulk = journal->length / BYTES_PER_INODE >= BULK_INODES;
     rv = mount_journal_each(journal, add_to_batch, restoring);
     if (rv == 0)
         rv = restore_batch(restoring);
+    inodes->memory.is_bulk = false;
     pthread_mutex_unlock(&inodes->lock);
     return rv;
 }

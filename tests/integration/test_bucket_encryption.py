@@ -241,6 +241,9 @@ class Encryption(unittest.TestCase):
         self.download(cluster, "wrong/")
         self.assertEqual(self.extract("wrong", "--key", self.key).stderr, b"")
         self.assertEqual(sorted(os.listdir(self.at / "out")), ["before", "meanwhile"])
+        self.key.write_text((self.at / "other.key").read_text())
+        self.reload_keys(node, b"of volume wrong; add that key again")
+        node.kill()
 
     def test_transfers_survive_faults_of_the_network(self):
         proxy = self.enterContext(Proxy(self.server.url))

@@ -45,15 +45,38 @@ int node_orders_load_keys(struct node *node, char **ret_message)
     return rv;
 }
 
+/* The operator may still have the key that was just replaced. */
+static void log_missing_keys(struct node *node)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        const struct gossip_bucket_encryption *encryption = &volume->bucket.encryption;
+        char id[2 * REPLICA_ID_SIZE + 1];
+        if (volume->deleted || !gossip_bucket_encryption_is_on(encryption) ||
+            node_bucket_keys_by_id(node_bucket_orders_keys(node->orders), &encryption->key) != NULL)
+            continue;
+        replica_id_format(&encryption->key, id);
+        node_log(NODE_LOG_ERROR, "keys",
+                 "file=\"%s\" text=\"the file lacks the bucket key %s of volume %s; add that key again, and "
+                 "send SIGHUP\"",
+                 node->config->bucket_key, id, volume->name);
+    }
+}
+
 void node_orders_reload_keys(struct node *node)
 {
     char *message = NULL;
-    if (node_orders_load_keys(node, &message) != 0)
+    if (node->config->bucket_key == NULL)
+        return;
+    if (node_orders_load_keys(node, &message) != 0) {
         node_log(NODE_LOG_ERROR, "keys", "text=\"the node keeps its old bucket keys: %s\"",
                  message != NULL ? message : "out of memory");
-    else if (node->config->bucket_key != NULL)
+    } else {
         node_log(NODE_LOG_INFO, "keys", "file=\"%s\" text=\"the bucket keys were reloaded\"",
                  node->config->bucket_key);
+        log_missing_keys(node);
+    }
     free(message);
 }
 

@@ -12,7 +12,7 @@
 #define LOCK_TRIES    10
 #define LOCK_RETRY_MS 100
 
-/* A core dump would put names and data on another disk. Unlike RLIMIT_CORE, this filter also binds crash handlers. */
+/* A core dump would put keys, names and data on another disk. Unlike RLIMIT_CORE, this filter also binds crash handlers. */
 static void keep_memory_out_of_core_dumps(void)
 {
     FILE *filter = fopen("/proc/self/coredump_filter", "we");
@@ -39,9 +39,10 @@ int node_unlock_begin(struct node_config *config, struct node_vault *ret_vault, 
     char *store;
     int rv;
     ret_vault->directory = -1;
+    if (config->encrypt_key != NULL || config->bucket_key != NULL)
+        keep_memory_out_of_core_dumps();
     if (config->encrypt_key == NULL)
         return 0;
-    keep_memory_out_of_core_dumps();
     rv = node_vault_open(ret_vault, config->data, true, ret_message);
     if (rv == 0)
         rv = node_vault_unlock(ret_vault, config->encrypt_key, ret_message);

@@ -265,6 +265,7 @@ static int put(struct gossip_bucket *bucket, struct transfer *transfer, const st
         order->has_digest = true;
         memcpy(order->digest, transfer->digest, sizeof order->digest);
         memcpy(order->salt, transfer->salt, sizeof order->salt);
+        /* The shell keeps nonces unique only within one order, so no other PUT may get this salt. */
         memset(transfer->salt, 0, sizeof transfer->salt);
     }
     return bucket_call_shell(bucket, order, on_put, transfer);

@@ -278,6 +278,7 @@ class UnprivilegedNode(unittest.TestCase):
             self.assertEqual(program.stdout.read(1), b"\n")
             self.helper.stop()
             self.node.stop()
+        self.assertIn("they are disconnected", self.node.tail())
         self.helper.start()
         self.node.start(prefix=as_user()).cli("wait")
         self.assertEqual(self.shell('cat "$0/f"'), "new")
@@ -335,6 +336,7 @@ class UnprivilegedNode(unittest.TestCase):
         self.mount()
         with appender(f"{self.point}/f") as append:
             self.helper.stop()
+            self.assertIn(b"remora-mountd does not answer", self.node.cli("umount", self.point, check=3).stderr)
             append()
             self.helper.start()
             self.node.stop()

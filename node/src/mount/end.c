@@ -14,6 +14,7 @@
 #include "mount/opened.h"
 #include "mount/session.h"
 
+#include "mountd/client.h"
 #include "process/log.h"
 #include "replica/error.h"
 #include "replica/plural.h"
@@ -125,8 +126,10 @@ static void detached(struct node_job *job)
     assert(mount->state == MOUNT_LEAVING);
     if (mount->code != 0) {
         mount->state = MOUNT_LIVE;
+        mount_remembered_note_served(mount->mounts);
         snprintf(mount->message, sizeof mount->message, "%s: could not be unmounted: %s", mount->path,
-                 replica_error_text(mount->code));
+                 mount->code == REPLICA_E_UNAVAILABLE ? MOUNTD_ABSENT "; start it and try again"
+                                                      : replica_error_text(mount->code));
         mounts_answer(mount, mount->code);
     } else {
         mount->state = MOUNT_DETACHED;

@@ -76,6 +76,7 @@ static bool is_covered(const char *path)
 
 int mount_point_detach(const char *path, bool lazy)
 {
+    int rv;
     if (is_covered(path))
         return REPLICA_E_DENIED;
     if (umount2(path, UMOUNT_NOFOLLOW | (lazy ? MNT_DETACH : 0)) == 0 || errno == EINVAL || errno == ENOENT)
@@ -88,7 +89,8 @@ int mount_point_detach(const char *path, bool lazy)
         return run_fusermount(path, lazy);
     if (!lazy) /* The helper cannot tell whether files are open. */
         return REPLICA_E_BUSY;
-    return mountd_client_unmount(path) == 0 || !mount_point_is_listed(path) ? 0 : REPLICA_E_DENIED;
+    rv = mountd_client_unmount(path);
+    return rv == 0 || !mount_point_is_listed(path) ? 0 : rv;
 }
 
 /* Whoever asks such a node cannot always be interrupted: so it is a child, which is left behind. */

@@ -8,7 +8,8 @@
 /* Mounts as root does, for a node that serves the descriptor: returned to the caller. volume: its name, for people. Errors:
  * DENIED. */
 int mount_point_attach(const char *path, const char *volume, bool read_only, int *ret_fd);
-/* Errors: BUSY (files are open there, and lazy was not given: then their users keep them), DENIED, IO. */
+/* Errors: BUSY (files are open there, and lazy was not given: then their users keep them), DENIED, IO,
+ * UNAVAILABLE (the helper is down). */
 int mount_point_detach(const char *path, bool lazy);
 /* Whether the node behind a mount says nothing for so long: it is stopped, or hangs. */
 bool mount_point_is_silent(const char *path, uint32_t timeout_ms);

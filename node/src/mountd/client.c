@@ -395,6 +395,11 @@ bool mountd_client_close(void)
         reconnect();
     }
     const bool has_mounts = client.deposits != NULL;
+    if (client.deposits != NULL && client.socket < 0)
+        node_log(
+            NODE_LOG_ERROR, "mountd",
+            "text=\"no process holds the node's mounts, so they are disconnected; the next node mounts them "
+            "again, and programs must reopen their files\"");
     while (client.deposits != NULL)
         (void)remove_deposit(client.deposits->hold.packet.id);
     disconnect();

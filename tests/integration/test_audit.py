@@ -233,6 +233,7 @@ class Routes(AuditTest):
         self.expect(voter, 1, event="key.revoke", id=credential, uid=os.geteuid())
         self.expect(voter, 1, event="revoked", id=credential)
         remora.wait_for("a refused hello", lambda: records(voter, event="connect", error="DENIED", peer_credential=credential))
+        remora.wait_for("the reason", lambda: b"revoked" in cache.cli("audit", "--verify", "--timeout", "1", check=None).stderr)
 
     def test_presigned_urls_and_exports(self):
         with BucketCluster(1) as cluster:

@@ -5,13 +5,17 @@
 
 #include <stdlib.h>
 
-#define POLL_MS   20
-#define FLUSH_MS  5000 /* Without a majority of the voters, audit.info answers after this time. */
-#define ANSWER_MS 5000
+#define POLL_MS 20
+#define WAIT_MS 5000 /* for the voters */
 
 static struct node_audit *audit_of(const struct api_call *call)
 {
     return node_get_audit(api_node(call->api));
+}
+
+static uint32_t wait_ms(const struct api_call *call)
+{
+    return call->timeout_ms > 0 && call->timeout_ms < WAIT_MS ? call->timeout_ms : WAIT_MS;
 }
 
 static struct replica_id own_store(const struct api_call *call)
@@ -68,7 +72,7 @@ void api_audit_info(struct api_call *call)
     if (flushing == NULL || api_params_get_bool(call, "flush", &flush) != 0)
         return;
     flushing->seq = audit_life_status(audit_of(call)).written.seq;
-    flushing->until_ms = flush ? node_now_ms() + FLUSH_MS : 0;
+    flushing->until_ms = flush ? node_now_ms() + wait_ms(call) : 0;
     reply_when_anchored(call);
 }
 
@@ -129,7 +133,7 @@ static void ask_voter(struct api_call *call, enum audit_message_type type)
         fail_silent_voter(call);
     } else {
         audit_anchor_ask(audit_life_anchor(audit_of(call)), question);
-        api_call_later(call, ANSWER_MS, fail_silent_voter);
+        api_call_later(call, wait_ms(call), fail_silent_voter);
     }
 }
 

@@ -24,6 +24,14 @@ static struct replica_id read_store(const struct replica_pack_reader *map)
     return store;
 }
 
+/* The node must give up on a voter before this command gives up on the node. */
+static void begin_params(const struct cli *cli, struct replica_buffer *params, size_t more)
+{
+    replica_pack_map(params, 1 + more);
+    replica_pack_cstr(params, "timeout_ms");
+    replica_pack_uint(params, cli->timeout_ms / 2);
+}
+
 static int get_info(struct cli *cli, bool flush, struct cli_audit_info *ret_info)
 {
     struct replica_pack_reader map, voters;
@@ -32,7 +40,7 @@ static int get_info(struct cli *cli, bool flush, struct cli_audit_info *ret_info
     int code = cli_connect(cli);
     if (code != 0)
         return code;
-    replica_pack_map(&params, 1);
+    begin_params(cli, &params, 1);
     replica_pack_cstr(&params, "flush");
     replica_pack_bool(&params, flush);
     code = cli_call(cli, "audit.info", &params, NULL, &result);
@@ -52,7 +60,7 @@ int cli_audit_ask(struct cli *cli, const char *method, const struct replica_id *
                   const struct replica_id *store, uint64_t after, struct cli_result *ret_result)
 {
     struct replica_buffer params = {0};
-    replica_pack_map(&params, 3);
+    begin_params(cli, &params, 3);
     replica_pack_cstr(&params, "voter");
     replica_pack_id(&params, voter);
     replica_pack_cstr(&params, "store");

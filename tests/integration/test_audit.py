@@ -124,8 +124,8 @@ class Routes(AuditTest):
         self.assertIn(b"no record matches", node.cli("audit", "v", "unread").stderr)
         self.assertRegex(node.cli("audit", "v@first", "d").stdout.decode(), r"\A.* open .*version=first.*\n\Z")
         self.assertNotIn(b"diagnosis", segments(node)[0].read_bytes())
-        self.assertRegex(node.cli("audit", "v", "moved").stdout.decode(), r"\A.* rename .*\n.* delete .*\n\Z")
-        self.assertRegex(node.cli("audit", "v", "moved", "-n", "1").stdout.decode(), r"\A.* delete .*\n\Z")
+        self.assertRegex(node.cli("audit", "v", "moved").stdout.decode(), r"\A.* rename .*\n.* delete .*\n.* volume.purge .*\n\Z")
+        self.assertRegex(node.cli("audit", "v", "moved", "-n", "1").stdout.decode(), r"\A.* volume.purge .*\n\Z")
 
     def test_a_record_names_the_real_file(self):
         node = self.start()
@@ -140,6 +140,8 @@ class Routes(AuditTest):
         self.expect(node, 100, event="delete", error="NOTFOUND")
         self.expect(node, 1, event="open", path="/d/large", pid=os.getpid())
         self.expect(node, 1, event="delete", path="/d/small")
+        node.cli("volume", "rename", "v", "w", "-y")
+        self.assertIn(b"former name", node.cli("audit", "w", "/d/large").stderr)
 
     def test_names_stay_text(self):
         node = self.start()
@@ -235,7 +237,7 @@ class Routes(AuditTest):
         remora.wait_for("a refused hello", lambda: records(voter, event="connect", error="DENIED", peer_credential=credential))
         remora.wait_for("the reason", lambda: b"revoked" in cache.cli("audit", "--verify", "--timeout", "1", check=None).stderr)
 
-    def test_presigned_urls_and_exports(self):
+    def test_presigned_urls_exports_and_recovery(self):
         with BucketCluster(1) as cluster:
             voter = cluster[1]
             populate(voter, "--audit", "--bucket", "s3://bucket/v")
@@ -246,6 +248,9 @@ class Routes(AuditTest):
             voter.cli("export", "v", "/d", "s3://bucket/out", env={**os.environ, **voter.environment})
             for path in "/d/small", "/d/large":
                 self.expect(voter, event="open", path=path)
+            with BucketCluster(1, server=cluster.server) as second:
+                second[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
+                self.expect(second[1], 1, event="volume.recover", volume="v", uid=os.geteuid())
 
     @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of an earlier release")
     def test_an_older_cache_is_denied(self):
@@ -321,7 +326,10 @@ class Tampering(AuditTest):
         segments(node)[0].unlink()
         self.expect_problem(node, r"\Arecords 1 to \d+ are missing at the start")
         shutil.rmtree(f"{node.data}/audit")
-        remora.wait_for("a new file", lambda: records(node, reason="removed"))
+        remora.wait_for("a new file", lambda: records(node, reason="tampered"))
+        os.truncate(segments(node)[-1], 0)
+        remora.wait_for("both alarms", lambda: node.tail().count("audit_tampered") == 2)
+        self.assertIn(b"removed or changed", node.cli("doctor", check=None).stdout)
         self.expect_problem(node, "are missing")
 
     def test_expired_files_are_no_gap(self):

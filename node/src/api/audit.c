@@ -161,6 +161,10 @@ void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
                    "free space on that disk, repair the directory, or set --audit-dir",
                    "access to audited volumes fails, because %s cannot be written: %s", directory,
                    audit_writer_error_text(error));
+    else if (audit_life_status(audit_of(call)).was_tampered)
+        doctor_say(report, "audit", DOCTOR_WARNING,
+                   "run `remora audit --verify`, and keep logrotate away from that directory",
+                   "another program has removed or changed a file of the audit log in %s", directory);
     else
         doctor_say(report, "audit", DOCTOR_WELL, "", "the audit log is in %s", directory);
     for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)

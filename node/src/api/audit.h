@@ -17,7 +17,8 @@ int api_audit_call_admit(struct api_call *call);
 /* Before file data is returned. path is where any symbolic links have led. */
 int api_audit_call_open(struct api_call *call, const struct replica_view *view, struct replica_path path,
                         uint64_t offset);
-void api_audit_call_failed(const struct api_call *call, int code);
+/* Records a failure. A method whose volume was not known to be audited at its start also records its success, with code 0. */
+void api_audit_call_ended(const struct api_call *call, int code);
 /* The session's user may not connect at all. */
 void api_audit_call_refused(const struct api_session *session);
 

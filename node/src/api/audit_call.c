@@ -334,7 +334,7 @@ int api_audit_call_admit(struct api_call *call)
     return refuse_unrecorded(call, record_call(call, 0));
 }
 
-void api_audit_call_failed(const struct api_call *call, int code)
+void api_audit_call_ended(const struct api_call *call, int code)
 {
     (void)record_call(call, code);
 }

@@ -237,7 +237,7 @@ void api_call_fail(struct api_call *call, int code, const char *format, ...)
     if (call->detached)
         node_log(NODE_LOG_WARNING, "call_failed", "method=%s error=%s text=\"%s\"", call->method->name,
                  replica_error_symbol(code), text);
-    api_audit_call_failed(call, code);
+    api_audit_call_ended(call, code);
     pack_error(&reply, call->msgid, replica_error_symbol(code), text);
     send_reply(call, &reply, NULL, 0);
 }

@@ -1,4 +1,5 @@
 /* volume.recover: makes a new volume from the newest recovery point in a bucket. */
+#include "api/audit.h"
 #include "api/methods.h"
 #include "api/volume_bucket.h"
 #include "gossip/bucket.h"
@@ -53,6 +54,7 @@ static void on_recovered(struct api_call *call, void *context, int code, const u
     replica_pack_read_uint(&reader, GOSSIP_VOTERS_MAX, &voters);
     replica_pack_read_uint(&reader, UINT64_MAX, &missing);
     replica_pack_read_bool(&reader, &is_listed);
+    api_audit_call_ended(call, 0);
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 9);
     api_pack_cstr(&reply, "name", recovering->recovery.name);

@@ -105,7 +105,6 @@ void audit_verify_end(struct audit_verifier *verifier, uint64_t highest_seq)
         report_missing(verifier, highest_seq,
                        verifier->records > 0 ? " at the end: the log was cut" : ": the log was deleted");
     else if (verifier->records > 0 && verifier->anchored_seq == 0 && verifier->problems == 0)
-        report_problem(
-            verifier,
-            "no voter has a head of this log: it was replaced, has expired, or belongs to another cluster");
+        report_problem(verifier, "the chain is consistent, but no voter has a head of it: it was replaced, "
+                                 "has expired, or belongs to another cluster");
 }

@@ -54,11 +54,14 @@ static bool is_audited(const struct gossip_volume *entry)
     return entry != NULL && (entry->safeguards & GOSSIP_SAFEGUARD_AUDIT) != 0;
 }
 
-static void record_settings(struct node_audit *audit, const struct gossip_volume *entry)
+static void record_settings(struct node_audit *audit, const struct gossip_volume *entry,
+                            const char *former_name)
 {
     struct audit_record record = {.route = AUDIT_ROUTE_NODE, .event = "settings", .volume = &entry->id};
     audit_record_begin(audit, &record);
     audit_line_id(&record.fields, "volume_id", &entry->id);
+    if (strcmp(former_name, entry->name) != 0)
+        audit_line_string(&record.fields, "former_name", former_name);
     audit_line_bool(&record.fields, "audit", is_audited(entry));
     audit_line_bool(&record.fields, "deleted", entry->deleted);
     audit_line_bool(&record.fields, "require_encryption",
@@ -114,13 +117,14 @@ int audit_volumes_refresh(struct node_audit *audit)
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *entry = gossip_control_volume_at(control, i);
         struct audit_volume *known = audit_volumes_peek(audit, &entry->id);
+        const struct audit_volume former = known != NULL ? *known : (struct audit_volume){0};
         if (known == NULL ? !is_audited(entry)
                           : known->index == entry->index && strcmp(known->name, entry->name) == 0)
             continue;
         if (store_volume(audit, known, entry) != 0)
             return REPLICA_E_NOMEM;
         if (!gossip_scope_is_masked(entry))
-            record_settings(audit, entry);
+            record_settings(audit, entry, former.name);
     }
     drop_unaudited(audit, control);
     return 0;

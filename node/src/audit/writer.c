@@ -242,15 +242,29 @@ static bool has_space(const char *directory)
            (uint64_t)disk.f_bavail * disk.f_frsize >= RESUME_BYTES;
 }
 
-static void rotate_if_due(struct audit_writer *writer)
+/* Returns whether another program has removed the open file or changed its size, and reports that. */
+static bool notice_tampering(struct audit_writer *writer)
 {
     char path[PATH_MAX];
+    if (is_at(writer->file, audit_segment_path(writer->options.directory, writer->first, path)) &&
+        lseek(writer->file, 0, SEEK_END) == (off_t)writer->size)
+        return false;
+    writer->status.was_tampered = true;
+    node_log(
+        NODE_LOG_ERROR, "audit_tampered",
+        "file=\"%s\" text=\"another program has removed or changed this file; run `remora audit --verify`\"",
+        path);
+    return true;
+}
+
+static void rotate_if_due(struct audit_writer *writer)
+{
     if (writer->status.error != 0 && has_space(writer->options.directory))
         rotate(writer, "resumed");
     else if (writer->status.error != 0 || writer->file < 0)
         return;
-    else if (!is_at(writer->file, audit_segment_path(writer->options.directory, writer->first, path)))
-        rotate(writer, "removed");
+    else if (notice_tampering(writer))
+        rotate(writer, "tampered");
     else if (writer->size >= writer->options.file_size || node_wall_ms() >= writer->began_ms + AUDIT_DAY_MS)
         rotate(writer, "rotated");
 }

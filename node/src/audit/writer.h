@@ -19,6 +19,7 @@ struct audit_writer_options {
 struct audit_writer_status {
     struct audit_head written, synced;
     int error;                         /* why the writer has failed, or 0 */
+    bool was_tampered;                 /* An open file was removed or resized since the start. */
     uint64_t records, bytes, failures; /* since the start; failures counts calls of audit_writer_append */
 };
 

@@ -211,7 +211,7 @@ static int conclude(struct check *check)
     fflush(stdout);
     if (verifier->problems > 0)
         return cli_fail(CLI_FAILED,
-                        "the audit log in %s is not intact (problems: %" PRIu64
+                        "the audit log in %s has failed verification (problems: %" PRIu64
                         "); compare it with a shipped copy",
                         check->directory, verifier->problems);
     replica_id_format(&check->streams[0].store, store);

@@ -8,12 +8,15 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#define FORMER_NAME ",\"former_name\":"
+
 struct listing {
     struct cli *cli;
     /* What a line must contain, in the encoding of the log. The paths lack their closing quote. Empty: no filter. */
     struct replica_buffer volume, version, path, to;
     uint64_t skip, matches, limit, damaged;
     bool has_volume; /* Some record is of that volume. */
+    bool was_renamed;
 };
 
 static bool has_path(const char *line, size_t n, const struct replica_buffer *field)
@@ -32,6 +35,8 @@ static bool is_selected(struct listing *listing, const char *line, size_t n)
     if (line[n - 1] != '\n' || !has_field(line, n, &listing->volume))
         return false;
     listing->has_volume = true;
+    listing->was_renamed |=
+        listing->volume.size > 0 && memmem(line, n, FORMER_NAME, strlen(FORMER_NAME)) != NULL;
     return has_field(line, n, &listing->version) &&
            (listing->path.size == 0 || has_path(line, n, &listing->path) || has_path(line, n, &listing->to));
 }
@@ -164,6 +169,9 @@ static int summarize(const struct listing *listing, const char *directory)
                         "info` shows it as audited",
                         directory, (int)strcspn(args->words[0], "@"), args->words[0]);
     fflush(stdout);
+    if (listing->was_renamed)
+        cli_warn("the volume was renamed, and earlier records have its former name; `remora audit | grep "
+                 "former_name` shows it");
     if (!listing->has_volume)
         cli_say(listing->cli, "%s has no records; `remora volume set VOL --audit` enables auditing",
                 directory);

@@ -136,7 +136,7 @@ class OnOneNode(remora.AloneTest):
         node.cli("mv", "v", "/t/gone/1", "/moved")
         node.cli("cp", "v", "/t/gone/2", "/copy")
         newer = put(node, "/copy", 100)
-        node.cli("purge", "v", "/t/gone", check=1)
+        node.cli("purge", "v", "/t/gone", check=2)
         for option, code in (("--dry-run", 0), ("--no-wait", 2)):
             shared = answer(node, "purge", "v", "/t/gone", "-r", option, check=code)["shared"]
             self.assertEqual({one["path"]: one["current"] for one in shared}, {"t/link": True, "moved": True, "copy": False})

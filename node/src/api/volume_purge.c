@@ -214,12 +214,12 @@ static void on_planned(struct api_call *call)
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
     if (!totals.is_known && !purging->is_forced)
         api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "/%s is neither in volume %s nor in its history; if its history has expired, use the "
-                      "force option to erase what is left",
+                      "/%s is neither in volume %s nor in its history; if its history has expired, use "
+                      "`force` (--force) to erase what is left",
                       purging->path.text, purging->name);
     else if (totals.is_directory && !purging->is_recursive)
         api_call_fail(call, REPLICA_E_ISDIR,
-                      "/%s is or was a directory; use the recursive option to purge everything in it",
+                      "/%s is or was a directory; use `recursive` (-r) to purge everything in it",
                       purging->path.text);
     else if (purging->is_last)
         purge_home(call);

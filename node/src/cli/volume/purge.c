@@ -261,8 +261,10 @@ static int purge_path(struct cli *cli)
     const bool is_shared = error == REPLICA_E_EXISTS;
     if (is_shared)
         error = call_purge(cli, true, &result);
-    if (error != 0)
-        return cli_call_fail(cli, error, NULL);
+    if (error != 0) {
+        code = cli_call_fail(cli, error, NULL);
+        return error == REPLICA_E_ISDIR ? CLI_REFUSED : code;
+    }
     cli_result_reader(&result, &purge);
     print_purge(cli, &purge, is_shared || cli_flag(cli, "dry-run"));
     code = report_volumes(cli, &purge);
@@ -291,6 +293,10 @@ int cli_verb_purge(struct cli *cli)
         return cli_fail(CLI_REFUSED, "--status takes no PATH, because it covers all purges of the volume");
     if (!is_status && cli->args.words_n < 2)
         return cli_fail(CLI_REFUSED, "PATH is missing; name the file to purge, or use --status");
+    if (strchr(cli->args.words[0], '@') != NULL)
+        return cli_fail(CLI_REFUSED,
+                        "%s names a version, but a purge covers all versions; name only the volume",
+                        cli->args.words[0]);
     code = cli_connect(cli);
     return code != 0 ? code : is_status ? show_purge_status(cli) : purge_path(cli);
 }

@@ -19,7 +19,7 @@ CALLS = {
     "pin": ("v",), "unpin": ("v", "pin v"), "evict": ("v",), "run": ("-v v:{at}/place -- true",), "mount": ("w {at}/mounted{n}",),
     "umount": ("{at}/mounted{n}", "mount w {at}/mounted{n}"), "commit": ("v",), "reload": ("v",), "hold": ("v",), "discard": ("",), "log": ("v",),
     "show": ("v {commit}",), "mounts": ("",), "tag": ("v", "tag v v --force"),
-    "purge": ("w purged --force --no-wait",),
+    "purge": ("w purged --missing --no-wait",),
     "restore": ("v tree/gone{n}", "cp v tree/f tree/gone{n}", "rm v tree/gone{n}"), "version": ("",), "help": ("",),
 }
 ELSEWHERE = ("node", "watch", "cluster init", "cluster leave", "cluster recover", "key revoke", "store rekey", "store unlock", "store lock", "bucket check", "volume bucket", "volume recover", "import", "export")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server

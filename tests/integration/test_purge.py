@@ -82,6 +82,25 @@ class InCluster(unittest.TestCase):
             voter.cli("purge", "v", "/other")
             self.assertEqual(found(idle, old), [])
 
+    @unittest.skipUnless(FUSE, "REMORA_FUSE=1 says that FUSE is available")
+    def test_an_append_on_a_node_that_was_away_does_not_bring_the_file_back(self):
+        cluster = remora.Cluster(1)
+        cache = cluster.add("cache")
+        with cluster:
+            voter, at = cluster[1], f"{cluster.directory}/mounted"
+            voter.cli("volume", "create", "v")
+            secrets = [put(voter, f"/d/{size}", size) for size in (*SIZES, 99999)]
+            cache.cli("mount", "v", at, "--commit", "manual")
+            for data in secrets:
+                with open(f"{at}/d/{len(data)}", "ab") as file:
+                    file.write(b"more")
+            cache.kill()
+            voter.cli("purge", "v", "/d", "-r", "--no-wait")
+            cache.start().wait_cluster()
+            remora.wait_for("the mount commits", lambda: cache.cli("commit", "v", check=None).returncode == 0)
+            wait_complete(voter)
+            self.assertEqual((answer(voter, "volume", "info", "v")["files"], found(voter, *secrets), found(cache, *secrets)), (0, [], []))
+
     def test_the_guide(self):
         with open(os.path.join(os.path.dirname(__file__), "../../docs/purge.md"), encoding="utf-8") as file:
             session = re.findall(r"^    \$ remora (.*)\n((?:    [^$].*\n)*)", file.read(), re.MULTILINE)
@@ -159,7 +178,7 @@ class OnOneNode(remora.AloneTest):
     @unittest.skipUnless(FUSE, "REMORA_FUSE=1 says that FUSE is available")
     def test_a_mount_loses_the_file_without_a_reload(self):
         node, at = self.node, self.enterContext(remora.scratch())
-        secrets = [os.urandom(size) for size in SIZES]
+        secrets = [os.urandom(size) for size in (*SIZES, *SIZES)]
         node.cli("mount", "v", at, "--commit", "manual")
         os.mkdir(f"{at}/d")
         for i, data in enumerate(secrets):
@@ -168,10 +187,15 @@ class OnOneNode(remora.AloneTest):
         node.cli("commit", at)
         os.rename(f"{at}/d/0", f"{at}/renamed")
         os.chmod(f"{at}/d/1", 0o600)
+        for i in (3, 4, 5):
+            with open(f"{at}/d/{i}", "ab") as file:
+                file.write(b"more")
         os.mkdir(f"{at}/kept")
         with open(f"{at}/d/2", "rb") as file:
             self.assertEqual(file.read(), secrets[2])
-            node.cli("purge", "v", "/d", "-r")
+            node.cli("purge", "v", "/d", "-r", "--timeout", str(120 * remora.SLOW))
+        self.assertEqual(found(node, *secrets), [])
+        self.assertIn("purge_discarded", node.tail(MIB))
         remora.wait_for("the kernel forgets the files", lambda: not any(os.path.exists(f"{at}/{name}") for name in ("renamed", "d/1", "d/2")))
         node.cli("commit", at)
         self.assertEqual((answer(node, "volume", "info", "v")["files"], found(node, *secrets)), (0, []))
@@ -216,6 +240,11 @@ class OnOneNode(remora.AloneTest):
         records = map(json.loads, node.cli("audit", "--json").stdout.splitlines())
         self.assertIn(("tenant", "/small", False), [(one["volume"], one["path"], one["dry_run"]) for one in records if one["event"] == "volume.purge"])
 
+        original = put(node, "/edited", 5000)
+        node.cli("volume", "clone", "v", "clone")
+        node.cli("put", "clone", "-", "/edited", "-f", input=original + b"more")
+        self.assertIn(b"may be a copy: clone:/edited", node.cli("purge", "v", "/edited", "-f", "--no-wait", check=4).stdout)
+
         put(node, "/f", 100)
         node.cli("volume", "delete", "tenant", "-y")
         self.assertIn(b"tenant was not fully searched", node.cli("purge", "v", "/f", "--no-wait", check=4).stderr)
@@ -223,7 +252,7 @@ class OnOneNode(remora.AloneTest):
     def test_mistakes_purge_nothing(self):
         data = put(self.node, "/f", 100)
         self.node.cli("tag", "v", "t")
-        for code, text, *words in ((1, "neither in volume v nor in its history", "v", "/typo"), (2, "cannot be purged", "v", "/", "-rf"),
+        for code, text, *words in ((1, "neither in volume v nor in its history", "v", "/typo", "-f"), (2, "cannot be purged", "v", "/", "-rf"),
                                    (2, "PATH is missing", "v"), (2, "takes no PATH", "v", "/f", "--status"), (1, "no volume", "w", "/f"),
                                    (2, "v@t", "v@t", "/f", "-f")):
             self.assertIn(text, self.node.cli("purge", *words, check=code).stderr.decode())

@@ -170,6 +170,23 @@ static void an_uncommitted_rename_does_not_bring_the_data_back(void **state)
     }
 }
 
+static void an_uncommitted_edit_is_discarded(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 11, NODES);
+    spread(&three, SIZES[0]);
+    put(&three, CACHE, WORLD_SECRET, SIZES[1]);
+    put(&three, OTHER_CACHE, WORLD_SECRET, SIZES[2]);
+    purge(&three);
+    for (size_t node = CACHE; node <= OTHER_CACHE; node++) {
+        assert_true(gossip_purge_take_discarded(world_peer(three.world, node)));
+        commit(&three, node);
+    }
+    assert_false(gossip_purge_take_discarded(world_peer(three.world, 0)));
+    end(&three);
+}
+
 static int drop_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     (void)context;
@@ -360,6 +377,7 @@ int main(void)
         cmocka_unit_test(copies_and_hard_links_go_too),
         cmocka_unit_test(nodes_that_were_away_purge_when_they_return),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
+        cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),

@@ -20,6 +20,9 @@ enum gossip_purge_progress {
 enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
                                                  const struct replica_id *volume);
 
+/* Whether a purge has discarded uncommitted changes since the last call. */
+bool gossip_purge_take_discarded(struct gossip_peer *peer);
+
 /* Returns true if the shell is to begin a wipe now. It calls gossip_purge_end_wipe before it asks again. */
 bool gossip_purge_begin_wipe(struct gossip_peer *peer);
 /* Whether that wipe is for a purge of the path. */

@@ -125,6 +125,7 @@ struct peer_addresses {
 struct peer_purges {
     struct purge_job *jobs; /* a list, with at most one for each attached volume */
     uint64_t copies_ms;     /* when the copies that had to stay are checked next */
+    bool has_discarded;     /* gossip_purge_take_discarded */
     bool had_turn;          /* The last TIMER step was a job's. */
 };
 

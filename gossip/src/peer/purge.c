@@ -44,15 +44,17 @@ static int each_view(const struct purge_step *step,
 static int discard_in_view(const struct purge_step *step, struct replica_view *view)
 {
     struct commit *commit = quorum_writer_find(&step->peer->quorum, &replica_view_info(view)->options.id);
+    const size_t count = step->update->log.count;
     bool has_changed;
     int rv = replica_purge_pass_discard(step->job->pass, view, &step->update->log, &has_changed);
+    step->peer->purges.has_discarded = step->peer->purges.has_discarded || step->update->log.count > count;
     if ((rv != 0 && rv != REPLICA_E_AGAIN) || !has_changed || commit == NULL || commit->again ||
         commit->phase == COMMIT_SETTLING)
         return rv;
     rv = quorum_writer_end_fail(
         &step->peer->quorum, commit, REPLICA_E_STALE,
-        "a file that this commit renames, copies or changes has been purged, so it is now deleted "
-        "under its new name too; the other changes are kept: commit again",
+        "a file that this commit renames, copies or changes has been purged, so that change is now "
+        "a deletion; the other changes are kept: commit again",
         step->update);
     return rv != 0 ? rv : REPLICA_E_AGAIN;
 }
@@ -358,6 +360,13 @@ enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
     if (job->retry_ms != 0 && job->stage == PURGE_CONTENTS)
         return GOSSIP_PURGE_AWAITING_USE;
     return job->stage < PURGE_WANTS_WIPE ? GOSSIP_PURGE_ERASING : GOSSIP_PURGE_WIPING;
+}
+
+bool gossip_purge_take_discarded(struct gossip_peer *peer)
+{
+    const bool has_discarded = peer->purges.has_discarded;
+    peer->purges.has_discarded = false;
+    return has_discarded;
 }
 
 static bool move_purge_jobs(struct gossip_peer *peer, enum purge_stage from, enum purge_stage to)

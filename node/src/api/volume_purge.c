@@ -26,7 +26,7 @@ struct purging {
     struct api_tree tree; /* with the view and the op list of the current volume */
     struct api_call *call;
     struct api_path path;
-    bool is_recursive, is_forced, is_dry_run, includes_equal;
+    bool is_recursive, is_forced, is_dry_run, includes_equal, allows_missing;
     bool is_last; /* No other volume is left to search. */
     struct replica_purge_plan *plan;
     struct replica_id home;                /* the volume that the call names */
@@ -212,10 +212,10 @@ static void on_planned(struct api_call *call)
 {
     struct purging *purging = call->state;
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
-    if (!totals.is_known && !purging->is_forced)
+    if (!totals.is_known && !purging->allows_missing)
         api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "/%s is neither in volume %s nor in its history; if its history has expired, use "
-                      "`force` (--force) to erase what is left",
+                      "/%s is neither in volume %s nor in its history; commit it first if it is new, or use "
+                      "`missing` (--missing) if its history has expired",
                       purging->path.text, purging->name);
     else if (totals.is_directory && !purging->is_recursive)
         api_call_fail(call, REPLICA_E_ISDIR,
@@ -364,6 +364,7 @@ void api_volume_purge(struct api_call *call)
         api_params_get_bool(call, "recursive", &purging->is_recursive) != 0 ||
         api_params_get_bool(call, "force", &purging->is_forced) != 0 ||
         api_params_get_bool(call, "equal", &purging->includes_equal) != 0 ||
+        api_params_get_bool(call, "missing", &purging->allows_missing) != 0 ||
         api_params_get_bool(call, "dry_run", &purging->is_dry_run) != 0)
         return;
     if (purging->path.path.size == 0 || replica_tag_has_reserved_name(purging->path.path))

@@ -40,7 +40,8 @@ struct standing {
 
 static const struct standing BY_REACH[] = {
     [NODE_SURVEY_SILENT] = {STATE_ERASING, "it has not answered"},
-    [NODE_SURVEY_OFFLINE] = {STATE_OFFLINE, "it erases the data when it returns"},
+    [NODE_SURVEY_OFFLINE] =
+        {STATE_OFFLINE, "it erases the data when it returns; if it is revoked or retired, wipe its disk"},
     [NODE_SURVEY_OLDER] = {STATE_OUTDATED, "it runs an older version, and erases the data after an upgrade"},
 };
 

@@ -61,6 +61,7 @@ static const struct cli_option STORE_UNLOCK[] = {
 static const struct cli_option PURGE[] = {
     {'r', "recursive", CLI_FLAG, NULL, "purge a directory and everything that it ever contained"},
     {'f', "force", CLI_FLAG, NULL, "also purge the tags, clones and other paths that share the data"},
+    {0, "missing", CLI_FLAG, NULL, "accept a path whose history has expired, and erase its remains"},
     {0, "equal", CLI_FLAG, NULL, "count every file with the same bytes as a copy, in all volumes"},
     {'n', "dry-run", CLI_FLAG, NULL, "only list what would be purged"},
     {0, "no-wait", CLI_FLAG, NULL, "do not wait for the nodes to confirm"},

@@ -40,6 +40,9 @@ static void forget_unreferenced_damage(struct node *node)
 void node_purge_check(struct node *node)
 {
     const struct node_wipe_request request = {.is_purged = is_path_purged, .done = on_wiped, .context = node};
+    if (gossip_purge_take_discarded(node->peer))
+        node_log(NODE_LOG_WARNING, "purge_discarded",
+                 "text=\"uncommitted renames, copies or edits of a purged file were discarded\"");
     if (node->failed != 0 || node_now_ms() < node->purge.wipe_ms || !gossip_purge_begin_wipe(node->peer))
         return;
     node->purge.wipe_ms = UINT64_MAX;

@@ -22,7 +22,7 @@ bool replica_purge_pass_is_outdated(const struct replica_purge_pass *pass);
 /* Reads the records. */
 int replica_purge_pass_load(struct replica_purge_pass *pass);
 
-/* Discards the uncommitted renames, copies and attribute changes of purged files, which would publish their data again.
+/* Discards the uncommitted renames, copies and edits of purged files, which would publish their data again.
  * *ret_changed is set if the view's frozen commit has lost a change, and must be built again. */
 int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,
                                struct replica_kv_batch *log, bool *ret_changed);

@@ -36,7 +36,8 @@ struct replica_purge_sharer {
     struct replica_path path;
     const char *tag; /* empty: the path is in the volume's own tree */
     bool is_current; /* Otherwise only the path's history has the data. */
-    bool stays;      /* Its bytes may be equal by coincidence, so it is not purged. */
+    bool
+        stays; /* It is not purged: its bytes may be equal by coincidence, or it is a clone's later version. */
 };
 typedef void replica_purge_sharer_fn(void *context, const struct replica_purge_sharer *sharer);
 

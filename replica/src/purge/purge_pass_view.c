@@ -1,7 +1,7 @@
 /* Erases purged data in the overlays of views.
  *
- * A committed record is a version like any other. An uncommitted record is a user's write, and is discarded only if it took
- * its data from a purged file before this store knew of the purge. Bytes that a program has written are never discarded. */
+ * A committed record is a version like any other. An uncommitted record is a user's write, and is discarded only if it has
+ * the data of a purged file or changes one, and was made before this store knew of the purge. */
 #include "purge/purge.h"
 
 #include "view/view.h"
@@ -51,26 +51,48 @@ static int scan_overlay(struct overlay_scan *overlay,
     return rv;
 }
 
-/* A view that has been reloaded past the purge got the data from its user. A following mount reloads without the user. */
-static bool is_from_purged_file(const struct overlay_scan *scan)
+/* In a view that has been reloaded past the purge, a change is deliberate. A following mount reloads without its user. */
+static bool was_unknown(const struct overlay_scan *scan, const struct purge_digest *digest)
 {
     const struct replica_view_options *options = &scan->view->info.options;
-    const struct replica_entry *entry = &scan->record.entry;
-    const struct purge_digest *digest = purge_digest_find(&scan->pass->digests, purge_digest_of_data(entry));
     return digest != NULL && digest->seq > scan->pass->volume->purge.state.loaded_seq &&
-           (scan->record.kept || entry->blob.kind == REPLICA_BLOB_INLINE) &&
            (options->snapshot < digest->seq || (options->flags & REPLICA_VIEW_FOLLOWS) != 0);
+}
+
+static bool copies_purged_file(const struct overlay_scan *scan)
+{
+    const struct replica_entry *entry = &scan->record.entry;
+    return (scan->record.kept || entry->blob.kind == REPLICA_BLOB_INLINE) &&
+           was_unknown(scan, purge_digest_find(&scan->pass->digests, purge_digest_of_data(entry)));
+}
+
+/* An edited file still has most of its base. A file without a base is new. */
+static int edits_purged_file(const struct overlay_scan *scan, const struct purge_item *item, bool *ret_edits)
+{
+    const struct view_record *record = &scan->record;
+    const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &item->name);
+    struct replica_stamp base = record->base;
+    int rv = 0;
+    *ret_edits = record->entry.kind == REPLICA_KIND_FILE && (base.hlc > 0 || record->base_generation > 0) &&
+                 was_unknown(scan, &digest);
+    if (*ret_edits && record->base_generation > 0)
+        rv = view_own_stamp(scan->view, record->base_generation, &base);
+    *ret_edits = *ret_edits && base.hlc < digest.hlc;
+    return rv;
 }
 
 static int discard_record(void *context, const struct purge_item *item)
 {
     struct overlay_scan *scan = context;
     const bool is_frozen = view_record_is_frozen(scan->view, item->number);
+    bool is_edit = false;
     int rv;
     if (is_frozen ? scan->view->info.commit != REPLICA_COMMIT_FROZEN : item->number < scan->view->dirty_low)
         return 0;
     rv = view_record_decode(item->value, item->value_n, &scan->record);
-    if (rv != 0 || !is_from_purged_file(scan))
+    if (rv == 0)
+        rv = edits_purged_file(scan, item, &is_edit);
+    if (rv != 0 || !(is_edit || copies_purged_file(scan)))
         return rv;
     erase_record(scan, item);
     scan->has_changed_commit = scan->has_changed_commit || is_frozen;

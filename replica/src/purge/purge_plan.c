@@ -219,6 +219,22 @@ static int report_sharer(struct purge_build *build, const struct purge_item *ite
     return insert(visited, name);
 }
 
+/* A clone has replaced the purged version, perhaps by an edit of it. */
+static int report_successor(struct purge_build *build, const struct purge_item *item)
+{
+    const struct replica_purge_sharer sharer = {.path = item->name.path, .is_current = true, .stays = true};
+    struct replica_version winner;
+    int rv;
+    if (contains(&build->affected, purge_digest_of_path(sharer.path)))
+        return 0;
+    replica_version_init(&winner);
+    rv = replica_map_get(&build->map, &item->name, MAP_NOW, &winner);
+    if (rv == 0 && !winner.tombstone)
+        rv = report_sharer(build, item, &(struct replica_id){{0}}, sharer);
+    replica_version_close(&winner);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int build_path(void *context, const struct purge_item *item)
 {
     struct purge_build *build = context;
@@ -245,6 +261,8 @@ static int build_path(void *context, const struct purge_item *item)
     rv = insert(&build->recorded, purge_digest_of_data(entry));
     if (rv == 0 && sharer.is_current)
         rv = add_removal(build, item);
+    else if (rv == 0 && !is_named && is_within(build->plan, item->name.path))
+        rv = report_successor(build, item);
     if (rv == 0 && (!is_named || !replica_id_is_zero(&tree)))
         return report_sharer(build, item, &tree, sharer);
     if (sharer.is_current && sharer.path.size == build->plan->path.size)

@@ -1,4 +1,4 @@
-/* Purges in a world. The oracles let only files with the name WORLD_SECRET vanish from snapshots. In world_converge they check
+/* Purges in a world. The oracles let only files with the name WORLD_SECRET vanish from views. In world_converge they check
  * that each purged version is gone from all nodes, for which it needs at least WORLD_SECRET_BYTES bytes that no other file has. */
 #ifndef SIM_PURGE_H
 #define SIM_PURGE_H

@@ -107,7 +107,8 @@ static void note_due(struct world *world, const struct world_call *commit)
             put->oracle.calls_at_answer > commit->calls_before)
             continue;
         put->oracle.superseded = true;
-        if ((put->edit != EDIT_PUT && put->edit != EDIT_RENAME) || meets_another(world, put))
+        if ((put->edit != EDIT_PUT && put->edit != EDIT_RENAME) || meets_another(world, put) ||
+            oracle_purge_is_secret((struct replica_path){put->path, strlen(put->path)}))
             continue;
         put->volume = commit->volume;
         oracle->due = world_grow(oracle->due, oracle->due_n, &oracle->due_capacity, sizeof *oracle->due);

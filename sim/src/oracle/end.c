@@ -57,8 +57,7 @@ static void look_in_volume(struct world *world, size_t node, size_t volume, stru
     struct replica_path path = {edit_target(find->put), strlen(edit_target(find->put))};
     if (replica_map_history(replica_volume_map(replica), path, look_at_version, find) == REPLICA_E_CORRUPT)
         find->found = true; /* nobody has come upon that damage yet */
-    for (size_t i = 0; i < watched->deltas_n && !find->found &&
-                       (state->swept_seq > 0 || state->base_seq > 0 || oracle_purge_is_secret(path));
+    for (size_t i = 0; i < watched->deltas_n && !find->found && (state->swept_seq > 0 || state->base_seq > 0);
          i++)
         if (!watched->deltas[i]->lost && replica_vector_covers_dot(&state->applied, &watched->deltas[i]->dot))
             ledger_each_op(watched->deltas[i], look_at_put_op, find);

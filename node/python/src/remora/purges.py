@@ -21,7 +21,7 @@ class Purge:
     versions: int
     size: int  # bytes of distinct file data
     shared: list[str]  # the first 1,000 other names of the data, as VOLUME:/PATH or VOLUME@TAG:/PATH
-    staying: list[str]  # files with the same bytes that only `equal` purges
+    staying: list[str]  # possible copies that are not purged
     unsearched: dict[str, str]  # the volumes that were not fully searched, with the reasons
     volumes: list[str]  # in which a purge was committed
 
@@ -40,18 +40,18 @@ def _name(shared: dict[str, str]) -> str:
 
 def purge(
     self: Volume, path: str | PurePosixPath, *, recursive: bool = False, force: bool = False,
-    equal: bool = False, dry_run: bool = False,
+    equal: bool = False, missing: bool = False, dry_run: bool = False,
 ) -> Purge:
     """[Erases](purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
     share the data, it raises FileExistsError, or with `force` purges them too. The result has `versions`, `size`,
-    `shared`, `staying` (files with the same bytes that only `equal` purges), `unsearched` and `volumes`.
-    The nodes erase the data in the background; see `purge_status`.
+    `shared`, `staying` (possible copies that are not purged), `unsearched` and `volumes`.
+    The options are those of `remora purge`. The nodes erase the data in the background; see `purge_status`.
 
         print(volume.purge("patients/4711.dcm", dry_run=True).shared)
     """
     answer = call(
         self._socket, "volume.purge", name=self.name, path=str(path), recursive=recursive, force=force,
-        equal=equal, dry_run=dry_run,
+        equal=equal, missing=missing, dry_run=dry_run,
     )
     return Purge(
         versions=answer["versions"],

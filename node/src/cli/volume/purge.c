@@ -181,7 +181,7 @@ static void print_shared(const struct replica_pack_reader *purge)
         cli_result_label(&item, "tag", tag, sizeof tag);
         cli_result_label(&item, "path", path, sizeof path);
         printf("%s %s%s%s:/%s%s\n",
-               cli_result_bool(&item, "stays") ? "not purged without --equal:" : "shared with", volume,
+               cli_result_bool(&item, "stays") ? "not purged, but may be a copy:" : "shared with", volume,
                tag[0] != '\0' ? "@" : "", tag, path,
                cli_result_bool(&item, "current") ? "" : " (in its history)");
     }
@@ -221,7 +221,7 @@ static int call_purge(struct cli *cli, bool is_dry_run, struct cli_result *ret_r
     struct replica_buffer params;
     int error;
     replica_buffer_init(&params);
-    replica_pack_map(&params, 6);
+    replica_pack_map(&params, 7);
     replica_pack_cstr(&params, "name");
     replica_pack_cstr(&params, cli->args.words[0]);
     replica_pack_cstr(&params, "path");
@@ -232,6 +232,8 @@ static int call_purge(struct cli *cli, bool is_dry_run, struct cli_result *ret_r
     replica_pack_bool(&params, cli_flag(cli, "force"));
     replica_pack_cstr(&params, "equal");
     replica_pack_bool(&params, cli_flag(cli, "equal"));
+    replica_pack_cstr(&params, "missing");
+    replica_pack_bool(&params, cli_flag(cli, "missing"));
     replica_pack_cstr(&params, "dry_run");
     replica_pack_bool(&params, is_dry_run);
     error = remora_call(cli->remora, "volume.purge", params.data, params.size, NULL, 0, &ret_result->data,
@@ -249,7 +251,7 @@ static int check_coverage(const struct replica_pack_reader *purge)
             "the volumes that were not fully searched may still have the data; purge the path there too");
     if (cli_result_number(purge, "staying") > 0)
         return cli_fail(CLI_INDETERMINATE,
-                        "other files still have the same bytes; purge those that are copies");
+                        "files that may be copies were not purged; check them, and purge them by name");
     return 0;
 }
 

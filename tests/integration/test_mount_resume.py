@@ -140,10 +140,18 @@ class State(ServiceTest):
         def look():
             return [(s.st_ino, s.st_nlink, s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns) for s in (os.stat(f"{self.top}/{name}") for name in ("e", "e/a", "b"))]
 
-        before = look()
-        for _ in range(20000):  # more than 1 MiB of records
-            fcntl.flock(file, fcntl.LOCK_EX)
-        wait_for("the journal shrinks", lambda: sum(os.stat(path).st_blocks for path in journals(self.service.pid())) * 512 < 1 << 19)
+        def journal_size():
+            return sum(os.stat(path).st_blocks for path in journals(pid)) * 512
+
+        def grow_until_rewritten():
+            """A lock takes more records before Linux 6.9, so no fixed number of them ends just after a rewrite."""
+            for _ in range(500):
+                fcntl.flock(file, fcntl.LOCK_EX)
+            sizes.append(journal_size())
+            return sizes[-1] < 1 << 19 < max(sizes)
+
+        before, pid, sizes = look(), self.service.pid(), []
+        wait_for("the journal shrinks", grow_until_rewritten)
         self.service.restart()
         self.node.cli("reload", self.top)  # It returns once the kernel has dropped its attributes.
         self.assertEqual(look(), before)

@@ -48,7 +48,7 @@ def audit(bench):
             for name, *options in ("rw", "--commit", "manual"), ("ro", "--read-only"):
                 cluster[1].cli("mount", "v", f"{cluster.directory}/{name}", *options)
                 stack.callback(subprocess.run, ["umount", "-l", f"{cluster.directory}/{name}"])
-        compare("warm from a peer", lambda cluster, i: cluster[2].cli("warm", "v", f"/{i}"))
+        compare("warm from a peer", lambda cluster, i: cluster[2].cli("warm", "v", f"/{i}", "--wait"))
         for name in "first read in a read-only mount", "cached read in a read-only mount":
             compare(name, lambda cluster, i: read_all(f"{cluster.directory}/ro/{i}", count))
         compare("create in a mount", lambda cluster, i: make_files(f"{cluster.directory}/rw/new{i}", count, SIZE))

@@ -71,9 +71,9 @@ class Habits(remora.AloneTest):
         self.assertEqual(self.out("du", "-sh", "v", "sizes"), "7.1M\tsizes\n")
         self.assertEqual(self.out("du", "--help").count("-h, "), 1)
 
-    def test_log_ends_each_line_with_the_id_that_at_takes(self):
+    def test_log_prints_the_id_that_at_takes(self):
         commit = json.loads(self.out("log", "v", "--json"))["commits"][0]
-        self.assertEqual(self.out("log", "v").split()[-1], commit["commit"])
+        self.assertEqual(self.out("log", "v").split()[-2:], [commit["commit"], commit["user"]])
         self.assertEqual(self.out("cat", "v", "d/f", "--at", commit["commit"]), "text")
 
 

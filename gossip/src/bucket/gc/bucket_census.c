@@ -125,10 +125,38 @@ static int count_content(struct bucket_census *census, const struct bucket_group
     return is_garbage ? bucket_census_add(census, &id, &tally) : 0;
 }
 
+/* Another voter may reference a content that this one does not. Its audit releases a retired copy only while an unretired
+ * copy exists, so retiring that one too early would keep both. */
+static int note_replacements(struct bucket_census *census, const struct bucket_group *group)
+{
+    const struct replica_location *const end = group->locations + group->n;
+    uint8_t *marks = calloc(replica_extent_slots(group->locations[0].extent.content.length), 1);
+    uint64_t hlc = 0;
+    if (marks == NULL)
+        return REPLICA_E_NOMEM;
+    for (const struct replica_location *at = group->locations; at < end; at++) {
+        const struct bucket_tally *tally = bucket_census_find(census, &at->object);
+        if (tally == NULL || tally->retired_hlc == 0)
+            continue;
+        mark_slots(marks, &at->extent);
+        hlc = tally->retired_hlc > hlc ? tally->retired_hlc : hlc;
+    }
+    for (const struct replica_location *at = group->locations; at < end; at++) {
+        struct bucket_tally *tally = at->is_retired ? NULL : bucket_census_find(census, &at->object);
+        if (tally != NULL && tally->replaced_hlc < hlc &&
+            memchr(marks + at->extent.first, 1, at->extent.count) != NULL)
+            tally->replaced_hlc = hlc;
+    }
+    free(marks);
+    return 0;
+}
+
 int bucket_census_count(struct bucket_census *census, struct bucket_group *group, bool is_referenced,
                         uint64_t young_ms)
 {
-    const int rv = count_content(census, group, is_referenced, young_ms);
+    int rv = count_content(census, group, is_referenced, young_ms);
+    if (rv == 0 && !is_referenced && group->n > 1)
+        rv = note_replacements(census, group);
     return rv != 0 ? rv : count_objects(census, group, is_referenced);
 }
 
@@ -156,7 +184,8 @@ static enum bucket_fate first_fate(const struct bucket_tally *tally, struct buck
         return BUCKET_FATE_AUDIT;
     if (tally->retired_hlc != 0)
         return tally->retired_hlc <= times.final_hlc ? BUCKET_FATE_FORGET : BUCKET_FATE_STAYS;
-    if (tally->used_n > 0 || replica_catalog_object_ms(&tally->id) >= times.young_ms)
+    if (tally->used_n > 0 || tally->replaced_hlc > times.grace_hlc ||
+        replica_catalog_object_ms(&tally->id) >= times.young_ms)
         return BUCKET_FATE_STAYS;
     /* A duplicate counts as unused, but the location that is preferred may be a false claim. */
     return tally->has_locations ? BUCKET_FATE_REPACK : BUCKET_FATE_RETIRE;

@@ -4,7 +4,7 @@
 
 #include "bucket/gc/bucket_usage.h"
 
-#define BUCKET_CENSUS_MAX        (1u << 19) /* objects; 72 MiB of memory. More are counted in several shards. */
+#define BUCKET_CENSUS_MAX        (1u << 19) /* objects; 80 MiB of memory. More are counted in several shards. */
 #define BUCKET_CENSUS_DIGITS_MAX 4          /* of a shard's prefix */
 
 enum bucket_fate {
@@ -23,6 +23,7 @@ struct bucket_tally {
     uint64_t size, index_size, used_bytes;
     uint64_t covered_bytes; /* bucket_ranges.h */
     uint64_t retired_hlc;   /* 0: it is not retired */
+    uint64_t replaced_hlc;  /* the latest retirement of an object that this one may replace; 0: none */
     uint32_t used_n;        /* locations */
     enum bucket_fate fate;
     bool is_registered, is_listed, has_locations;

@@ -70,9 +70,17 @@ static int flush_edits(struct bucket_round *round, bool is_complete)
     return REPLICA_E_AGAIN;
 }
 
+/* An unused replacement is retired only after the audit of the objects that it replaces. A wipe evacuates them instead. */
+static bool is_time_to_retire(const struct bucket_round *round, const struct bucket_tally *tally)
+{
+    if (round->mode == BUCKET_COLLECT_USUAL && tally->replaced_hlc != 0 && tally->used_n == 0)
+        return round->stage == ROUND_FORGETTING && round->code == 0;
+    return round->stage == ROUND_RETIRING;
+}
+
 static int edit_object(struct bucket_round *round, const struct bucket_tally *tally)
 {
-    if (round->stage == ROUND_RETIRING &&
+    if (is_time_to_retire(round, tally) &&
         (tally->fate == BUCKET_FATE_RETIRE || tally->fate == BUCKET_FATE_REPACK)) {
         round->totals.retired_objects += tally->is_listed || tally->is_registered;
         round->totals.waiting_bytes += tally->size;

@@ -414,6 +414,15 @@ static int refuse_data_of_voters(void *context, size_t node, const struct gossip
                                                                                           : WORLD_BUCKET_PASS;
 }
 
+/* A writer does not upload a content that it already sees in the volume. */
+static int drop_deltas_to_liar(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)from;
+    (void)type;
+    return to == LIAR && module == GOSSIP_MODULE_REPLICATION;
+}
+
 /* The voters hold a content by its bytes, and cannot upload it. Then a liar claims the same content. */
 static struct replica_content_id publish_and_lie(struct test_bucket *test)
 {
@@ -421,7 +430,9 @@ static struct replica_content_id publish_and_lie(struct test_bucket *test)
     world_bucket_set_filter(test->three.world, refuse_data_of_voters, NULL);
     world_bucket_set_reachable(test->three.world, WRITER, false);
     world_bucket_set_liar(test->three.world, LIAR, true);
+    world_network_set_filter(test->three.world, drop_deltas_to_liar, NULL);
     content = test_bucket_publish(test, WRITER, "honest", LARGE, 1 /* seed */);
+    world_network_set_filter(test->three.world, NULL, NULL);
     test_bucket_publish(test, LIAR, "lie", LARGE, 1 /* seed */);
     world_run_for(test->three.world, 1000);
     assert_true(test_bucket_covers(test, LIAR, &content, replica_catalog_is_usable));

@@ -133,12 +133,8 @@ static void answer_survey(struct node *node, const struct gossip_principal *from
     replica_buffer_close(&answer);
 }
 
-static void take_report(struct node_survey *survey, const struct replica_id *from,
-                        struct replica_pack_reader *reader)
+bool node_survey_read_report(struct replica_pack_reader *reader, struct node_survey_report *ret_report)
 {
-    const struct node_survey_member key = {.store = *from};
-    struct node_survey_member *member =
-        bsearch(&key, survey->members, survey->n, sizeof key, compare_survey_members);
     struct node_survey_report report = {.copies_n = 0};
     struct replica_path reason;
     uint64_t progress;
@@ -149,12 +145,24 @@ static void take_report(struct node_survey *survey, const struct replica_id *fro
     replica_pack_read_str(reader, NODE_SURVEY_REASON_MAX, &reason.text, &reason.size);
     replica_pack_read_bool(reader, &report.store.has_failed);
     replica_pack_read_bool(reader, &report.store.has_quarantine);
-    if (reader->failed || member == NULL || member->reach != NODE_SURVEY_SILENT)
-        return;
+    if (reader->failed)
+        return false;
     report.progress =
         progress <= GOSSIP_PURGE_WIPING ? (enum gossip_purge_progress)progress : GOSSIP_PURGE_ERASING;
     memcpy(report.bucket_reason, reason.text, reason.size);
-    member->report = report;
+    *ret_report = report;
+    return true;
+}
+
+static void take_report(struct node_survey *survey, const struct replica_id *from,
+                        struct replica_pack_reader *reader)
+{
+    const struct node_survey_member key = {.store = *from};
+    struct node_survey_member *member =
+        bsearch(&key, survey->members, survey->n, sizeof key, compare_survey_members);
+    if (member == NULL || member->reach != NODE_SURVEY_SILENT ||
+        !node_survey_read_report(reader, &member->report))
+        return;
     member->reach = NODE_SURVEY_ANSWERED;
     survey->silent_n--;
 }

@@ -46,6 +46,8 @@ int node_survey_start(struct node_survey *survey, struct node *node, const struc
                       const struct replica_id *id);
 void node_survey_close(struct node_survey *survey);
 
+/* Reads the fields of a REPORT after its survey id. Returns false if they are malformed. */
+bool node_survey_read_report(struct replica_pack_reader *reader, struct node_survey_report *ret_report);
 /* Handles a message of NODE_MODULE_PURGE. Malformed ones are ignored. */
 void node_survey_receive(struct node *node, const struct gossip_message *message);
 

@@ -11,8 +11,8 @@ struct replica_purge_plan {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
     bool includes_equal;
-    struct purge_digests
-        found; /* the link objects that the path has named, and the bytes and origins of its versions */
+    /* The link objects that the path has referenced, and the bytes and origins of its versions. */
+    struct purge_digests found;
     struct replica_purge_totals totals;
 };
 
@@ -140,11 +140,10 @@ struct purge_build {
     void *context;
     struct replica_op_list *ops;
     struct purge_digests recorded; /* for the new records */
-    struct purge_digests
-        affected;                 /* the link objects with the data in any version, and the visited sharers */
-    struct purge_digests removed; /* the link objects whose current version has it */
-    struct purge_digests equal;   /* as `affected`, for what stays */
-    uint64_t earlier_n;           /* about how many digests the volume's records have */
+    struct purge_digests affected; /* link objects with the data in any version; visited sharers */
+    struct purge_digests removed;  /* the link objects whose current version has it */
+    struct purge_digests equal;    /* as `affected`, for what stays */
+    uint64_t earlier_n;            /* about how many digests the volume's records have */
     bool removes_path;
     struct map_newest newest;
     struct replica_id tree;             /* The tag of this tree … */

@@ -1,0 +1,53 @@
+/* The decoders of purges: a peer's report, and the digests of a record. */
+#include "purge/purge.h"
+#include "purge/survey.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+static void check_report(const uint8_t *data, size_t n)
+{
+    struct replica_pack_reader reader;
+    struct node_survey_report report;
+    replica_pack_reader_init(&reader, data, n);
+    if (!node_survey_read_report(&reader, &report))
+        return;
+    assert(report.progress <= GOSSIP_PURGE_WIPING);
+    assert(report.bucket_reason[NODE_SURVEY_REASON_MAX] == '\0');
+}
+
+static struct purge_digests read_record(const uint8_t *xattrs, size_t n)
+{
+    const struct replica_version record = {.entry = {.xattrs = xattrs, .xattrs_size = n}};
+    struct purge_digests digests = {0};
+    (void)purge_digest_read(&digests, &record);
+    assert(digests.n <= n / REPLICA_ID_SIZE);
+    return digests;
+}
+
+/* Every whole digest of a well-formed record is found, however the digests collide. */
+static void check_digests(const uint8_t *data, size_t n)
+{
+    struct replica_buffer xattrs = {0};
+    struct purge_digests digests;
+    struct replica_id id;
+    replica_pack_array(&xattrs, 2);
+    replica_pack_cstr(&xattrs, "user.digests");
+    replica_pack_bin(&xattrs, data, n);
+    digests = read_record(xattrs.data, xattrs.size);
+    for (size_t at = 0; at + sizeof id <= n; at += sizeof id) {
+        memcpy(&id, data + at, sizeof id);
+        assert(replica_id_is_zero(&id) || purge_digest_find(&digests, id) != NULL);
+    }
+    free(digests.slots);
+    replica_buffer_close(&xattrs);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    check_report(data, n);
+    free(read_record(data, n).slots);
+    if (n <= REPLICA_XATTR_VALUE_MAX)
+        check_digests(data, n);
+    return 0;
+}

@@ -194,7 +194,7 @@ if(FUSE_FOUND)
 endif()
 
 # tests/integration/test_NAME.py drives real nodes as processes. Sanitizers see a slice of them, through which most of a node's code runs.
-set(SLICE "^test_(bad_input|cli_errors|cli_json|damage|hostile_app|mount_writing|policy|s3_mocks)$")
+set(SLICE "^test_(audit|bad_input|cli_errors|cli_json|damage|hostile_app|mount_writing|policy|s3_mocks)$")
 add_executable(peers integration/peers.c)
 target_link_libraries(peers PRIVATE remora_node)
 add_executable(s3_driver integration/s3_driver.c) # for buckets.py

@@ -151,7 +151,8 @@ static bool find_subject(const struct api_call *call, const char *key, struct su
 static bool may_read(const struct api_call *call, const struct subject *subject)
 {
     char name[GOSSIP_VOLUME_NAME_MAX + 1] = "";
-    memcpy(name, subject->name.text, subject->name.size < sizeof name ? subject->name.size : 0);
+    if (subject->name.size > 0 && subject->name.size < sizeof name)
+        memcpy(name, subject->name.text, subject->name.size);
     return api_may(call, name, NODE_RIGHT_READ);
 }
 

@@ -108,11 +108,12 @@ static bool needs_sync(const struct node *node, const struct node_usage *usage)
 
 /* An operation can fit although nothing is left to evict: another thread may have returned the evicted data to the disk
  * during the operation's last attempt, or during this round's measurement. */
-static bool fits_by_now(struct node *node, struct node_space_waiter *waiter)
+static bool fits_by_now(struct node *node, const struct node_space_waiter *waiter)
 {
     const struct node_usage usage = node_space_usage(node);
-    waiter->must_evict = false;
-    return lacking_bytes(waiter, &usage, 0) == 0;
+    const struct node_space_waiter bytes_only = {.disk_bytes = waiter->disk_bytes,
+                                                 .capacity_bytes = waiter->capacity_bytes};
+    return lacking_bytes(&bytes_only, &usage, 0) == 0;
 }
 
 /* 0, an error, or AGAIN if the waiter goes on waiting. */

@@ -86,6 +86,7 @@ static void request_sync(struct node *node)
     assert(node->batch >= node->requested);
     node->contents_dirty = false;
     node->requested = node->batch;
+    node_space_look(node); /* A sync writes to the log too, so it may need the reserve. */
     node_syncer_request(node->syncer, node->batch);
 }
 

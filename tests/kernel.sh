@@ -1,10 +1,9 @@
 #!/bin/sh
 # Runs integration tests on Debian's own kernel (6.1 in Debian 12), in a virtual machine without a network device.
 #
-# usage: kernel.sh BUILD [TEST …]   needs root, an x86-64 machine, and the targets remora, remora-faulty, remora-crashing and stat_race in BUILD
+# usage: kernel.sh BUILD TEST …   needs root, an x86-64 machine, and the targets remora, remora-faulty, remora-crashing and stat_race in BUILD
 #
-# A TEST is a file, or FILE:Class or FILE:Class.test_name for a part of one. The default is all tests of the mount and of `remora run`,
-# and that of dm-crypt.
+# A TEST is a file, or FILE:Class or FILE:Class.test_name for a part of one.
 # The guest sees this machine's files through a read-only share. What it writes goes to an ext4 image that is deleted afterwards.
 # The kernel is unpacked into build/kernel and not installed; delete that directory to get a newer kernel.
 #
@@ -13,14 +12,13 @@
 #   REMORA_KERNEL_ACCEL=kvm|tcg   KVM or emulation. The default is KVM if the CPU supports it
 #   REMORA_KERNEL_SECONDS=7200    the time limit for each TEST
 set -eu
-[ $# -gt 0 ] || {
-    echo "usage: $0 BUILD [FILE[:Class[.test_name]] …]" >&2
+[ $# -gt 1 ] || {
+    echo "usage: $0 BUILD FILE[:Class[.test_name]] …" >&2
     exit 2
 }
 top=$(cd "$(dirname "$0")/.." && pwd)
 build=$(cd "$1" && pwd)
 shift
-[ $# -gt 0 ] || set -- "$top"/tests/integration/test_mount*.py "$top/tests/integration/test_run.py" "$top/tests/integration/test_encryption.py:DmCrypt"
 . "$top/node/packages.sh"
 install_packages cpio cryptsetup-bin dmsetup e2fsprogs kmod qemu-system-x86
 

@@ -8,7 +8,8 @@ set -eu
 cd "$(dirname "$0")/.."
 
 SHORT_PARTS="lint release asan tsan"
-ALL_PARTS="$SHORT_PARTS integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64 kernel ecosystem"
+ALL_PARTS="$SHORT_PARTS integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
+ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 ecosystem"
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 jobs=$((3 * $(nproc))) # many tests wait more than they work
 
@@ -66,9 +67,10 @@ run_part() {
         cmake --build --preset arm64
         ctest --test-dir build/arm64 --output-on-failure -j "$jobs" -R '^unit.test_(merkle|map|node_store|pack)$|^sim.seeds$'
         ;;
-    kernel)
+    kernel-?)
         build release
-        sh tests/kernel.sh build/release
+        printf '%s\n' tests/integration/test_mount*.py tests/integration/test_run.py tests/integration/test_encryption.py:DmCrypt |
+            LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
         ;;
     ecosystem)
         build release

@@ -90,8 +90,10 @@ void peer_collect_soon(struct gossip_peer *peer, struct gossip_update *update)
 {
     struct peer_collect *collect = &peer->collect;
     uint64_t soon_ms = collect->ended_ms + COLLECT_SOON_MS;
+    /* A pass that waits for the map is retried at this interval. Advancing each retry would be a busy loop. */
+    const bool is_imminent = collect->at_ms <= peer->usage.cache.now_ms + COLLECT_STEP_MS;
     collect->hurried = collect->pass.begun ? 3 : 2;
-    if (!collect->pass.begun && collect->at_ms > soon_ms)
+    if (!collect->pass.begun && !is_imminent && collect->at_ms > soon_ms)
         collect->at_ms = soon_ms;
     gossip_update_wake(update, collect->at_ms);
 }

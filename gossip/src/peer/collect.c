@@ -24,6 +24,7 @@
 #define COLLECT_SOON_MS   10000 /* the same in a hurry: others name within seconds what they have put */
 #define COLLECT_STEP_MS   20    /* between looks inside a pass */
 #define COLLECT_PER_STEP  50    /* contents in one look; each costs a few reads */
+#define COLLECT_PAUSE     3     /* The pause after a batch is this multiple of its duration. */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -98,6 +99,19 @@ void peer_collect_soon(struct gossip_peer *peer, struct gossip_update *update)
     gossip_update_wake(update, collect->at_ms);
 }
 
+/* After a large view has been closed, each lookup can skip many of LevelDB's tombstones. A batch then outlasts
+ * COLLECT_STEP_MS, and without a pause it would run in every step. The next step's time gives its duration. */
+static void pause_after_batch(struct peer_collect *collect, uint64_t now_ms)
+{
+    if (collect->batch_ms != 0 && collect->pass.begun) {
+        const uint64_t pause_ms = COLLECT_PAUSE * (now_ms - collect->batch_ms),
+                       until_ms = now_ms + (pause_ms < COLLECT_SOON_MS ? pause_ms : COLLECT_SOON_MS);
+        if (until_ms > collect->at_ms)
+            collect->at_ms = until_ms;
+    }
+    collect->batch_ms = 0;
+}
+
 int peer_collect(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
 {
     struct peer_collect *collect = &peer->collect;
@@ -105,12 +119,15 @@ int peer_collect(struct gossip_peer *peer, struct gossip_time time, struct gossi
         collect->hurried = 2;
         collect->at_ms = time.now_ms + COLLECT_SOON_MS;
     }
+    pause_after_batch(collect, time.now_ms);
     gossip_update_wake(update, collect->at_ms);
     if (time.now_ms < collect->at_ms || update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     collect->at_ms = time.now_ms + COLLECT_STEP_MS;
     if (!peer_kept_is_known(peer))
         return 0;
+    collect->batch_ms = time.now_ms;
+    update->again = true; /* Idle time must not count as part of the batch. */
     for (size_t i = 0; i < COLLECT_PER_STEP; i++) {
         struct replica_content_id content;
         int rv = peer_kept_next(peer, &collect->pass, &content);

@@ -35,6 +35,7 @@ struct peer_pass {
 struct peer_collect {
     struct peer_pass pass;
     uint64_t at_ms, ended_ms;                /* of the next look, of the last pass */
+    uint64_t batch_ms;                       /* when the last batch began; 0 once its duration is known */
     unsigned hurried;                        /* passes that are still to come soon */
     struct replica_content_id *before, *now; /* found unnamed in the last pass, in this one */
     size_t before_n, before_capacity, now_n, now_capacity;

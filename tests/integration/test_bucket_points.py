@@ -32,6 +32,17 @@ class Points(unittest.TestCase):
         for item in self.server.s3.list_objects_v2(Bucket="bucket").get("Contents", []):
             self.server.s3.delete_object(Bucket="bucket", Key=item["Key"])
 
+    def try_to_delete_bucket(self):
+        """A running node can write an object after the bucket has been emptied."""
+        self.empty_bucket()
+        try:
+            self.server.s3.delete_bucket(Bucket="bucket")
+        except self.server.s3.exceptions.ClientError as error:
+            if error.response["Error"]["Code"] != "BucketNotEmpty":
+                raise
+            return False
+        return True
+
     def cluster(self, n, *arguments):
         """Its volume v has a first recovery point."""
         cluster = self.stack.enter_context(bucket_cluster.BucketCluster(n, arguments, server=self.server))
@@ -62,8 +73,7 @@ class Points(unittest.TestCase):
     def test_a_shutdown_reports_that_the_bucket_lacks_commits(self):
         cluster = self.cluster(1, *LONG_PERIODS)
         write(cluster[1], "v", {"file": b"small"})
-        self.empty_bucket()
-        self.server.s3.delete_bucket(Bucket="bucket")
+        remora.wait_for("the bucket is deleted", self.try_to_delete_bucket)
         self.stack.callback(self.server.s3.create_bucket, Bucket="bucket")
         self.assertIn(b"NoSuchBucket", cluster[1].cli("volume", "bucket", "v", "--wait", check=1).stderr)
         self.assertEqual(cluster[1].stop(), 1)

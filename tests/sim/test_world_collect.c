@@ -584,7 +584,7 @@ static void nothing_goes_while_the_map_is_behind(void **state)
 }
 
 /* Steps take no time in the simulator, so this test calls the collector with its own clock. */
-static void slow_batches_leave_most_of_the_time_to_other_work(void **state)
+static void slow_batches_leave_half_of_the_time_to_other_work(void **state)
 {
     const uint64_t slow_ms = 500;
     struct test_three three;
@@ -605,7 +605,7 @@ static void slow_batches_leave_most_of_the_time_to_other_work(void **state)
         now_ms += update.reads > 0 ? slow_ms : 1;
     } while (peer->collect.pass.begun);
     assert_int_equal(peer->collect.before_n, 220);
-    assert_in_range(now_ms - began_ms, 3 * batches * slow_ms, 5 * batches * slow_ms);
+    assert_in_range(now_ms - began_ms, (2 * batches - 1) * slow_ms, 2 * batches * slow_ms);
     gossip_update_close(&update);
     test_three_end(&three);
 }
@@ -621,7 +621,7 @@ int main(void)
         cmocka_unit_test(the_pinned_are_kept),
         cmocka_unit_test(what_goes_while_a_commit_settles_comes_back),
         cmocka_unit_test(a_busy_volume_starves_nobody),
-        cmocka_unit_test(slow_batches_leave_most_of_the_time_to_other_work),
+        cmocka_unit_test(slow_batches_leave_half_of_the_time_to_other_work),
         cmocka_unit_test(offers_go_to_the_voters),
         cmocka_unit_test(offers_are_forgotten_in_time),
         cmocka_unit_test(what_nobody_will_commit_is_not_fetched),

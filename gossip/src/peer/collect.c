@@ -24,7 +24,6 @@
 #define COLLECT_SOON_MS   10000 /* the same in a hurry: others name within seconds what they have put */
 #define COLLECT_STEP_MS   20    /* between looks inside a pass */
 #define COLLECT_PER_STEP  50    /* contents in one look; each costs a few reads */
-#define COLLECT_PAUSE     3     /* The pause after a batch is this multiple of its duration. */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -100,11 +99,12 @@ void peer_collect_soon(struct gossip_peer *peer, struct gossip_update *update)
 }
 
 /* After a large view has been closed, each lookup can skip many of LevelDB's tombstones. A batch then outlasts
- * COLLECT_STEP_MS, and without a pause it would run in every step. The next step's time gives its duration. */
+ * COLLECT_STEP_MS, and without a pause it would run in every step. The pause lasts as long as the batch's step
+ * did. That time includes other work, so a longer pause would delay writers that wait for space. */
 static void pause_after_batch(struct peer_collect *collect, uint64_t now_ms)
 {
     if (collect->batch_ms != 0 && collect->pass.begun) {
-        const uint64_t pause_ms = COLLECT_PAUSE * (now_ms - collect->batch_ms),
+        const uint64_t pause_ms = now_ms - collect->batch_ms,
                        until_ms = now_ms + (pause_ms < COLLECT_SOON_MS ? pause_ms : COLLECT_SOON_MS);
         if (until_ms > collect->at_ms)
             collect->at_ms = until_ms;

@@ -526,6 +526,7 @@ static void a_restart_keeps_changes_to_files_whose_history_has_expired(void **st
         struct replica_view *view = open_view(fixture, 1 + reloads, "", 0);
         struct replica_entry file = support_content_file(4, 5000);
         const char *const names[] = {"a", "b", "c", "d"};
+        struct replica_version source;
         for (size_t i = 0; i < 4; i++)
             assert_int_equal(
                 done(fixture, replica_view_put(view, support_path(names[i]), &file, &fixture->log)), 0);
@@ -539,8 +540,15 @@ static void a_restart_keeps_changes_to_files_whose_history_has_expired(void **st
         assert_int_equal(link_at(fixture, view, "c", "link"), 0);
         file.mode = 0600;
         assert_int_equal(done(fixture, replica_view_write(view, support_path("d"), &file, &fixture->log)), 0);
+        replica_version_init(&source);
+        assert_int_equal(replica_view_lookup(view, support_path("d"), &source), 0);
+        assert_int_equal(done(fixture, replica_view_copy(view, support_path("copy"), &source, &fixture->log)),
+                         0);
+        assert_int_equal(
+            done(fixture, replica_view_put_back(view, support_path("back"), &source, &fixture->log)), 0);
+        replica_version_close(&source);
         view = recover(fixture, view); /* It asserts that no change is dropped. */
-        assert_string_equal(list(view, ""), "c d link once twice ");
+        assert_string_equal(list(view, ""), "back c copy d link once twice ");
     }
 }
 

@@ -293,7 +293,7 @@ static int copy_entry(struct change *change, struct replica_path to, const struc
     replica_version_init(&existing);
     linked = replica_view_lookup(change->in, to, &existing) == 0 && !replica_id_is_zero(&existing.object);
     replica_version_close(&existing);
-    rv = replica_view_put(change->in, to, &version->entry, change->log);
+    rv = replica_view_copy(change->in, to, version, change->log);
     if (rv != 0)
         return rv;
     change->count++;

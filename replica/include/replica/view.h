@@ -228,6 +228,10 @@ int replica_view_put(struct replica_view *view, struct replica_path path, const 
  * mode. */
 int replica_view_write(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
                        struct replica_kv_batch *log);
+/* Like replica_view_put, for a version that this view shows or showed. A restart keeps a copy of committed data even if
+ * this node lacks that data. */
+int replica_view_copy(struct replica_view *view, struct replica_path path,
+                      const struct replica_version *source, struct replica_kv_batch *log);
 /* Puts an older version, as it was shown, under its path again, where nothing is now. What was one of several
  * names of a file is so again: with the file as it is now, if it has other names left. */
 int replica_view_put_back(struct replica_view *view, struct replica_path path,

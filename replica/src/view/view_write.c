@@ -104,19 +104,19 @@ static bool keeps_data(const struct replica_version *existing, const struct repl
 
 /* The name becomes an entry of its own: a file that had it keeps its others. */
 static int replace(struct replica_view *view, struct replica_path full,
-                   const struct replica_version *existing, const struct replica_entry *entry,
+                   const struct replica_version *existing, const struct replica_entry *entry, bool kept,
                    struct replica_kv_batch *log)
 {
     struct replica_target_name name = view_name_of(full);
     int rv = view_write_end_object(view, existing, log);
     assert(entry->kind != REPLICA_KIND_LINK); /* links are the view's to make */
-    return rv != 0 ? rv : view_record_put(view, &name, false, entry, log);
+    return rv != 0 ? rv : view_record_move(view, &name, false, entry, kept, log);
 }
 
 /* The file changes, under all its names: the object is written, and the name re-asserted that it was opened
  * by. */
 static int write_through(struct replica_view *view, struct replica_path full,
-                         const struct replica_version *existing, const struct replica_entry *entry,
+                         const struct replica_version *existing, const struct replica_entry *entry, bool kept,
                          struct replica_kv_batch *log)
 {
     struct replica_target_name name = view_name_of(full),
@@ -124,18 +124,19 @@ static int write_through(struct replica_view *view, struct replica_path full,
     struct replica_entry link = {.kind = REPLICA_KIND_LINK, .object = existing->object};
     int rv;
     assert(entry->kind != REPLICA_KIND_LINK);
+    kept = kept || keeps_data(existing, entry);
     if (replica_id_is_zero(&existing->object))
-        return view_record_move(view, &name, false, entry, keeps_data(existing, entry), log);
-    rv = view_record_move(view, &object, false, entry, keeps_data(existing, entry), log);
+        return view_record_move(view, &name, false, entry, kept, log);
+    rv = view_record_move(view, &object, false, entry, kept, log);
     return rv != 0 ? rv : view_record_put(view, &name, false, &link, log);
 }
 
 typedef int (*put_fn)(struct replica_view *view, struct replica_path full,
-                      const struct replica_version *existing, const struct replica_entry *entry,
+                      const struct replica_version *existing, const struct replica_entry *entry, bool kept,
                       struct replica_kv_batch *log);
 
 static int put(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
-               put_fn put_records, struct replica_kv_batch *log)
+               bool kept, put_fn put_records, struct replica_kv_batch *log)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_version existing;
@@ -163,7 +164,7 @@ static int put(struct replica_view *view, struct replica_path path, const struct
         rv = entry->kind == REPLICA_KIND_DIRECTORY ? REPLICA_E_EXISTS : REPLICA_E_ISDIR;
     }
     if (rv == 0)
-        rv = put_records(view, full, &existing, entry, log);
+        rv = put_records(view, full, &existing, entry, kept, log);
     replica_version_close(&existing);
     return rv;
 }
@@ -171,13 +172,19 @@ static int put(struct replica_view *view, struct replica_path path, const struct
 int replica_view_put(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
                      struct replica_kv_batch *log)
 {
-    return put(view, path, entry, replace, log);
+    return put(view, path, entry, false, replace, log);
 }
 
 int replica_view_write(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
                        struct replica_kv_batch *log)
 {
-    return put(view, path, entry, write_through, log);
+    return put(view, path, entry, false, write_through, log);
+}
+
+int replica_view_copy(struct replica_view *view, struct replica_path path,
+                      const struct replica_version *source, struct replica_kv_batch *log)
+{
+    return put(view, path, &source->entry, view_rename_is_kept(source), replace, log);
 }
 
 int replica_view_put_back(struct replica_view *view, struct replica_path path,
@@ -190,7 +197,7 @@ int replica_view_put_back(struct replica_view *view, struct replica_path path,
     uint32_t links;
     int rv;
     if (replica_id_is_zero(&version->object))
-        return replica_view_put(view, path, &version->entry, log);
+        return replica_view_copy(view, path, version, log);
     rv = view_write_check(view);
     if (rv == 0)
         rv = view_write_full_path(view, path, text, &full);
@@ -200,7 +207,7 @@ int replica_view_put_back(struct replica_view *view, struct replica_path path,
         return rv;
     rv = view_links_count(view, &version->object, &links);
     if (rv == 0 && links == 0)
-        rv = view_record_put(view, &object, false, &version->entry, log);
+        rv = view_record_move(view, &object, false, &version->entry, view_rename_is_kept(version), log);
     name = view_name_of(full);
     return rv != 0 ? rv : view_record_put(view, &name, false, &link, log);
 }

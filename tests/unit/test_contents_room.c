@@ -374,6 +374,42 @@ static void a_record_without_room_is_written_later(void **state)
     }
 }
 
+/* Goes on after errors, as pieces that are in flight do. Returns how many calls lacked space. */
+static size_t fetch_despite_errors(struct fixture *fixture, const struct replica_content_id *id)
+{
+    const uint32_t chunks = replica_merkle_chunks(id->length);
+    int rv = replica_contents_begin(fixture->contents, id);
+    size_t refused;
+    if (rv == 0 && chunks > 1)
+        rv = transfer(fixture->source, fixture->contents, id, piece(REPLICA_PIECE_PAGE, 0));
+    assert_int_not_equal(rv, REPLICA_E_CORRUPT);
+    refused = rv == REPLICA_E_NOSPACE;
+    for (uint32_t chunk = 0; chunk < chunks; chunk++) {
+        rv = transfer(fixture->source, fixture->contents, id, piece(REPLICA_PIECE_CHUNK, chunk));
+        assert_int_not_equal(rv, REPLICA_E_CORRUPT);
+        refused += rv == REPLICA_E_NOSPACE;
+    }
+    return refused;
+}
+
+static void a_record_that_did_not_fit_is_not_reported_as_damage(void **state)
+{
+    struct fixture *fixture = *state;
+    size_t offset = 0;
+    for (size_t i = 0; i < SIZES_N; i++)
+        for (size_t writes = 0, refused = 1; refused > 0; writes++) {
+            const struct replica_content_id id = ingest(fixture->source, fixture->bytes + offset++, SIZES[i]);
+            replica_kv_memory_fail_after(fixture->log, writes, REPLICA_E_NOSPACE);
+            refused = fetch_despite_errors(fixture, &id);
+            assert_true(refused > 0 || writes > 0);
+            if (refused > 0)
+                fetch_despite_errors(fixture, &id);
+            replica_contents_destroy(&fixture->contents);
+            replica_kv_memory_crash(fixture->log, replica_kv_memory_pending(fixture->log));
+            open_files(fixture);
+        }
+}
+
 /* Putting again what is here needs no room. */
 static void what_is_held_needs_no_room(void **state)
 {
@@ -483,6 +519,7 @@ int main(void)
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),
+        FILES(a_record_that_did_not_fit_is_not_reported_as_damage),
         FILES(what_is_held_needs_no_room),
         FILES(ids_take_memory_only_when_they_arrive),
     };

@@ -282,6 +282,8 @@ void store_key_content(struct store_key *key, const struct replica_content_id *i
 struct store_key store_record_ids_key(const struct replica_content_id *id, struct replica_piece piece);
 /* Reads into store->value, through the batch. Errors: NOTFOUND, and those of the kv. */
 int store_record_get(struct store *store, const struct store_key *key);
+/* The error for a record that should exist: CORRUPT, or the store's failure if a failed write may have lost the record. */
+int store_record_missing_error(const struct store *store);
 /* Puts, or deletes, a record without a value. */
 void store_record_set(struct store *store, const struct store_key *key, bool exists);
 /* A value that is an array of n numbers. Errors: CORRUPT. */

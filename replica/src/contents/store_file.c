@@ -122,7 +122,7 @@ int store_file_get(struct store *store, uint64_t number, struct store_file *ret_
     if (rv == 0)
         rv = store_record_read_numbers(store->value.data, store->value.size, numbers, FILE_NUMBERS);
     if (rv != 0)
-        return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv;
+        return rv == REPLICA_E_NOTFOUND ? store_record_missing_error(store) : rv;
     *ret_file = (struct store_file){.number = number,
                                     .is_exposed = numbers[0] & FILE_EXPOSED,
                                     .is_shared = numbers[0] & FILE_SHARED,

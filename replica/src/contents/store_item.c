@@ -211,7 +211,7 @@ static int load_page(struct store *store, struct store_item *item, uint32_t inde
     if (rv == 0)
         rv = store_record_read_places(store, &item->id, index, page->places);
     if (rv == REPLICA_E_ABSENT && (page != NULL || item->head.known == item->id.length))
-        rv = REPLICA_E_CORRUPT;
+        rv = store_record_missing_error(store);
     if (rv != 0)
         free_page(store, &item->pages[index]);
     return rv;

@@ -68,6 +68,11 @@ int store_record_get(struct store *store, const struct store_key *key)
     return replica_kv_get_through(store->options.log, &store->batch, key->bytes, key->n, &store->value);
 }
 
+int store_record_missing_error(const struct store *store)
+{
+    return store->has_lost_batch ? store->failed : REPLICA_E_CORRUPT;
+}
+
 void store_record_set(struct store *store, const struct store_key *key, bool exists)
 {
     if (exists)

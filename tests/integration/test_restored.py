@@ -51,7 +51,7 @@ class Restored(unittest.TestCase):
         self.restart_voters(put_back)
 
     def put(self, path, data, volume="v"):
-        """The first voter mints every commit, so both histories use the same dots."""
+        """Both histories use the same dots if there is one voter. Among several, any voter may mint the commit."""
         self.voters[0].cli("put", "-f", volume, "-", f"/{path}", input=data)
 
     def files(self, node, volume="v"):
@@ -243,7 +243,7 @@ class Restored(unittest.TestCase):
 
     @unittest.skipUnless(OLDER, "needs the program of an earlier release: REMORA_OLDER")
     def test_a_cache_that_diverged_before_its_upgrade(self):
-        self.begin(cache_program=OLDER)
+        self.begin(voters=1, cache_program=OLDER)
         before = self.reuse_dots(3)
         self.assertEqual(self.files(self.cache), {**before, "changed": b"of the restored voters"})
         self.cache.stop()

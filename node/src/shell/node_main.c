@@ -21,6 +21,8 @@
 #include <time.h>
 
 #define REOPEN_RETRY_MS 1000
+#define START_RETRY_MS  500
+#define START_TRIES     5
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_SPACE = 5, EXIT_BUSY = 6, EXIT_DENIED = 7 };
 
@@ -121,6 +123,22 @@ static bool is_told_to_end(unsigned ms)
     return sigtimedwait(&set, NULL, &time) > 0;
 }
 
+/* A child that the previous node was spawning when it died holds that node's ports and locks until it reaches exec, so BUSY
+ * can be transient. */
+static int start(struct node_config *config, struct node_vault *vault, struct node **ret_node,
+                 char **ret_message)
+{
+    for (unsigned tries = 1;; tries++) {
+        int rv = vault->directory < 0 ? node_unlock_begin(config, vault, ret_message) : 0;
+        if (rv == 0)
+            rv = node_new(config, ret_node, ret_message);
+        if (rv != REPLICA_E_BUSY || tries == START_TRIES || is_told_to_end(START_RETRY_MS))
+            return rv;
+        free(*ret_message);
+        *ret_message = NULL;
+    }
+}
+
 /* Tries until it succeeds: the space may be taken again, or the old port not be free yet. */
 static int reopen(const struct node_config *config, struct node **ret_node, char **ret_message)
 {
@@ -146,9 +164,7 @@ static int run(struct node_config *config)
     bool again = false, reopens = false;
     int rv = node_descriptors_init(&message);
     if (rv == 0)
-        rv = node_unlock_begin(config, &vault, &message);
-    if (rv == 0)
-        rv = node_new(config, &node, &message);
+        rv = start(config, &vault, &node, &message);
     while (rv == 0) {
         node_dashboard_take_up(node_get_dashboard(node), &links);
         mountd_client_confirm();

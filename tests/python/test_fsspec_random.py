@@ -399,6 +399,10 @@ def model_move(before, source, target, options):
     pairs = pairs_of_move(before, source, target, options)
     if pairs is None:
         return None
+    # fsspec flattens the directories of a list, but a directory that is moved to itself keeps its entries.
+    if isinstance(source, list) and isinstance(target, str):
+        origins = {one: max(path for path in source if path in [one, *parents(one)]) for one, _ in pairs}
+        pairs = [(one, other) for one, other in pairs if (origins[one], origins[one]) not in pairs]
     pairs = [(one, other) for one, other in pairs if one != other]
     if len(dict(pairs)) < len(pairs):
         return None

@@ -218,3 +218,19 @@ def test_an_outage_is_not_a_missing_file(fs, tmp_path, monkeypatch):
     for ask in (unreachable.exists, unreachable.isfile, unreachable.isdir, unreachable.find, lambda path: list(unreachable.walk(path))):
         with pytest.raises(remora.Unavailable):
             ask("v/f")
+
+
+@pytest.mark.parametrize("source, expected", [("d/x", ["d/s/f", "y"]), ("d/s", ["d/x", "y/f"])])
+def test_a_listed_source_leaves_a_directory_that_moves_to_itself(fs, volume, source, expected):
+    v = volume.name
+    fs.pipe({f"{v}/d/x": b"x", f"{v}/d/s/f": b"f"})
+    fs.mv([f"{v}/d", f"{v}/{source}"], [f"{v}/d", f"{v}/y"])
+    assert fs.find(v) == [f"{v}/{path}" for path in expected]
+
+
+def test_a_listed_directory_that_moves_to_itself_keeps_its_entries(fs, volume):
+    top = f"{volume.name}/top"
+    files = [f"{top}/d/s/f", f"{top}/d/x", f"{top}/h"]
+    fs.pipe(dict.fromkeys(files, b"data"))
+    fs.mv([f"{top}/h", f"{top}/d"], top, recursive=True)
+    assert fs.find(top) == files

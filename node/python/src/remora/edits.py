@@ -8,7 +8,7 @@ import errno
 import logging
 import os
 import posixpath
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
 from .errors import Invalid
@@ -140,18 +140,24 @@ class Edits:
         self.make_directory(Place(target.volume, posixpath.dirname(target.path)))
         self._change(source, "fs.rename", **{"from": source.path, "to": target.path})
 
-    def move(self, pairs: Iterable[tuple[Place, Place]], whole: bool) -> None:
+    def move(self, pairs: Iterable[tuple[Place, Place]], listed: Container[Place], whole: bool) -> None:
         """Moves each source to its target; a directory must precede its entries. With `whole` a directory can be
-        renamed with all its entries. Only what has arrived at its target is removed."""
+        renamed with all its entries. Only what has arrived at its target is removed. A directory that is moved to
+        itself keeps its entries, except those that the caller has `listed`."""
         done: set[Place] = set()  # Sources that need no further work, with everything below them.
+        staying: set[Place] = set()
         moves = []
         for named, target in pairs:
-            if done.isdisjoint(named.parents()):
+            if named not in listed and not staying.isdisjoint(named.parents()[-1:]):
+                staying.add(named)
+            elif done.isdisjoint(named.parents()):
                 (source, entry), (target, existing) = self._find(named), self._locate(target)
                 renames = source.volume == target.volume and (entry["kind"] != "directory" or (whole and not existing))
-                if renames or source == target or entry["kind"] != "directory":
+                if renames or entry["kind"] != "directory":
                     done.add(named)
-                if source != target:
+                if source == target:
+                    staying.add(named)
+                else:
                     moves.append(_Move(source, target, renames, entry["kind"] == "directory"))
         _check_moves(moves)
         for move in moves:

@@ -406,8 +406,9 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         for source, _ in pairs if self._intrans else ():
             if self.transaction.publication.files_at(source):
                 raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
+        listed = {self._place(path) for path in _as_list(path1)}
         with Edits(self._socket) as edits:
-            edits.move(pairs, whole=isinstance(path1, str) and recursive and maxdepth is None)
+            edits.move(pairs, listed, whole=isinstance(path1, str) and recursive and maxdepth is None)
 
     def _move_in_transaction(self, path1: Any, path2: Any, maxdepth: int | None) -> bool:
         """Moves a path that the transaction has written. The latest commit has an older version of it, or none."""

@@ -234,9 +234,9 @@ class Restored(unittest.TestCase):
 
     @unittest.skipUnless(OLDER, "needs the program of an earlier release: REMORA_OLDER")
     def test_voters_of_an_earlier_release(self):
-        for commits in (0, 2, 3):
-            with self.subTest(commits=commits):
-                self.begin(voters_program=OLDER)
+        for voters, commits in (3, 0), (3, 2), (3, 3), (1, 2), (1, 3):
+            with self.subTest(voters=voters, commits=commits):
+                self.begin(voters, voters_program=OLDER)
                 before = self.reuse_dots(commits)
                 remora.wait_for("the cache does not follow", lambda: self.files(self.cache) == self.files(self.voters[0]))
                 self.assertEqual(self.files(self.cache, self.rescued()), before)

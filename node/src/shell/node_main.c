@@ -22,7 +22,7 @@
 
 #define REOPEN_RETRY_MS 1000
 #define START_RETRY_MS  500
-#define START_TRIES     5
+#define START_TRIES     5 /* 2 s in total: a real conflict should still be reported promptly. */
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_SPACE = 5, EXIT_BUSY = 6, EXIT_DENIED = 7 };
 
@@ -129,6 +129,7 @@ static int start(struct node_config *config, struct node_vault *vault, struct no
                  char **ret_message)
 {
     for (unsigned tries = 1;; tries++) {
+        /* Unlocking changes config->data, so it must succeed only once. */
         int rv = vault->directory < 0 ? node_unlock_begin(config, vault, ret_message) : 0;
         if (rv == 0)
             rv = node_new(config, ret_node, ret_message);

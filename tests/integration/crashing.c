@@ -65,6 +65,7 @@ void __wrap_mount_handles_close(struct node_mount *mount, uint64_t id)
     struct timespec delay = {.tv_nsec = 300000000};
     while (getenv("REMORA_SLOW_RELEASE") != NULL && nanosleep(&delay, &delay) != 0)
         continue;
+    crash_at("closing");
     __real_mount_handles_close(mount, id);
     crash_at("closed");
 }

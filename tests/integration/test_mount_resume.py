@@ -319,6 +319,23 @@ class OldKernel(ServiceTest):
         holder.write(b"still open")
         self.assertEqual(uncached(other), b"still open")
 
+    def test_a_crash_during_a_release_closes_the_file_once(self):
+        self.begin("--commit", "manual", program=CRASHING, REMORA_OLD_KERNEL="1")
+        other = self.open("f", "w+b")
+        for crashes, point in enumerate(("closing", "closed"), 1):
+            holder = self.open("f")
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            write(f"{self.node.data}-{point}", b"")
+            holder.close()
+            wait_for(f"the node dies at {point}", lambda n=crashes: self.service.statuses() == [137] * n)
+            fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.flock(other, fcntl.LOCK_UN)
+            other.write(b"x")
+        self.assertEqual(uncached(other), b"xx")
+        other.close()
+        self.node.cli("commit", self.top)
+        wait_for("the drafts are deleted", lambda: not os.listdir(f"{self.node.data}/contents/draft"))
+
 
 class WithoutANode(unittest.TestCase):
     def begin(self, *arguments):

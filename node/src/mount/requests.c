@@ -14,8 +14,9 @@
 struct request {
     struct mount_index_entry entry;
     bool is_applied, is_restored;
+    bool survives_crash; /* The journal has its bytes from the start. */
     uint64_t strikes;
-    struct replica_buffer bytes; /* of a request that waits after its handler has returned */
+    struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
 };
 
 bool mount_requests_can_resend(const struct fuse_init_in *init)
@@ -58,28 +59,33 @@ static void remove_request(void *context, void *object)
 
 /* Serving */
 
-static void note_request(struct node_mount *mount, uint64_t id, bool is_applied)
+/* `release` is NULL for other requests. A restored release is not saved again, in case it caused the crash. */
+static void note_request(struct node_mount *mount, uint64_t id, bool is_applied,
+                         const struct fuse_in_header *release)
 {
     struct request *request;
     pthread_mutex_lock(&mount->inodes.lock);
     request = find_or_add(mount, id);
     if (request != NULL) {
         request->is_applied |= is_applied;
+        request->survives_crash = release != NULL && !request->is_restored &&
+                                  replica_buffer_append(&request->bytes, release, release->len) == 0;
         request->is_restored = false;
-        append_request(mount, request, 0);
+        append_request(mount, request, request->survives_crash ? request->bytes.size : 0);
     }
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-void mount_requests_begin(struct node_mount *mount, uint64_t id)
+void mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *header)
 {
-    note_request(mount, id, false);
+    const bool is_release = header->opcode == FUSE_RELEASE || header->opcode == FUSE_RELEASEDIR;
+    note_request(mount, mount_requests_id(header->unique), false, is_release ? header : NULL);
     mount_state_commit(mount);
 }
 
 void mount_requests_set_applied(struct node_mount *mount, uint64_t id)
 {
-    note_request(mount, id, true);
+    note_request(mount, id, true, NULL);
 }
 
 /* Without memory for the copy, the next node fails the request. */
@@ -88,7 +94,7 @@ void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *
     struct request *request;
     pthread_mutex_lock(&mount->inodes.lock);
     request = mount_index_find(&mount->requests, mount_requests_id(header->unique));
-    if (request != NULL)
+    if (request != NULL && !request->survives_crash)
         (void)replica_buffer_append(&request->bytes, header, header->len);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
@@ -191,7 +197,7 @@ void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_m
 static void save_request(void *mount, void *object)
 {
     const struct request *request = object;
-    append_request(mount, request, request->is_restored ? request->bytes.size : 0);
+    append_request(mount, request, request->is_restored || request->survives_crash ? request->bytes.size : 0);
 }
 
 static void save_for_replay(void *mount, void *object)

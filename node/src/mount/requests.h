@@ -5,7 +5,8 @@
  * only replies.
  *
  * An older kernel sends nothing again, so every request is noted. A node that stops gracefully saves those that are still
- * waiting, and the next node replays them. After a crash, the next node fails them with EIO.
+ * waiting, and the next node replays them. After a crash, the next node fails them with EIO. It replays only
+ * releases: no program sees or repeats a failed release, so the file and its locks would stay open.
  *
  * Any thread. The lock of inodes guards the table; the functions take it unless a comment says otherwise. */
 #ifndef NODE_MOUNT_REQUESTS_H
@@ -25,7 +26,7 @@ static inline uint64_t mount_requests_id(uint64_t unique)
 bool mount_requests_can_resend(const struct fuse_init_in *init);
 
 /* Only if the kernel cannot resend: called before and after a request's handler. */
-void mount_requests_begin(struct node_mount *mount, uint64_t id);
+void mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *request);
 void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *request);
 /* The reply has been written. */
 void mount_requests_end(struct node_mount *mount, uint64_t id);

@@ -153,7 +153,7 @@ static void dispatch_request(struct node_mount *mount, const struct fuse_buf *re
     else
         atomic_store_explicit(&mount->last_request, mount_request, memory_order_relaxed);
     if (is_tracked)
-        mount_requests_begin(mount, mount_request);
+        mount_requests_begin(mount, header);
     if (header->opcode != FUSE_INIT)
         wait_until_live(mount);
     fuse_session_process_buf(mount->session, request);

@@ -1,5 +1,6 @@
 """Real file systems of a fixed size, to be filled by somebody else than the node on them. Mounting needs root."""
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
@@ -24,6 +25,22 @@ def may_mount():
 
 
 REFUSED = may_mount()
+
+
+def pause_if_idle(node):
+    """Returns whether the node is now stopped in the system call in which its loop waits for events."""
+    def read(name):
+        return pathlib.Path(f"/proc/{node.process.pid}/{name}").read_text()
+
+    waiting = read("syscall")
+    if "poll" not in read("wchan"):
+        return False
+    node.pause()
+    remora.wait_for("the node stops", lambda: "T (stopped)" in read("status"))
+    if waiting == read("syscall") != "running\n":
+        return True
+    node.resume()
+    return False
 
 
 class Disk:
@@ -61,6 +78,13 @@ class Disk:
                     self.filler.write(b"y" * size)
             except OSError:
                 pass
+
+    def fill_between_writes(self, node):
+        """The node keeps its reserve. A running node would release it to the filler, and one that is paused between its check
+        of the free space and a write would fail that write."""
+        remora.wait_for("the node is idle", lambda: pause_if_idle(node))
+        self.fill()
+        node.resume()
 
     def fill_until_fails(self, node):
         """The node on it finds no room even for its log."""

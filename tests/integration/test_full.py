@@ -216,9 +216,7 @@ class Full(unittest.TestCase):
         pid = node.process.pid
         for turn in range(2):
             remora.wait_for("it has a reserve", lambda: os.path.getsize(os.path.join(node.data, "RESERVE")) > 0)
-            node.pause()  # or who fills the disk takes what the node gives back, too
-            disk.fill()
-            node.resume()
+            disk.fill_between_writes(node)
             self.writes(5, node, f"x{turn}")
             self.reads(node)
             self.assertIn("disk_full", node.tail())
@@ -244,9 +242,7 @@ class Full(unittest.TestCase):
                 file.write(b"before")
             os.chmod(path, 0o4777)
             remora.wait_for("it has a reserve", lambda: os.path.getsize(os.path.join(node.data, "RESERVE")) > 0)
-            node.pause()
-            disk.fill()
-            node.resume()
+            disk.fill_between_writes(node)
 
             def change(command):
                 return subprocess.run(["sh", "-c", command, path], user=1000, group=1000, extra_groups=[], capture_output=True)

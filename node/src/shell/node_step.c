@@ -327,6 +327,7 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     event->batch = node->batch + 1;
     event->synced = node->synced;
     gossip_update_clear(&node->update);
+    node_space_look(node); /* Modules write during the step, and may need the reserve. */
     rv = gossip_peer_step(node->peer, event, &node->update);
     if (rv == 0 && node->audit != NULL)
         rv = audit_volumes_refresh(node->audit);

@@ -1,15 +1,15 @@
 file(GLOB_RECURSE NODE_SOURCES CONFIGURE_DEPENDS src/*.c)
 file(GLOB_RECURSE CLIENT_SOURCES CONFIGURE_DEPENDS src/client/*.c)
-file(GLOB_RECURSE CLI_SOURCES CONFIGURE_DEPENDS src/cli/*.c)
-file(GLOB_RECURSE MANUAL_SOURCES CONFIGURE_DEPENDS src/manual/*.c)
+file(GLOB_RECURSE CLI_SOURCES CONFIGURE_DEPENDS src/tools/cli/*.c)
+file(GLOB_RECURSE MANUAL_SOURCES CONFIGURE_DEPENDS src/tools/manual/*.c)
 list(REMOVE_ITEM NODE_SOURCES ${CLIENT_SOURCES} ${CLI_SOURCES} ${MANUAL_SOURCES} ${CMAKE_CURRENT_SOURCE_DIR}/src/main.c
      ${CMAKE_CURRENT_SOURCE_DIR}/src/main_node.c ${CMAKE_CURRENT_SOURCE_DIR}/src/main_mountd.c)
 
 # Without libfuse3 all but mounting works.
-file(GLOB MOUNT_SOURCES CONFIGURE_DEPENDS src/mount/*.c)
+file(GLOB MOUNT_SOURCES CONFIGURE_DEPENDS src/fs/mount/*.c)
 list(FILTER MOUNT_SOURCES EXCLUDE REGEX "/(acl|hidden|journal|locks|point|served|inodes\\w*|notifier\\w*)\\.c$")
 if(FUSE_FOUND)
-  list(REMOVE_ITEM NODE_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/src/mount/without_fuse/mounts.c)
+  list(REMOVE_ITEM NODE_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/src/fs/mount/without_fuse/mounts.c)
 else()
   list(REMOVE_ITEM NODE_SOURCES ${MOUNT_SOURCES})
 endif()
@@ -20,12 +20,12 @@ target_include_directories(remora_client PUBLIC include PRIVATE src)
 target_link_libraries(remora_client PUBLIC replica)
 
 # The page that it serves to browsers, as files of their own.
-file(GLOB PAGE CONFIGURE_DEPENDS src/dashboard/page/*)
+file(GLOB PAGE CONFIGURE_DEPENDS src/services/dashboard/page/*)
 string(REPLACE ";" "," PAGE_LIST "${PAGE}")
 add_custom_command(
   OUTPUT page.c
-  COMMAND ${CMAKE_COMMAND} -DOUTPUT=page.c -DFILES=${PAGE_LIST} -P ${CMAKE_CURRENT_SOURCE_DIR}/src/dashboard/embed.cmake
-  DEPENDS ${PAGE} src/dashboard/embed.cmake VERBATIM)
+  COMMAND ${CMAKE_COMMAND} -DOUTPUT=page.c -DFILES=${PAGE_LIST} -P ${CMAKE_CURRENT_SOURCE_DIR}/src/services/dashboard/embed.cmake
+  DEPENDS ${PAGE} src/services/dashboard/embed.cmake VERBATIM)
 
 add_library(remora_node STATIC ${NODE_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/page.c)
 target_include_directories(remora_node PUBLIC include src)
@@ -49,7 +49,7 @@ target_link_libraries(remora-node PRIVATE remora_node remora_client)
 
 # The privileged helper consists of exactly these files and libc.
 set(MOUNTD_SOURCES backing.c kernel.c message.c pods.c server.c spawn.c stuck.c target.c tenant.c)
-list(TRANSFORM MOUNTD_SOURCES PREPEND src/mountd/)
+list(TRANSFORM MOUNTD_SOURCES PREPEND src/fs/mountd/)
 add_executable(remora-mountd src/main_mountd.c ${MOUNTD_SOURCES})
 target_include_directories(remora-mountd PRIVATE src)
 target_link_libraries(remora-mountd PRIVATE Threads::Threads)
@@ -63,8 +63,8 @@ add_custom_command(OUTPUT remora.1.gz COMMAND remora-manual page | gzip -9n > re
 add_custom_command(
   OUTPUT remora.bash
   COMMAND remora-manual completion > remora.bash
-  COMMAND ${CMAKE_COMMAND} -E cat ${CMAKE_CURRENT_SOURCE_DIR}/src/manual/completion.bash >> remora.bash
-  DEPENDS remora-manual src/manual/completion.bash VERBATIM)
+  COMMAND ${CMAKE_COMMAND} -E cat ${CMAKE_CURRENT_SOURCE_DIR}/src/tools/manual/completion.bash >> remora.bash
+  DEPENDS remora-manual src/tools/manual/completion.bash VERBATIM)
 add_custom_target(manual ALL DEPENDS remora.1.gz remora.bash)
 
 # What is installed for apps: one archive that needs nothing but libc, with the names of remora.h and no others.
@@ -73,8 +73,8 @@ if(CMAKE_LIBRARY_ARCHITECTURE) # Debian's lib/x86_64-linux-gnu, below whatever p
 endif()
 include(GNUInstallDirs)
 add_library(remora_client_objects OBJECT ${CLIENT_SOURCES})
-target_sources(remora_client_objects PRIVATE ../replica/src/buffer.c ../replica/src/error.c ../replica/src/ids.c
-                                             ../replica/src/pack.c)
+target_sources(remora_client_objects PRIVATE ../replica/src/base/buffer.c ../replica/src/base/error.c ../replica/src/base/ids.c
+                                             ../replica/src/base/pack.c)
 target_include_directories(remora_client_objects PRIVATE include src ../replica/include ../replica/src)
 target_compile_options(remora_client_objects PRIVATE -fPIC)
 add_custom_command(

@@ -51,7 +51,8 @@ def library_of(path):
 
 def keys(path):
     """What a name begins with that leads to this file: its own name, perhaps after its folder's."""
-    return path.stem, f"{path.parent.name}_{path.stem}"
+    folder = "contents" if path.parent.parent.name == "data" else path.parent.name  # one interface for the whole layer
+    return path.stem, f"{folder}_{path.stem}"
 
 
 def where_to(name, places):

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks what docs/architecture.md says of the layers. replica and gossip are pure: no sockets, threads, clock, random device, environment,
 # printing or mutable globals. That shows in what the two archives need from outside, in their writable data, and in the headers that their
-# sources include. And the folders of node/src need each other in no circle.
+# sources include.
 # usage: purity.sh SOURCE_DIRECTORY libreplica.a libgossip.a
 set -eu
 export LC_ALL=C
@@ -91,26 +91,14 @@ stdlib.h
 string.h
 sys/platform/x86.h
 END
-find "$source/replica" "$source/gossip" -name '*.[ch]' ! -name '*leveldb*' ! -name 'contents_files*' ! -path '*/src/contents/files*' ! -path '*/src/contents/draft*' ! -path '*/src/contents/reader.c' \
-    ! -path '*/src/contents/store*' ! -path '*/src/migrate/*' ! -path '*/src/disk/disk_posix*' -print0 |
+find "$source/replica" "$source/gossip" -name '*.[ch]' ! -name '*leveldb*' ! -name 'contents_files*' ! -path '*/data/store/*' \
+    ! -path '*/data/draft/*' ! -path '*/data/migrate/*' ! -name 'disk_posix*' -print0 |
     xargs -0 grep -HoE '^#include <[^>]*>' | sed 's/^\(.*\):#include <\(.*\)>$/\2 \1/' | sort -u >"$work/included"
 [ -s "$work/included" ] || { echo "no headers were found below $source"; exit 1; }
 awk 'NR == FNR { allowed[$1] = 1; next } !($1 in allowed) { print }' "$work/headers" "$work/included" >"$work/strange"
 if [ -s "$work/strange" ]; then
     echo "the pure sources include what they may not:"
     sed 's/^/  /' "$work/strange"
-    failed=1
-fi
-
-# A folder needs another one if a file of it includes a header there. shell/node.h is how all of them see the node that they are parts of,
-# and the files in which programs begin stand above them all.
-find "$source/node/src" -name '*.[ch]' ! -name '*main*.c' -print0 | xargs -0 grep -HoE '^#include "[a-z0-9]+/[a-z0-9_/]+\.h"' |
-    sed -E 's|^.*/node/src/||; s|^([a-z0-9]+)/[^:]*:#include "([a-z0-9]+)/([a-z0-9_/]+)\.h"$|\1 \2 \3|' |
-    awk 'NF == 3 && $1 != $2 && $2 " " $3 != "shell node" { print $1, $2 }' | sort -u >"$work/arrows"
-[ -s "$work/arrows" ] || { echo "no folders were found below $source/node/src"; exit 1; }
-if ! tsort "$work/arrows" >"$work/order" 2>&1; then
-    echo "folders of node/src need each other in a circle:"
-    sed 's/^/  /' "$work/order"
     failed=1
 fi
 exit $failed

@@ -44,7 +44,7 @@ RETIRED = {
 INTERNAL_PAGES = re.compile(r"architecture|decisions|protocol.*|simulation|storage-format")
 # Users read the strings in these files: help, errors, log lines, metric descriptions, the dashboard, docstrings and alerts.
 MESSAGE_FILES = ["node/src/**/*.[ch]", "gossip/**/*.[ch]", "replica/src/**/*.[ch]", "replica/include/replica/error.h",
-                 "sim/src/program/*.[ch]", "sim/src/mutant/mutants.c", "node/src/dashboard/page/*.js", "node/python/src/remora/*.py",
+                 "sim/src/program/*.[ch]", "sim/src/mutant/mutants.c", "node/src/services/dashboard/page/*.js", "node/python/src/remora/*.py",
                  "docs/examples/alerts/remora.yml", "docs/examples/grafana/remora.json"]
 # A string without a space is a name, such as a JSON key. So are these enumerated values.
 NAMES_WITH_SPACES = {"no holder"}

@@ -1,8 +1,8 @@
 /* main of `remora`: a client of a node. `remora node` itself is a program beside it (main_node.c): its
  * libraries take longer to load than most verbs take to run. */
-#include "cli/cli.h"
-#include "process/memory.h"
-#include "process/standard_streams.h"
+#include "platform/process/memory.h"
+#include "platform/process/standard_streams.h"
+#include "tools/cli/cli.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* main of remora-mountd, the privileged helper of unprivileged nodes (mountd/server.h). */
-#include "mountd/server.h"
-#include "process/standard_streams.h"
+#include "fs/mountd/server.h"
+#include "platform/process/standard_streams.h"
 
 #include <endian.h>
 #include <err.h>

@@ -1,11 +1,11 @@
 /* main of `remora node`, which `remora` hands its arguments to; and of `remora doctor`, where no node
  * answers. */
-#include "doctor/doctor.h"
-#include "mount/notifier.h"
-#include "mountd/keeper.h"
-#include "process/memory.h"
-#include "process/standard_streams.h"
-#include "shell/node_main.h"
+#include "daemon/shell/node_main.h"
+#include "fs/mount/notifier.h"
+#include "fs/mountd/keeper.h"
+#include "platform/process/memory.h"
+#include "platform/process/standard_streams.h"
+#include "services/doctor/doctor.h"
 
 #include <string.h>
 

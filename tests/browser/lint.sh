@@ -5,4 +5,4 @@ cd "$(dirname "$0")/../.."
 tools=$(sh tests/browser/tools.sh "$PWD/build/npm")
 node "$tools/typescript/bin/tsc" -p tests/browser/tsconfig.json
 cp tests/browser/eslint.config.js build/npm/ # it looks for its rules beside itself
-node "$tools/eslint/bin/eslint.js" -c build/npm/eslint.config.js node/src/dashboard/page
+node "$tools/eslint/bin/eslint.js" -c build/npm/eslint.config.js node/src/services/dashboard/page

@@ -203,7 +203,7 @@ class Page(unittest.TestCase):
 
     def test_why_nodes_get_nothing(self):
         """In the words of the terminal; and though all of them have one name."""
-        with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../node/src/cli/overview/model.c")) as f:
+        with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../node/src/tools/cli/overview/model.c")) as f:
             table = re.search(r"STALLS\[\] = {\n(.*?)\n};", f.read(), re.DOTALL)[1]
         stalls = [re.findall(r'"([^"]*)"', re.sub(r'"\s*\n\s*"', "", row)) for row in re.split(r"(?<=}),\n", table)]
         self.assertIn("hash", [name for name, _, _ in stalls])

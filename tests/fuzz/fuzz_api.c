@@ -3,9 +3,9 @@
  * method's params, each a byte for the key and one for the kind of value. Whatever comes back, the node goes
  * on serving. */
 #include "client/frame.h"
+#include "daemon/shell/node_internal.h"
 #include "replica/error.h"
 #include "replica/pack.h"
-#include "shell/node_internal.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* The audit log: any text becomes one line of valid JSON, any change of a line is found, and the decoders stay in bounds. */
-#include "audit/message.h"
-#include "audit/verify.h"
+#include "daemon/audit/message.h"
+#include "daemon/audit/verify.h"
 
 #include <assert.h>
 #include <jansson.h>

@@ -1,6 +1,6 @@
 /* The messages of a link test: whatever is accepted is within its bounds, and survives being written and read again. */
-#include "bench/bench.h"
-#include "bench/message.h"
+#include "services/bench/bench.h"
+#include "services/bench/message.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* What comes over a bulk connection: a plain one may bring anything, and never more than a chunk is made of it; of a
  * sealed one nothing comes out that was not put in, wherever it was changed or cut. */
-#include "transport/bulk_record.h"
+#include "backends/transport/bulk_record.h"
 
 #include "gossip/step.h"
 #include "replica/error.h"

@@ -1,5 +1,5 @@
 /* A configuration file: read, or refused with words that name the place. */
-#include "config/config.h"
+#include "platform/config/config.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
  * rightly signed, which none is that was made without the key. First byte: a key file; a hello; one that
  * begins with a cluster key that is known; our own with bytes changed; any statement, rightly signed; a list of
  * revocations; the statement of a revocation, rightly signed. */
-#include "credential/credential_internal.h"
-#include "credential/revoked.h"
+#include "backends/credential/credential_internal.h"
+#include "backends/credential/revoked.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* An accepted slot header has one encoding, and its bytes stay within the slot. */
-#include "contents/draft_slab.h"
+#include "data/draft/draft_slab.h"
 
 #include <assert.h>
 #include <string.h>

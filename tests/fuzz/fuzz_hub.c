@@ -1,10 +1,10 @@
 /* What the Hub, its clients and peers send to the endpoint: whatever is accepted is safe as a path or a header, and survives
  * being written and read again. */
-#include "http/format.h"
-#include "mirror/layout.h"
-#include "mirror/route.h"
-#include "mirror/tree.h"
-#include "process/http.h"
+#include "platform/http/format.h"
+#include "platform/process/http.h"
+#include "services/mirror/layout.h"
+#include "services/mirror/route.h"
+#include "services/mirror/tree.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* The messages of leases: whatever is accepted is within its bounds, and survives being written and read again. */
-#include "lease/message.h"
+#include "services/lease/message.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* A database's MANIFEST, which we read before LevelDB does. */
-#include "kv/leveldb_manifest.h"
+#include "io/kv/leveldb_manifest.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>

@@ -1,8 +1,8 @@
 /* Messages to the membership room. The first byte is the type; the second says whether the rest is the whole
  * payload, or follows a well-formed record of the sender. Whatever comes, time goes on afterwards, and
  * nothing is held that nobody knows. */
+#include "cluster/member/member.h"
 #include "gossip/member.h"
-#include "member/member.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* A connection to remora-mountd: any sequence of messages, with any descriptors. The helper must answer in well-formed messages
  * and leak no descriptor. It is confined to a directory without pods, so nothing is ever mounted. */
-#include "mountd/server.h"
+#include "fs/mountd/server.h"
 
 #include <assert.h>
 #include <fcntl.h>

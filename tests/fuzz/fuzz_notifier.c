@@ -1,6 +1,6 @@
 /* The notices that a node of another user sends to the helper's notifier. Whatever they are, the notifier writes only whole
  * messages. A memory file stands in for /dev/fuse. */
-#include "mount/notifier.h"
+#include "fs/mount/notifier.h"
 
 #include <assert.h>
 #include <linux/fuse.h>

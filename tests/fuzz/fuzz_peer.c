@@ -12,15 +12,15 @@
  * more ops: a call of the module bucket or an answer to one, a result of an order, and a local request that concerns the bucket. */
 #include "bucket/bucket.h"
 #include "bucket_results.h"
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "damage.h"
 #include "gossip/bucket_check.h"
 #include "gossip/peer.h"
 #include "memory_contents.h"
 #include "peer/peer.h"
-#include "quorum/quorum_group.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
+#include "volume/quorum/quorum_group.h"
 
 #include <assert.h>
 #include <stdlib.h>

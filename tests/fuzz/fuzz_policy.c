@@ -1,6 +1,6 @@
 /* Rules of who may do what at the socket, as an operator writes them: read, or refused with words; and nobody
  * who is not named gets in. */
-#include "config/policy.h"
+#include "platform/config/policy.h"
 
 #include <assert.h>
 #include <stdlib.h>

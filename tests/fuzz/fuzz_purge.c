@@ -1,6 +1,6 @@
 /* The decoders of purges: a peer's report, and the digests of a record. */
-#include "purge/purge.h"
-#include "purge/survey.h"
+#include "services/purge/survey.h"
+#include "versions/purge/purge.h"
 
 #include <assert.h>
 #include <stdlib.h>

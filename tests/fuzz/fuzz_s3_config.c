@@ -1,8 +1,8 @@
 /* AWS's config and credentials files, and the URLs that users put into them and on the command line. */
-#include "http/format.h"
-#include "http/url.h"
-#include "s3/address.h"
-#include "s3/ini.h"
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+#include "platform/s3/address.h"
+#include "platform/s3/ini.h"
 
 #include <assert.h>
 

@@ -1,8 +1,8 @@
 /* An HTTP response of an S3 server or of a source of credentials: its head up to the first empty line, then its body,
  * as the result of every operation. Nothing of it but printable text may reach a message. */
-#include "http/format.h"
-#include "s3/diagnose.h"
-#include "s3/result.h"
+#include "platform/http/format.h"
+#include "platform/s3/diagnose.h"
+#include "platform/s3/result.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -1,5 +1,5 @@
 /* What another node says that it fetches, and what it asks: whatever is understood is written the same way again. */
-#include "overview/sheet.h"
+#include "services/overview/sheet.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * which of them; with 0x80 its checksum is right all the same, as it is by nobody's chance. The others are how
  * many bytes it has then, and what changes in them. What cannot be used is refused with words that name the
  * directory. */
+#include "backends/store/record.h"
+#include "backends/store/store.h"
 #include "replica/error.h"
-#include "store/record.h"
-#include "store/store.h"
 
 #include <assert.h>
 #include <fcntl.h>

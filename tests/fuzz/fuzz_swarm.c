@@ -1,11 +1,11 @@
 /* Messages to the swarm room, as any member of the cluster may send them: the first byte is the type. The
  * room fetches one content, has another, and must stay sound. If the first byte has its top bit set, the node and the
  * sender are the members of a cache group. */
+#include "cluster/member/member.h"
 #include "gossip/swarm.h"
-#include "member/member.h"
 #include "memory_contents.h"
 #include "replica/error.h"
-#include "swarm/swarm.h"
+#include "transfer/swarm.h"
 
 #include <stdlib.h>
 #include <string.h>

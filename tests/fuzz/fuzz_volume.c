@@ -1,9 +1,9 @@
 /* Records of a volume as a damaged disk may give them back, all but checksummed: loading it, applying and
  * looking at it end in an error or in order. The input is a list of [which record, length, bytes]. */
 #include "memory_contents.h"
+#include "metadata/volume/volume.h"
 #include "replica/error.h"
 #include "replica/kv_memory.h"
-#include "volume/volume.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
  * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. Creating the name "abort"
  * always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
-#include "mount/handles.h"
-#include "mount/requests.h"
-#include "mount/state.h"
+#include "fs/mount/handles.h"
+#include "fs/mount/requests.h"
+#include "fs/mount/state.h"
 
 #include <limits.h>
 #include <signal.h>

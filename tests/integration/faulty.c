@@ -4,7 +4,7 @@
  *   none      there is none, as with nodes of the first version
  *   closed    its port is announced, and refuses everybody
  *   corrupt   one piece in four is changed on its way out */
-#include "transport/bulk.h"
+#include "backends/transport/bulk.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,9 +3,9 @@
  * promises that readers step over. Linked with --wrap. Messages as they were before that go to the file
  * REMORA_FRAMES, if it is given, as lines of hex. Messages of the module REMORA_WITHOUT are not sent, as by a node that
  * does not know it yet. With REMORA_TURNS=0 it passes contents on without turns, as the first versions do. */
+#include "backends/transport/transport.h"
+#include "daemon/shell/node.h"
 #include "gossip/swarm.h"
-#include "shell/node.h"
-#include "transport/transport.h"
 
 #include <fcntl.h>
 #include <stdio.h>

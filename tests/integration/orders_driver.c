@@ -8,9 +8,9 @@
  *   {"orders": […], "cancel": BOOL}   begins all of them → {"results": [{"code", "reason", "data"}], "pieces", "counters"}
  * An order has the fields of gossip_bucket_order. An extent is [content, first, count, is_hole, offset], and an item of
  * "pieces" is [content, kind, index, following]. At the end of the input, orders with "abandon" are still under way. */
-#include "bucket/orders.h"
+#include "backends/bucket/orders.h"
+#include "backends/store/store.h"
 #include "replica/error.h"
-#include "store/store.h"
 
 #include <assert.h>
 #include <jansson.h>

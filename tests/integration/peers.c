@@ -1,10 +1,10 @@
 /* peers KEY-FILE tcp://HOST:PORT N: that many nodes, each with a key of its own and a valid credential, that
  * connect to a real one all at once. Prints "answered N in MS ms" when all have been answered, or how many
  * were within the deadline; then holds the connections until its standard input ends. */
-#include "transport/transport_internal.h"
+#include "backends/transport/transport_internal.h"
 
-#include "process/loop.h"
-#include "store/identity.h"
+#include "backends/store/identity.h"
+#include "platform/process/loop.h"
 
 #include <sodium.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
  *
  * Each line of standard input is a JSON array of requests, which are submitted at once. When all are done, one line
  * of output has their results and the counters. An empty line in between cancels them. */
-#include "http/format.h"
-#include "s3/client.h"
+#include "platform/http/format.h"
+#include "platform/s3/client.h"
 
 #include <assert.h>
 #include <fcntl.h>

@@ -31,7 +31,7 @@ class Terms(unittest.TestCase):
         self.assertEqual(found("It works as well. The page cache is well tested. Stop in order to upgrade; the error names the file."), [])
 
     def test_help_strings_are_joined_and_comments_are_skipped(self):
-        source = '#include "cli/verbs.h"\n/* "a verb" */\nf(\'"\', "let "\n  "go\\nof it", cli_verb);\n'
+        source = '#include "tools/cli/verbs.h"\n/* "a verb" */\nf(\'"\', "let "\n  "go\\nof it", cli_verb);\n'
         self.assertEqual(list(terms.c_strings(source)), [(3, "let go of it")])
 
     def test_static_assertions_and_expressions_are_not_messages(self):

@@ -1,4 +1,4 @@
-"""Settings, key and ignore files are read as editors save them. Details of the settings are in tests/unit/test_node_config.c."""
+"""Settings, key and ignore files are read as editors save them. Details of the settings are in tests/unit/node/platform/test_node_config.c."""
 import os
 import pathlib
 import subprocess

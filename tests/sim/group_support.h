@@ -5,8 +5,8 @@
 #include "change_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum_group.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum_group.h"
 
 /* Nodes 0 to 2 run the control log, 3 to 5 vote for the volume, and 6 to 8 are caches with one rank each. */
 #define JOB_NODES      9

@@ -2,8 +2,8 @@
 #include "bucket_support.h"
 
 #include "bucket/gc/bucket_census.h"
-#include "quorum/quorum.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* Recovery points: what they contain, when they are written, and what becomes of old ones. */
 #include "point_support.h"
 
-#include "quorum/quorum.h"
 #include "replica/hlc.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 

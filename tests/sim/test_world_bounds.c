@@ -3,8 +3,8 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum_writer.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum_writer.h"
 
 #include <stdio.h>
 

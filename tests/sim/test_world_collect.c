@@ -2,9 +2,9 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum_writer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum_writer.h"
 
 #include <stdio.h>
 
@@ -600,7 +600,7 @@ static void slow_batches_leave_half_of_the_time_to_other_work(void **state)
     began_ms = now_ms = peer->collect.at_ms;
     do {
         gossip_update_clear(&update);
-        assert_int_equal(peer_collect(peer, (struct gossip_time){.now_ms = now_ms}, &update), 0);
+        assert_int_equal(retention_collect(peer, (struct gossip_time){.now_ms = now_ms}, &update), 0);
         batches += update.reads > 0;
         now_ms += update.reads > 0 ? slow_ms : 1;
     } while (peer->collect.pass.begun);

@@ -1,9 +1,9 @@
 /* What a change of voters cuts off, and what it must not. */
 #include "change_support.h"
 
-#include "control/control.h"
-#include "quorum/quorum.h"
+#include "cluster/control/control.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum.h"
 
 #define SIZE 3000000 /* takes a while to be copied */
 

@@ -1,4 +1,4 @@
-/* Eviction on a node of a simulated cluster, with the real store. tests/unit/test_cache.c tests the policy itself. */
+/* Eviction on a node of a simulated cluster, with the real store. tests/unit/gossip/retention/test_cache.c tests the policy itself. */
 #include "world_support.h"
 
 #include "gossip/cache.h"
@@ -256,7 +256,7 @@ static void a_cache_shrinks_and_then_sleeps(void **state)
     assert_in_range(count_stored(&f, 8, 8), 7, 8);
     assert_int_equal(count_stored(&f, 0, 8), 0);
     gossip_update_init(&update);
-    assert_int_equal(peer_evict(peer_of(&f), world_time(f.world, CACHE), &update), 0);
+    assert_int_equal(retention_evict(peer_of(&f), world_time(f.world, CACHE), &update), 0);
     assert_true(update.wake_ms == UINT64_MAX);
     gossip_update_close(&update);
     test_three_end(&f.three);
@@ -391,7 +391,7 @@ static void an_oversize_file_is_evicted_first(void **state)
         read_files(&f, 0, 8);
         assert_int_equal(fetch_file(&f, written, false, false), 0);
         gossip_cache_set_limit(peer_of(&f), 40 * SIZE, 16 * SIZE);
-        peer_usage_write(peer_of(&f), &f.three.volume, &f.contents[written]);
+        retention_usage_write(peer_of(&f), &f.three.volume, &f.contents[written]);
         assert_false(gossip_cache_is_committing(peer_of(&f), &f.three.views[CACHE]));
         assert_int_equal(make_space(&f), 0);
         assert_int_equal(count_stored(&f, written, 1), !is_oversize);

@@ -2,12 +2,12 @@
  * alone, the liar could have all the others do it, one after the other, and a volume would be lost. */
 #include "world_support.h"
 
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "peer/peer.h"
-#include "quorum/quorum_voter.h"
 #include "replica/delta.h"
 #include "replica/hlc.h"
-#include "replication/replication.h"
+#include "volume/quorum/quorum_voter.h"
+#include "volume/replication/replication.h"
 
 #define LIAR  1
 #define OTHER 0

@@ -1,8 +1,8 @@
 /* A view may move a file whose bytes its node never had: they are others' to keep, for as long as history is. */
 #include "change_support.h"
 
-#include "quorum/quorum.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum.h"
 
 #define SIZE    100000 /* does not travel in a delta record */
 #define NODES   8

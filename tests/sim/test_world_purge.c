@@ -3,9 +3,9 @@
 
 #include "gossip/purge.h"
 #include "peer/peer.h"
-#include "quorum/quorum.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
+#include "volume/quorum/quorum.h"
 
 #define ROOMY 120000
 

@@ -1,8 +1,8 @@
 /* Commit and reload when voters are gone, coordinators die, requests are late and clocks are wrong. */
 #include "world_support.h"
 
-#include "quorum/quorum.h" /* message types, for filters */
 #include "replica/error.h"
+#include "volume/quorum/quorum.h" /* message types, for filters */
 
 #include <stdio.h>
 

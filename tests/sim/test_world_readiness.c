@@ -1,8 +1,8 @@
 /* The readiness check passes only while any other voter may be stopped. */
 #include "world_support.h"
 
-#include "quorum/quorum.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum.h"
 
 #define SEEDS 10
 

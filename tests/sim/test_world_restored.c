@@ -5,7 +5,7 @@
 
 #include "peer/peer.h"
 #include "replica/merkle.h"
-#include "replication/rescue.h"
+#include "volume/replication/rescue.h"
 
 #include <stdio.h>
 

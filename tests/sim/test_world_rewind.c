@@ -3,7 +3,7 @@
 #include "world_support.h"
 
 #include "replica/error.h"
-#include "replication/rescue.h"
+#include "volume/replication/rescue.h"
 
 #define VOTERS    3
 #define CACHE     3     /* node */

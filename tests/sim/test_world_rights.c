@@ -1,16 +1,16 @@
 /* What a credential allows, asked of a voter message by message; and that nothing is said of a volume, nor
  * believed, beyond it. docs/protocol.md, "What a credential allows", has the same table. That an expired
- * credential ends its links is the transport's: tests/unit/test_node_transport_hostile.c. */
+ * credential ends its links is the transport's: tests/unit/node/backends/test_node_transport_hostile.c. */
 #include "world_support.h"
 
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "peer/peer.h"
-#include "quorum/quorum_group.h"
 #include "replica/delta.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
-#include "replication/image.h"
-#include "swarm/swarm.h"
+#include "transfer/swarm.h"
+#include "volume/quorum/quorum_group.h"
+#include "volume/replication/image.h"
 
 #include <stdio.h>
 

@@ -2,10 +2,10 @@
  * without it something is violated. */
 #include "world_support.h"
 
-#include "quorum/quorum.h"
 #include "replica/error.h"
 #include "replica/hlc.h"
 #include "trials.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
-/* Tags in a cluster: exclusive creation (gossip/src/quorum/quorum_tag.c), views of tags, and pins of versions. */
+/* Tags in a cluster: exclusive creation (gossip/src/volume/quorum/quorum_tag.c), views of tags, and pins of versions. */
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum.h"
 #include "replica/error.h"
 #include "replica/pin_path.h"
 #include "replica/tag_edit.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 
@@ -290,7 +290,7 @@ static bool is_pinned(struct test_three *three, const struct replica_content_id 
 {
     bool pinned;
     assert_int_equal(world_view_reload(three->world, RIVAL, &three->views[RIVAL]), 0);
-    assert_int_equal(peer_pins_keep(world_peer(three->world, RIVAL), content, &pinned), 0);
+    assert_int_equal(retention_pins_keep(world_peer(three->world, RIVAL), content, &pinned), 0);
     return pinned;
 }
 

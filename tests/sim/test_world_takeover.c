@@ -2,7 +2,7 @@
 #include "world_support.h"
 
 #include "gossip/takeover.h"
-#include "replication/rescue.h"
+#include "volume/replication/rescue.h"
 
 #define VOTERS    3
 #define SURVIVOR  0

@@ -2,9 +2,9 @@
  * commits stay, and in the end all agree. */
 #include "world_support.h"
 
-#include "quorum/quorum.h"
 #include "replica/error.h"
 #include "trials.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 

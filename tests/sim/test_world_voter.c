@@ -2,10 +2,10 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum_voter.h"
-#include "quorum/quorum_writer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/quorum_writer.h"
 
 #define SIZE 100000 /* does not travel in the delta */
 

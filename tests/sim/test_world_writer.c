@@ -3,11 +3,11 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "quorum/quorum_voter.h"
-#include "quorum/quorum_writer.h"
 #include "replica/error.h"
 #include "replica/hlc.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/quorum_writer.h"
 
 #define MIB        ((size_t)1 << 20)
 #define TIMEOUT_MS 30000 /* without progress */

@@ -33,7 +33,7 @@ enum gossip_member_state {
 
 /* Features that older nodes would mishandle. A member announces the features that it supports, and a volume
  * records the features that are enabled for it (gossip/control.h). A new feature takes the next bit, and a
- * name in node/src/api/feature.c. */
+ * name in node/src/services/api/feature.c. */
 #define GOSSIP_FEATURE_VERSIONS   (1u << 0) /* tags, group commits, commit messages, retention per volume */
 #define GOSSIP_FEATURE_BUCKETS    (1u << 1) /* data in an object store */
 #define GOSSIP_FEATURE_SAFEGUARDS (1u << 2) /* encryption, the audit log, erasure */

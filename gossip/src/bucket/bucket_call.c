@@ -6,7 +6,7 @@
 
 #include "bucket/bucket_data_key.h"
 #include "peer/peer.h"
-#include "swarm/swarm_table.h"
+#include "transfer/swarm_table.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -23,7 +23,7 @@
 #include "gossip/bucket_address.h"
 #include "gossip/scope.h"
 #include "peer/peer.h"
-#include "swarm/swarm_table.h"
+#include "transfer/swarm_table.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -3,13 +3,13 @@
 
 #include "bucket/bucket.h"
 #include "bucket/check/bucket_check.h"
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
-#include "peer/purge.h"
 #include "replica/error.h"
-#include "swarm/swarm.h"
+#include "retention/purge.h"
+#include "transfer/swarm.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -30,12 +30,12 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
-    return peer_evict_for_fetch(context, bytes, is_prefetch, update);
+    return retention_evict_for_fetch(context, bytes, is_prefetch, update);
 }
 
 static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_update *update)
 {
-    return peer_reclaim_for_commit(context, bytes, true, update);
+    return retention_reclaim_for_commit(context, bytes, true, update);
 }
 
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
@@ -91,7 +91,7 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
     bool refers = false;
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
-            (peer_kept_refers(peer, volume, content, &refers) == 0 && refers));
+            (retention_kept_refers(peer, volume, content, &refers) == 0 && refers));
 }
 
 /* Relays data that this node copies into the volume. The voter gets it when it asks again. */
@@ -117,7 +117,7 @@ static bool needed(void *context, const struct replica_content_id *content)
     for (size_t i = 0; i < peer->table.n; i++)
         if (replica_content_id_equal(&peer->table.items[i]->wanted, content))
             return true;
-    return peer_kept_refers(peer, NULL, content, &refers) != 0 || refers;
+    return retention_kept_refers(peer, NULL, content, &refers) != 0 || refers;
 }
 
 /* Whoever membership does not know yet counts as one of this zone. */
@@ -179,7 +179,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->quorum.make_space = make_space_for_commit;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
-    return rv != 0 ? rv : peer_pins_load(peer);
+    return rv != 0 ? rv : retention_pins_load(peer);
 }
 
 int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv *log, struct replica_kv *map,
@@ -199,7 +199,7 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
     attached_volume_table_init(&peer->table, log, map, contents, &peer->self, &options->secret);
     rv = make_modules(peer, options);
     if (rv == 0)
-        rv = peer_usage_init(peer, options->contents_limit, options->seed);
+        rv = retention_usage_init(peer, options->contents_limit, options->seed);
     if (rv != 0) {
         gossip_peer_destroy(&peer);
         return rv;
@@ -238,11 +238,11 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     free((*peer)->collect.before);
     free((*peer)->collect.now);
     cache_close(&(*peer)->usage.cache);
-    peer_pins_close(*peer);
-    peer_reclaim_close(&(*peer)->reclaim);
-    peer_shown_close(&(*peer)->shown);
-    peer_purge_close(*peer);
-    peer_history_close(&(*peer)->history);
+    retention_pins_close(*peer);
+    retention_reclaim_close(&(*peer)->reclaim);
+    retention_shown_close(&(*peer)->shown);
+    retention_purge_close(*peer);
+    retention_history_close(&(*peer)->history);
     replica_buffer_close(&(*peer)->forget.position);
     free(*peer);
     *peer = NULL;
@@ -279,7 +279,7 @@ struct replica_volume *gossip_peer_volume(const struct gossip_peer *peer, const 
 bool gossip_peer_names(const struct gossip_peer *peer, const struct replica_content_id *content)
 {
     bool refers = true;
-    return peer_kept_refers(peer, NULL, content, &refers) != 0 || refers;
+    return retention_kept_refers(peer, NULL, content, &refers) != 0 || refers;
 }
 
 uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica_id *volume)

@@ -2,14 +2,14 @@
 #ifndef GOSSIP_SRC_PEER_H
 #define GOSSIP_SRC_PEER_H
 
-#include "cache/cache.h"
 #include "gossip/group.h"
 #include "gossip/peer.h"
-#include "peer/reclaim.h"
-#include "quorum/quorum.h"
 #include "replica/rewind.h"
-#include "replication/attached_volume.h"
-#include "replication/replication.h"
+#include "retention/cache/cache.h"
+#include "retention/reclaim.h"
+#include "volume/quorum/quorum.h"
+#include "volume/replication/attached_volume.h"
+#include "volume/replication/replication.h"
 
 #define EDITS_MAX 1024 /* edits of views under way; more are refused as BUSY */
 
@@ -64,7 +64,7 @@ struct peer_evict {
     uint64_t evictions, evicted_bytes;
     enum peer_evict_stage stage;
     uint32_t left;        /* entries that this stage has yet to try */
-    bool is_exhausted;    /* The last call of peer_evict_for found nothing that it could evict now. */
+    bool is_exhausted;    /* The last call of retention_evict_for found nothing that it could evict now. */
     bool has_garbage;     /* The last search met a content that nothing references. */
     uint64_t searched_ms; /* when the stage PINNED last ended; 0: it is due */
     uint64_t unfinished;  /* bytes that a caller needs, and that timer steps go on looking for */
@@ -179,87 +179,88 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
 
 /* Whether anything needs the content: a version in the map, a view, a pin, a commit in flight or an offer of
  * that volume (NULL: of any). Costs four seeks. */
-int peer_kept_refers(const struct gossip_peer *peer, const struct replica_id *volume,
-                     const struct replica_content_id *content, bool *ret_refers);
+int retention_kept_refers(const struct gossip_peer *peer, const struct replica_id *volume,
+                          const struct replica_content_id *content, bool *ret_refers);
 /* Why content stays: CACHED means that it need not, as nothing here names it but the map, for volumes that
  * others vote for. KEPT_ALONE: likewise, but so many of these voters are away that this may be the only copy
  * within reach. What nothing names at all counts as in use: collection finds out. */
 enum peer_kept { PEER_CACHED, PEER_KEPT_IN_USE, PEER_KEPT_BY_SEAT, PEER_KEPT_BY_PIN, PEER_KEPT_ALONE };
-int peer_kept_why(struct gossip_peer *peer, const struct replica_content_id *content,
-                  enum peer_kept *ret_kept);
+int retention_kept_why(struct gossip_peer *peer, const struct replica_content_id *content,
+                       enum peer_kept *ret_kept);
 /* Whether this node votes for the volume and keeps all its data, because it has no bucket. */
-bool peer_kept_is_all_of(const struct gossip_peer *peer, const struct replica_id *volume);
+bool retention_kept_is_all_of(const struct gossip_peer *peer, const struct replica_id *volume);
 /* Whether this node keeps the content as a voter of that volume, provided that the volume references it. */
-int peer_kept_is_by_seat(const struct gossip_peer *peer, const struct replica_id *volume,
-                         const struct replica_content_id *content, bool *ret_is);
+int retention_kept_is_by_seat(const struct gossip_peer *peer, const struct replica_id *volume,
+                              const struct replica_content_id *content, bool *ret_is);
 /* Whether this voter knows that the volume's bucket has the content. */
-int peer_kept_is_in_bucket(const struct gossip_peer *peer, const struct replica_id *volume,
-                           const struct replica_content_id *content, bool *ret_is);
+int retention_kept_is_in_bucket(const struct gossip_peer *peer, const struct replica_id *volume,
+                                const struct replica_content_id *content, bool *ret_is);
 /* Whether the running step has added a reference to the content, which the functions above cannot see yet. */
-bool peer_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content);
+bool retention_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content);
 /* Whether all that names contents here can be asked; or all that does so for volumes that this store votes
  * for. */
-bool peer_kept_is_known(const struct gossip_peer *peer);
-bool peer_kept_is_known_of_seats(const struct gossip_peer *peer);
+bool retention_kept_is_known(const struct gossip_peer *peer);
+bool retention_kept_is_known_of_seats(const struct gossip_peer *peer);
 /* The next content of a pass. Errors: NOTFOUND: that was all. */
-int peer_kept_next(const struct gossip_peer *peer, struct peer_pass *pass,
-                   struct replica_content_id *ret_content);
+int retention_kept_next(const struct gossip_peer *peer, struct peer_pass *pass,
+                        struct replica_content_id *ret_content);
 
 /* collect.c */
 
 /* Removes contents that nothing names any more, a few per step. */
-int peer_collect(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
+int retention_collect(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
 /* A writer was refused for want of space. What he had put before is named by nothing yet, and is collected
  * sooner than usual. */
-void peer_collect_soon(struct gossip_peer *peer, struct gossip_update *update);
+void retention_collect_soon(struct gossip_peer *peer, struct gossip_update *update);
 /* *ret_left: nothing names content, and nothing did in the last pass. */
-int peer_collect_is_left(const struct gossip_peer *peer, const struct replica_content_id *content,
-                         bool *ret_left);
+int retention_collect_is_left(const struct gossip_peer *peer, const struct replica_content_id *content,
+                              bool *ret_left);
 
 /* evict.c */
 
 /* Lets go of cached contents while there are too many bytes, a few per step. */
-int peer_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
+int retention_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
 /* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed, for example
  * after garbage was collected), NOSPACE, IO, NOMEM. */
-int peer_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+int retention_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                        struct gossip_update *update);
 /* The same as make_space of gossip_swarm_directory. It evicts nothing if pins and seats leave too little for a large fetch. */
-int peer_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
-                         struct gossip_update *update);
+int retention_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+                              struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
-void peer_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
+void retention_evict_within(struct gossip_peer *peer, uint64_t limit_bytes);
 /* Whether so many bytes cannot stay even in an otherwise empty cache. */
-bool peer_evict_is_oversize(const struct gossip_peer *peer, uint64_t bytes);
+bool retention_evict_is_oversize(const struct gossip_peer *peer, uint64_t bytes);
 /* A pin has ended, so data that was kept may be evictable now. */
-void peer_evict_reconsider(struct gossip_peer *peer);
+void retention_evict_reconsider(struct gossip_peer *peer);
 
 /* usage.c */
 
 /* Errors: IO, NOMEM. */
-int peer_usage_init(struct gossip_peer *peer, uint64_t limit, uint64_t seed);
+int retention_usage_init(struct gossip_peer *peer, uint64_t limit, uint64_t seed);
 /* Chunks have arrived from a peer. */
-void peer_usage_arrive(struct gossip_peer *peer, const struct replica_content_id *content,
-                       struct replica_range range);
+void retention_usage_arrive(struct gossip_peer *peer, const struct replica_content_id *content,
+                            struct replica_range range);
 /* event: of kind UPLOADED. */
-void peer_usage_upload(struct gossip_peer *peer, const struct gossip_peer_event *event);
+void retention_usage_upload(struct gossip_peer *peer, const struct gossip_peer_event *event);
 /* This node has written the content. */
-void peer_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
-                      const struct replica_content_id *content);
+void retention_usage_write(struct gossip_peer *peer, const struct replica_id *volume,
+                           const struct replica_content_id *content);
 /* The range is to be kept like reused data, whether it is stored yet or not. */
-void peer_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
-                     const struct replica_content_id *content, struct replica_range range);
+void retention_usage_warm(struct gossip_peer *peer, const struct replica_id *volume,
+                          const struct replica_content_id *content, struct replica_range range);
 /* Chunks of the range were evicted or removed. */
-void peer_usage_forget(struct gossip_peer *peer, const struct replica_content_id *content,
-                       struct replica_range range);
+void retention_usage_forget(struct gossip_peer *peer, const struct replica_content_id *content,
+                            struct replica_range range);
 /* Whether untracked data has grown since the last scan. */
-bool peer_usage_has_untracked(const struct gossip_peer *peer);
+bool retention_usage_has_untracked(const struct gossip_peer *peer);
 /* Starts the scan for untracked data from the beginning. */
-void peer_usage_rescan(struct gossip_peer *peer);
+void retention_usage_rescan(struct gossip_peer *peer);
 /* Continues the scan by a few contents, if it is running or due. Errors: IO, NOMEM. */
-int peer_usage_scan(struct gossip_peer *peer, struct gossip_update *update);
+int retention_usage_scan(struct gossip_peer *peer, struct gossip_update *update);
 /* Saves which data is reused, if that has changed: now, or when it is due. The errors are those of the scan. */
-void peer_usage_save(struct gossip_peer *peer, struct gossip_update *update);
-int peer_usage_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+void retention_usage_save(struct gossip_peer *peer, struct gossip_update *update);
+int retention_usage_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
 
 /* Whether another member of this node's cache group keeps the chunk, so that the copy here is evicted first. */
 static inline bool peer_group_is_foreign(const struct gossip_peer *peer,
@@ -269,9 +270,9 @@ static inline bool peer_group_is_foreign(const struct gossip_peer *peer,
 }
 
 /* release.c */
-int peer_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,
-                       struct gossip_update *update);
-int peer_release_some(struct gossip_peer *peer, struct gossip_update *update);
+int retention_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,
+                            struct gossip_update *update);
+int retention_release_some(struct gossip_peer *peer, struct gossip_update *update);
 
 /* readiness.c: checks whether another voter may be stopped. */
 int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_ms,
@@ -286,31 +287,31 @@ void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
 
 /* heal.c: a content was found damaged and removed. It is fetched again at once if a volume that this store
  * votes for names it. */
-int peer_heal(struct gossip_peer *peer, const struct replica_content_id *content,
-              struct gossip_update *update);
+int retention_heal(struct gossip_peer *peer, const struct replica_content_id *content,
+                   struct gossip_update *update);
 
 /* takeover.c */
 int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,
                   struct gossip_update *update);
 
 /* pins.c */
-int peer_pins_load(struct gossip_peer *peer);
-void peer_pins_close(struct gossip_peer *peer);
-int peer_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *request,
-                  struct gossip_update *update);
-int peer_pins_end(struct gossip_peer *peer, const struct gossip_peer_request *request,
-                  struct gossip_update *update);
-void peer_pins_cancel(struct gossip_peer *peer, uint64_t token);
+int retention_pins_load(struct gossip_peer *peer);
+void retention_pins_close(struct gossip_peer *peer);
+int retention_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *request,
+                       struct gossip_update *update);
+int retention_pins_end(struct gossip_peer *peer, const struct gossip_peer_request *request,
+                       struct gossip_update *update);
+void retention_pins_cancel(struct gossip_peer *peer, uint64_t token);
 /* The volume is gone for good. */
-void peer_pins_forget(struct gossip_peer *peer, const struct replica_id *volume,
-                      struct gossip_update *update);
+void retention_pins_forget(struct gossip_peer *peer, const struct replica_id *volume,
+                           struct gossip_update *update);
 /* Whether a pinned path leads to content now. */
-int peer_pins_keep(const struct gossip_peer *peer, const struct replica_content_id *content,
-                   bool *ret_pinned);
+int retention_pins_keep(const struct gossip_peer *peer, const struct replica_content_id *content,
+                        bool *ret_pinned);
 
 /* forget.c: erases volumes that were deleted for good, a few records per step. */
-int peer_forget(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
-void peer_forget_map_synced(struct gossip_peer *peer);
+int retention_forget(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
+void retention_forget_map_synced(struct gossip_peer *peer);
 
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);

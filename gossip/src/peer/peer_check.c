@@ -2,9 +2,9 @@
  * simulations: nothing that others, apps or the disk do can make them fail. */
 #include "peer/peer.h"
 
-#include "control/control.h"
-#include "member/member.h"
-#include "swarm/swarm.h"
+#include "cluster/control/control.h"
+#include "cluster/member/member.h"
+#include "transfer/swarm.h"
 
 #include <assert.h>
 

@@ -34,7 +34,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
     for (size_t i = 0; i < peer->edits_n; i++)
         refuse_request(peer, peer->edits[i].token, update);
     peer->edits_n = 0;
-    peer_history_fail(peer, peer->failed, reason(peer->failed), update);
+    retention_history_fail(peer, peer->failed, reason(peer->failed), update);
     peer_readiness_fail(peer, peer->failed, reason(peer->failed), update);
 }
 

@@ -105,7 +105,7 @@ static int open_cut(struct gossip_peer *peer, const struct gossip_peer_event *ev
                     const struct gossip_quorum_event *open, struct gossip_update *update)
 {
     const size_t requests_before = peer->history.requests_n;
-    const int rv = peer_history_request(peer, event, update);
+    const int rv = retention_history_request(peer, event, update);
     return rv != 0 || peer->history.requests_n == requests_before
                ? rv
                : gossip_quorum_step(&peer->quorum, open, update);
@@ -212,7 +212,7 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
     const struct gossip_peer_request *request = event->request;
     struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
     for (size_t i = 0; i < request->offered_n; i++)
-        peer_usage_write(peer, &request->volume, &request->offered[i]);
+        retention_usage_write(peer, &request->volume, &request->offered[i]);
     if (volume == NULL)
         quorum_offer_send(&peer->quorum, &request->volume, request->offered, request->offered_n, event->time,
                           update);
@@ -241,8 +241,8 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->evict.limit))
         e.count = gossip_swarm_window_chunks(peer->evict.limit);
     if (request->is_warm)
-        peer_usage_warm(peer, &request->volume, &request->content,
-                        e.count > 0 ? (struct replica_range){e.first, e.count} : REPLICA_RANGE_ALL);
+        retention_usage_warm(peer, &request->volume, &request->content,
+                             e.count > 0 ? (struct replica_range){e.first, e.count} : REPLICA_RANGE_ALL);
     return gossip_swarm_step(peer->swarm, &e, update);
 }
 
@@ -261,7 +261,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
             peer->edits[i].token = 0;
     bucket_remote_cancel(peer->bucket, event->request->token);
     bucket_recover_cancel(peer->bucket, event->request->token);
-    peer_pins_cancel(peer, event->request->token);
+    retention_pins_cancel(peer, event->request->token);
     subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);
     return rv != 0 ? rv : gossip_quorum_step(&peer->quorum, &quorum, update);
@@ -316,20 +316,20 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_MAKE_SPACE:
         gossip_update_answer(update, event->request->token,
                              event->request->is_write
-                                 ? peer_reclaim_for_commit(peer, event->request->bytes, false, update)
-                                 : peer_evict_for(peer, event->request->bytes, false, update),
+                                 ? retention_reclaim_for_commit(peer, event->request->bytes, false, update)
+                                 : retention_evict_for(peer, event->request->bytes, false, update),
                              NULL, false);
         return 0;
     case GOSSIP_PEER_RELEASE:
-        return peer_release_begin(peer, event->request, update);
+        return retention_release_begin(peer, event->request, update);
     case GOSSIP_PEER_HORIZON:
     case GOSSIP_PEER_FREE_HISTORY:
-        return peer_history_request(peer, event, update);
+        return retention_history_request(peer, event, update);
     case GOSSIP_PEER_PIN:
-        return peer_pins_add(peer, event->request, update);
+        return retention_pins_add(peer, event->request, update);
     case GOSSIP_PEER_UNPIN:
-        peer_evict_reconsider(peer);
-        return peer_pins_end(peer, event->request, update);
+        retention_evict_reconsider(peer);
+        return retention_pins_end(peer, event->request, update);
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);
     case GOSSIP_PEER_FOLLOW:

@@ -8,11 +8,11 @@
 #include "peer/peer.h"
 
 #include "bucket/bucket.h"
-#include "control/control.h"
-#include "peer/purge.h"
-#include "quorum/quorum_admission.h"
+#include "cluster/control/control.h"
 #include "replica/error.h"
-#include "replication/rescue.h"
+#include "retention/purge.h"
+#include "volume/quorum/quorum_admission.h"
+#include "volume/replication/rescue.h"
 
 #include <assert.h>
 
@@ -192,7 +192,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_COMMITTED, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_COMMITTED, event, note, update);
     case GOSSIP_NOTE_APPLIED:
-        peer_purge_notify(peer, &note->volume, update);
+        retention_purge_notify(peer, &note->volume, update);
         subscription_notify(&peer->replication, &note->volume, update);
         subscribers_wake(&peer->replication, event->time.now_ms, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_APPLIED, event, note, update);
@@ -234,13 +234,13 @@ static int replication_message(struct gossip_peer *peer, const struct gossip_pee
 {
     switch (event->message.type) {
     case MESSAGE_VIEWS_ASK:
-        return peer_shown_receive_ask(peer, &event->message, update);
+        return retention_shown_receive_ask(peer, &event->message, update);
     case MESSAGE_VIEWS:
-        return peer_shown_receive(peer, &event->message, update);
+        return retention_shown_receive(peer, &event->message, update);
     case MESSAGE_HISTORY_ASK:
-        return peer_history_receive_ask(peer, event, update);
+        return retention_history_receive_ask(peer, event, update);
     case MESSAGE_HISTORY:
-        return peer_history_receive(peer, event, update);
+        return retention_history_receive(peer, event, update);
     default:
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
     }
@@ -309,7 +309,7 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
     const size_t count = update->map.count;
     const int rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_TIMER, event, NULL, update);
     if (rv == 0 && update->map.count > count)
-        peer_reclaim_note_expired(peer, update);
+        retention_reclaim_note_expired(peer, update);
     return rv;
 }
 
@@ -319,24 +319,24 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
                  struct gossip_update *update)
 {
     bool ends_step;
-    int rv = peer_purge_continue(peer, event->time.now_ms, update, &ends_step);
+    int rv = retention_purge_continue(peer, event->time.now_ms, update, &ends_step);
     if (rv != 0 || ends_step)
         return rv;
     rv = bucket_tick(peer->bucket);
     if (rv == 0)
-        rv = peer_history_continue(peer, event->time.now_ms, update);
+        rv = retention_history_continue(peer, event->time.now_ms, update);
     if (rv == 0)
-        rv = peer_reclaim_continue(peer, event->time.now_ms, update);
+        rv = retention_reclaim_continue(peer, event->time.now_ms, update);
     if (rv == 0)
-        rv = peer_release_some(peer, update);
+        rv = retention_release_some(peer, update);
     if (rv == 0)
-        rv = peer_collect(peer, event->time, update);
+        rv = retention_collect(peer, event->time, update);
     if (rv == 0)
-        rv = peer_evict(peer, event->time, update);
+        rv = retention_evict(peer, event->time, update);
     if (rv == 0)
-        rv = peer_usage_continue(peer, event->time.now_ms, update);
+        rv = retention_usage_continue(peer, event->time.now_ms, update);
     if (rv == 0)
-        rv = peer_forget(peer, event->time, update);
+        rv = retention_forget(peer, event->time, update);
     if (rv == 0)
         rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
     if (rv == 0)
@@ -373,7 +373,7 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     const bool is_content = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT;
     const struct replica_view *view = replica_view_find(peer->views, &event->view);
     if (is_content && view != NULL)
-        peer_usage_write(peer, &replica_view_info(view)->options.volume, &event->blob.content);
+        retention_usage_write(peer, &replica_view_info(view)->options.volume, &event->blob.content);
     if (!is_content ||
         replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||
         replica_contents_is_derived(peer->contents, &event->blob.content))
@@ -386,8 +386,8 @@ static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event
                  struct gossip_update *update)
 {
     if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
-        peer_usage_arrive(peer, &event->content,
-                          (struct replica_range){event->piece.index, event->following + 1});
+        retention_usage_arrive(peer, &event->content,
+                               (struct replica_range){event->piece.index, event->following + 1});
     quorum_admission_on_piece(&peer->quorum, event, update);
     return to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update);
 }
@@ -405,7 +405,7 @@ static int damaged(struct gossip_peer *peer, const struct gossip_peer_event *eve
     if (replica_contents_state(peer->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
         return 0; /* it is whole again */
     rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_DAMAGED, event, NULL, update);
-    return rv != 0 ? rv : peer_heal(peer, &event->content, update);
+    return rv != 0 ? rv : retention_heal(peer, &event->content, update);
 }
 
 static int route(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -427,20 +427,20 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_PIECE:
         return piece(peer, event, update);
     case GOSSIP_PEER_EVENT_UPLOADED:
-        peer_usage_upload(peer, event);
+        retention_usage_upload(peer, event);
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UPLOADED, event, NULL, update);
     case GOSSIP_PEER_EVENT_RESOLVED:
         return to_member(peer, GOSSIP_MEMBER_EVENT_JOIN, event, update);
     case GOSSIP_PEER_EVENT_MAP_SYNCED:
-        peer_forget_map_synced(peer);
+        retention_forget_map_synced(peer);
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_MAP_SYNCED, event, NULL, update);
     case GOSSIP_PEER_EVENT_CAPACITY:
-        peer_evict_within(peer, event->size);
+        retention_evict_within(peer, event->size);
         return to_member(peer, GOSSIP_MEMBER_EVENT_CAPACITY, event, update);
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);
     case GOSSIP_PEER_EVENT_LEAVE:
-        peer_usage_save(peer, update);
+        retention_usage_save(peer, update);
         return to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
     case GOSSIP_PEER_EVENT_FAILED:
         return fail(peer, event, update);

@@ -11,7 +11,7 @@
  * versions reply to them, so the check also works during an upgrade. It changes no state on any node. */
 #include "peer/peer.h"
 
-#include "control/control.h"
+#include "cluster/control/control.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "gossip/takeover.h"
 
 #include "bucket/backlog/bucket_backlog.h"
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "peer/peer.h"
 #include "replica/history.h"
 
@@ -100,7 +100,7 @@ static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const
     *ret_reason =
         "this node is still looking for the other voters, or applying commits; try again in a few seconds";
     if (has_majority || now_ms < peer->quorum.began_ms + 2 * (uint64_t)control->options.away_ms ||
-        !peer_kept_is_known_of_seats(peer) || is_applying(peer))
+        !retention_kept_is_known_of_seats(peer) || is_applying(peer))
         return REPLICA_E_BUSY;
     return 0;
 }

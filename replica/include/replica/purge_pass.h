@@ -3,7 +3,7 @@
  * An erased version becomes a tombstone with the same stamp. A pass never changes a current version, so replicas with equal
  * vectors keep equal state hashes. It may be interrupted anywhere, and is then repeated from the start.
  *
- * gossip/src/peer/purge.c calls the scans in the order of this file. Each does a bounded piece, and returns AGAIN until 0;
+ * gossip/src/retention/purge.c calls the scans in the order of this file. Each does a bounded piece, and returns AGAIN until 0;
  * what earlier calls wrote must be applied. Errors of all: CORRUPT, IO, NOMEM. Pure. */
 #ifndef REPLICA_PURGE_PASS_H
 #define REPLICA_PURGE_PASS_H

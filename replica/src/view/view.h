@@ -15,7 +15,7 @@
 #ifndef REPLICA_SRC_VIEW_H
 #define REPLICA_SRC_VIEW_H
 
-#include "map/map.h"
+#include "metadata/map/map.h"
 #include "replica/layer.h"
 #include "replica/path_set.h"
 #include "replica/view.h"

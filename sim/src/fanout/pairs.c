@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-/* The limits on connections are those of node/src/transport/bulk.c and bulk_send.c. */
+/* The limits on connections are those of node/src/backends/transport/bulk.c and bulk_send.c. */
 #define PEER_CONNECTIONS_MIN  4
 #define PEER_CONNECTIONS_MAX  32
 #define NODE_CONNECTIONS_MIN  64

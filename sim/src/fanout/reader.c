@@ -1,10 +1,10 @@
 /* An application that reads the files while they arrive, at the rate of its link. It reads them one after the other, or
- * their tensors in a random order. The swarm gets the events that node/src/files issues for such reads: WANT_RANGE for a
+ * their tensors in a random order. The swarm gets the events that node/src/fs/files issues for such reads: WANT_RANGE for a
  * missing chunk, and WAS_READ for a batch of chunks that were present.
  * A mount also prefetches for a sequential reader, with a second WANT_RANGE. */
 #include "fanout/inside.h"
 
-/* As in node/src/files/file_ahead.c. */
+/* As in node/src/fs/files/file_ahead.c. */
 #define AHEAD_CHUNKS    16
 #define IN_ORDER_CHUNKS 4
 #define REPORT_CHUNKS   16

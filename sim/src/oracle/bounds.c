@@ -2,7 +2,7 @@
  * reason that the world knows. */
 #include "oracle/promises.h"
 
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "peer/peer.h"
 
 /* A step asks to be continued after GOSSIP_STEP_READS_MAX; its last piece of work, which may be as large

@@ -3,7 +3,7 @@
 
 #include "gossip/cache.h"
 #include "replica/catalog.h"
-#include "swarm/swarm.h"
+#include "transfer/swarm.h"
 
 static bool has_chunk(struct replica_contents *contents, const struct replica_content_id *content,
                       uint64_t index)

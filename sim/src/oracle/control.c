@@ -3,7 +3,7 @@
  * heard of. */
 #include "oracle/promises.h"
 
-#include "control/control.h"
+#include "cluster/control/control.h"
 
 #include <assert.h>
 #include <stdlib.h>

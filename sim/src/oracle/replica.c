@@ -2,7 +2,7 @@
  * only to what is stored and committed; applies only what has a place and its causes; and never loses what it
  * told others that it holds. */
 #include "oracle/bucket.h"
-#include "quorum/quorum.h"
+#include "volume/quorum/quorum.h"
 
 /* Visits the dots that are in after and neither in before nor brought by an image. */
 static void each_new(struct world *world, size_t node, size_t volume, const struct replica_vector *after,

@@ -1,6 +1,6 @@
 #include "table/acquaintance.h"
 
-#include "member/member.h"
+#include "cluster/member/member.h"
 #include "peer/peer.h"
 
 #include <stdlib.h>

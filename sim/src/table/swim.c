@@ -3,7 +3,7 @@
 #include "table/acquaintance.h"
 #include "table/table.h"
 
-#include "member/member.h"
+#include "cluster/member/member.h"
 
 #include <stdio.h>
 #include <stdlib.h>

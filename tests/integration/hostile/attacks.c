@@ -1,9 +1,9 @@
 /* The table of attacks, and what each does in a turn. */
 #include "hostile.h"
 
-#include "process/loop.h"
-#include "quorum/quorum_group.h"
+#include "platform/process/loop.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum_group.h"
 
 #include <stdio.h>
 #include <stdlib.h>

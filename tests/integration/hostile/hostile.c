@@ -4,8 +4,8 @@
  * one; VOLUME, CONTENT and ID are in hexadecimal digits. Its own store id is printed first. */
 #include "hostile.h"
 
-#include "store/identity.h"
-#include "store/store.h"
+#include "backends/store/identity.h"
+#include "backends/store/store.h"
 
 #include <sodium.h>
 #include <stdio.h>

@@ -3,12 +3,12 @@
 #ifndef TESTS_HOSTILE_H
 #define TESTS_HOSTILE_H
 
-#include "control/control.h"
-#include "member/member.h"
-#include "quorum/quorum.h"
-#include "replication/image.h"
-#include "swarm/swarm.h"
-#include "transport/transport.h"
+#include "backends/transport/transport.h"
+#include "cluster/control/control.h"
+#include "cluster/member/member.h"
+#include "transfer/swarm.h"
+#include "volume/quorum/quorum.h"
+#include "volume/replication/image.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -7,8 +7,8 @@
 #include "hostile.h"
 
 #include "bucket/bucket.h"
+#include "platform/s3/digest.h"
 #include "replica/top_piece.h"
-#include "s3/digest.h"
 
 #include <ctype.h>
 #include <openssl/evp.h>

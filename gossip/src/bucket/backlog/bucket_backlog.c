@@ -6,9 +6,9 @@
 #include "bucket/backlog/bucket_gaps.h"
 #include "bucket/owner/bucket_owner.h"
 #include "peer/peer.h"
-#include "quorum/quorum_voter.h"
 #include "replica/backlog.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_voter.h"
 
 #include <stdlib.h>
 
@@ -85,8 +85,8 @@ static int seed_content(void *context, const struct replica_content_id *content)
     int rv = replica_contents_state(peer->contents, content) >= REPLICA_CONTENTS_FILLED;
     seeding->bucket->update->reads += 3;
     if (rv == 0)
-        rv =
-            peer_kept_is_in_bucket(peer, &replica_volume_state(seeding->replica)->id, content, &is_in_bucket);
+        rv = retention_kept_is_in_bucket(peer, &replica_volume_state(seeding->replica)->id, content,
+                                         &is_in_bucket);
     if (rv == 0 && !is_in_bucket)
         rv = replica_map_reference_current_names(replica_volume_map(seeding->replica), content, stop_at_name,
                                                  NULL);
@@ -107,7 +107,7 @@ static int seed(struct gossip_bucket *bucket, struct bucket_backlog *backlog,
                                    seed_content, &seeding);
     if (rv == 0) {
         replica_backlog_set_seeded(replica, &bucket->update->log);
-        peer_usage_rescan(bucket->peer);
+        retention_usage_rescan(bucket->peer);
     }
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
@@ -154,7 +154,7 @@ static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *b
     if (bytes == 0)
         replica_backlog_remove(attached->volume, content, &update->log);
     if (bytes == 0 && is_in_version)
-        peer_usage_write(bucket->peer, &attached->id, content);
+        retention_usage_write(bucket->peer, &attached->id, content);
     if (bytes > 0 && is_in_version)
         count_record(bucket, backlog, content, bytes);
     backlog->pass.records += bytes > 0;

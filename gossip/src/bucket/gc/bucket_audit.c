@@ -242,7 +242,7 @@ static int continue_audit(struct gossip_bucket *bucket, struct bucket_volume *vo
     }
     state = replica_volume_state(bucket_replica(bucket, volume));
     if (!replica_vector_covers(&state->applied, &audit->retirements) || state->map_lost ||
-        !peer_kept_is_known(bucket->peer)) {
+        !retention_kept_is_known(bucket->peer)) {
         gossip_update_wake(bucket->update, bucket->time.now_ms + LOOK_AGAIN_MS);
         if (bucket->time.now_ms >= audit->deadline_ms)
             end_audit(volume, REPLICA_E_BUSY, "it is still catching up");

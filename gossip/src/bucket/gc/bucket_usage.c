@@ -73,7 +73,7 @@ int bucket_usage_is_referenced(struct gossip_bucket *bucket, const struct bucket
     bucket->update->reads += REFERENCE_READS;
     if (REPLICA_MUTANT(BUCKET_DELETE_WHAT_IS_PREPARED))
         return replica_map_refers(bucket->peer->map, &volume->id, content, ret_is);
-    return peer_kept_refers(bucket->peer, &volume->id, content, ret_is);
+    return retention_kept_refers(bucket->peer, &volume->id, content, ret_is);
 }
 
 /* `counts` gets the location as its context. */

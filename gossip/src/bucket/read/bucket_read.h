@@ -1,5 +1,5 @@
 /* Reading file data from buckets: where a piece lies, and downloads with this node's credentials or a presigned URL.
- * The swarm decides what to read (swarm/swarm_import.h). No function here invokes a callback before it returns.
+ * The swarm decides what to read (transfer/swarm_import.h). No function here invokes a callback before it returns.
  *
  *   bucket_locate.c     locations
  *   bucket_read.c       downloads, and the cache of URLs
@@ -8,7 +8,7 @@
 #define GOSSIP_SRC_BUCKET_READ_H
 
 #include "bucket/bucket.h"
-#include "swarm/swarm_table.h"
+#include "transfer/swarm_table.h"
 
 /* bucket_locate.c */
 

@@ -14,7 +14,7 @@
 #include "bucket/check/bucket_inventory.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
-#include "control/control.h"
+#include "cluster/control/control.h"
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 #include "replica/archive_import.h"

@@ -20,7 +20,7 @@ void bucket_recover_cancel(struct gossip_bucket *bucket, uint64_t token);
 /* bucket_recover_replica.c */
 
 /* The replica is attached, but not in the registry. So nobody can use it, and if it never gets there, it is erased like
- * that of a deleted volume (peer/forget.c). */
+ * that of a deleted volume (retention/forget.c). */
 struct bucket_recover_replica;
 
 /* entry and point are copied. Errors: NOSPACE (too many volumes are attached), CORRUPT, IO, NOMEM. */

@@ -17,7 +17,7 @@
 #include "bucket/write/bucket_confirm.h"
 #include "peer/peer.h"
 #include "replica/mutant.h"
-#include "swarm/swarm_table.h"
+#include "transfer/swarm_table.h"
 
 #include <stdlib.h>
 
@@ -679,8 +679,8 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }
     if (stage->phase == UPLOADING && now_ms >= stage->check_at_ms) {
-        rv = peer_kept_refers(bucket->peer, &stage->volume->id, &stage->items[stage->at++ % stage->n].content,
-                              &is_referenced);
+        rv = retention_kept_refers(bucket->peer, &stage->volume->id,
+                                   &stage->items[stage->at++ % stage->n].content, &is_referenced);
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }
     if (stage->phase == UPLOADING)

@@ -1,0 +1,170 @@
+/* Changes of volumes' voters, as gossip/configuration.h draws them. */
+#include "cluster/control/control_drive.h"
+#include "replica/mutant.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* One configuration after another */
+
+static bool same_stores(const struct gossip_configuration *now, const struct control_proposal *proposal)
+{
+    size_t same = 0;
+    for (size_t i = 0; i < proposal->voters_n; i++)
+        same += gossip_configuration_is_voter(now, &proposal->voters[i]);
+    return same == now->voters_n && same == proposal->voters_n;
+}
+
+static void learn(struct gossip_configuration *next, const struct control_proposal *proposal)
+{
+    next->epoch++;
+    next->next_n = proposal->voters_n;
+    memcpy(next->next, proposal->voters, sizeof next->next);
+}
+
+/* The next members are the voters, as new actors. */
+static void finish_change(struct gossip_configuration *next, const struct control_proposal *proposal)
+{
+    gossip_configuration_add_cut(next, &proposal->cut, &next->cut);
+    next->voters_n = next->next_n;
+    memcpy(next->voters, next->next, sizeof next->voters);
+    next->next_n = 0;
+    next->minting = next->epoch;
+    next->floor = proposal->floor;
+}
+
+bool control_change_is_none(const struct gossip_configuration *now, const struct control_proposal *proposal)
+{
+    return proposal->change == CONTROL_CHANGE_LEARN && proposal->epoch == now->epoch &&
+           proposal->phase == now->phase && now->phase == GOSSIP_PHASE_FINAL && same_stores(now, proposal);
+}
+
+/* Whether a step follows on the phase that is in force. Two leaders may each have proposed one from the same
+ * phase: the second in the log is refused, or one epoch would be decided twice. */
+static bool follows(const struct gossip_configuration *now, const struct control_proposal *proposal)
+{
+    if ((proposal->epoch != now->epoch || proposal->phase != now->phase) &&
+        !REPLICA_MUTANT(CHANGE_FROM_ANYWHERE))
+        return false;
+    if (now->phase == GOSSIP_PHASE_FINAL)
+        return proposal->change == CONTROL_CHANGE_LEARN && !same_stores(now, proposal);
+    return proposal->change == CONTROL_CHANGE_GIVE_UP ||
+           (unsigned)proposal->change == (unsigned)now->phase + 1;
+}
+
+bool control_change_next(const struct gossip_configuration *now, const struct control_proposal *proposal,
+                         struct gossip_configuration *ret_next)
+{
+    struct gossip_configuration next = *now;
+    if (!follows(now, proposal))
+        return false;
+    if (proposal->change == CONTROL_CHANGE_GIVE_UP) {
+        next.epoch++;
+        next.phase = GOSSIP_PHASE_FINAL;
+        next.next_n = 0;
+    } else
+        next.phase = (enum gossip_phase)proposal->change;
+    if (proposal->change == CONTROL_CHANGE_LEARN)
+        learn(&next, proposal);
+    if (proposal->change == CONTROL_CHANGE_FINISH)
+        finish_change(&next, proposal);
+    *ret_next = next;
+    return true;
+}
+
+/* By hand */
+
+static bool may_vote(const struct gossip_control *control, const struct gossip_configuration *now,
+                     const struct replica_id *store)
+{
+    struct gossip_member_record record;
+    bool candidate =
+        control_member_index(control, store) >= 0 ||
+        (gossip_member_find(control->member, store, &record) && (record.roles & GOSSIP_MEMBER_VOTE) != 0);
+    return gossip_configuration_is_voter(now, store) ||
+           (candidate && gossip_member_is_alive(control->member, store));
+}
+
+int control_change_request(const struct gossip_control *control, const struct gossip_control_request *request,
+                           struct control_proposal *proposal, char ret_reason[CONTROL_REASON_MAX])
+{
+    const struct gossip_volume *volume = control_registry_find_name(&control->registry, request->name);
+    char name[GOSSIP_NAME_MAX + 1];
+    if (volume == NULL)
+        return REPLICA_E_NOTFOUND;
+    if (request->voters_n > GOSSIP_VOTERS_MAX || request->voters_n % 2 == 0)
+        return REPLICA_E_INVALID;
+    if (volume->configuration.phase != GOSSIP_PHASE_FINAL) {
+        snprintf(ret_reason, CONTROL_REASON_MAX,
+                 "the voters of this volume are already changing; wait until that change is complete");
+        return REPLICA_E_REFUSED;
+    }
+    for (size_t i = 0; i < request->voters_n; i++) {
+        for (size_t j = 0; j < i; j++)
+            if (replica_id_equal(&request->voters[i], &request->voters[j]))
+                return REPLICA_E_INVALID;
+        if (may_vote(control, &volume->configuration, &request->voters[i]))
+            continue;
+        gossip_member_name(control->member, &request->voters[i], name);
+        snprintf(ret_reason, CONTROL_REASON_MAX,
+                 "%s cannot vote: it is offline, or was not started with --vote", name);
+        return REPLICA_E_REFUSED;
+    }
+    proposal->volume = volume->id;
+    proposal->change = CONTROL_CHANGE_LEARN;
+    proposal->epoch = volume->configuration.epoch;
+    proposal->phase = volume->configuration.phase;
+    proposal->voters_wanted = (uint32_t)request->voters_n;
+    proposal->voters_n = request->voters_n;
+    memcpy(proposal->voters, request->voters, sizeof proposal->voters);
+    return 0;
+}
+
+/* Reports */
+
+void gossip_control_report(const struct gossip_control *control, const struct gossip_report *report,
+                           struct gossip_update *update)
+{
+    for (size_t i = 0; control->visible && i < control->seats.n; i++) {
+        struct replica_buffer payload;
+        control_message_begin(control, &payload, 7);
+        replica_pack_id(&payload, &report->volume);
+        replica_pack_uint(&payload, report->epoch);
+        replica_pack_uint(&payload, report->phase);
+        replica_pack_bool(&payload, report->current);
+        replica_vector_pack(&payload, &report->held);
+        replica_pack_uint(&payload, report->promised);
+        replica_pack_uint(&payload, report->lacking);
+        control_send(&control->seats.stores[i], CONTROL_REPORT, &payload, true, update);
+    }
+}
+
+static int read_report(const struct gossip_message *message, struct gossip_report *ret_report)
+{
+    struct control_input input;
+    uint64_t phase;
+    if (control_open(message, 7, &input) != 0)
+        return REPLICA_E_MALFORMED;
+    replica_pack_read_id(&input.reader, &ret_report->volume);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ret_report->epoch);
+    replica_pack_read_uint(&input.reader, GOSSIP_PHASE_FINAL, &phase);
+    replica_pack_read_bool(&input.reader, &ret_report->current);
+    replica_vector_read(&input.reader, &ret_report->held);
+    replica_pack_read_uint(&input.reader, UINT64_MAX, &ret_report->promised);
+    replica_pack_read_uint(&input.reader, UINT64_MAX, &ret_report->lacking);
+    ret_report->phase = (enum gossip_phase)phase;
+    return control_close(&input);
+}
+
+int control_change_message(struct gossip_control *control, const struct gossip_message *message,
+                           struct gossip_update *update)
+{
+    struct gossip_report report;
+    if (message->from->role != GOSSIP_ROLE_VOTER)
+        return REPLICA_E_DENIED;
+    if (read_report(message, &report) != 0)
+        return REPLICA_E_MALFORMED;
+    if (control_is_member(control) && control->role == CONTROL_LEADING)
+        control_drive_report(control, &message->from->store, &report, update);
+    return 0;
+}

@@ -1,0 +1,491 @@
+/* The log from the leader to its followers (Ongaro's dissertation, 3.5–3.6), commit and application.
+ *
+ * One message with entries is under way to each follower at a time, and heartbeats beside it. A follower
+ * acknowledges only what is durable there, and the leader counts of itself only what is durable here. */
+#include "cluster/control/control.h"
+#include "replica/mutant.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* A message with entries that was not answered is repeated after this many heartbeats. */
+#define RESEND_HEARTBEATS 2
+
+struct append {
+    uint64_t term, prev, prev_term, commit;
+    struct control_ack acked; /* what the follower has said in this term that it has */
+    size_t entries_n;
+};
+
+/* Sending */
+
+static void pack_append(const struct gossip_control *control, struct replica_buffer *payload,
+                        const struct append *append)
+{
+    assert(append->prev + append->entries_n <= control_log_last(&control->log));
+    control_message_begin(control, payload, 8);
+    replica_pack_uint(payload, append->term);
+    replica_pack_uint(payload, append->prev);
+    replica_pack_uint(payload, append->prev_term);
+    replica_pack_uint(payload, append->commit);
+    replica_pack_array(payload, append->entries_n);
+    for (size_t i = 0; i < append->entries_n; i++) {
+        const struct control_entry *entry = control_log_at(&control->log, append->prev + 1 + i);
+        replica_pack_array(payload, 2);
+        replica_pack_uint(payload, entry->term);
+        replica_pack_bin(payload, entry->bytes, entry->size);
+    }
+    replica_pack_uint(payload, append->acked.index);
+    replica_pack_uint(payload, append->acked.term);
+    replica_proof_pack(payload, &append->acked.proof);
+}
+
+/* As many entries from `next` on as one message may carry. */
+static size_t count_entries(const struct control_log *log, uint64_t next)
+{
+    size_t n = 0, size = 0;
+    for (const struct control_entry *entry = control_log_at(log, next);
+         entry != NULL && n < CONTROL_ENTRIES_MAX; entry = control_log_at(log, next + n)) {
+        size += entry->size;
+        if (n > 0 && size > CONTROL_PIECE_MAX)
+            break;
+        n++;
+    }
+    return n;
+}
+
+static void send_append(struct gossip_control *control, size_t peer, bool entries,
+                        struct gossip_update *update)
+{
+    struct control_peer *to = &control->peers[peer];
+    struct append append = {
+        .term = control->term, .prev = to->next - 1, .commit = control->commit, .acked = to->acked};
+    struct replica_buffer payload;
+    if (to->next == 0 || !control_log_term(&control->log, append.prev, &append.prev_term)) {
+        append.prev = 0; /* a snapshot comes first, and this is a sign of life: 0 matches in every log */
+        append.prev_term = 0;
+    } else if (entries)
+        append.entries_n = count_entries(&control->log, to->next);
+    if (append.entries_n > 0) {
+        to->waiting = true;
+        to->sent_ms = control->now_ms;
+    }
+    pack_append(control, &payload, &append);
+    /* entries reveal state and wait for our own sync; a heartbeat waits for nothing, so that syncing costs no
+     * election */
+    control_send(&to->store, CONTROL_APPEND, &payload, append.entries_n > 0, update);
+}
+
+void control_replicate_to(struct gossip_control *control, size_t peer, struct gossip_update *update)
+{
+    struct control_peer *to = &control->peers[peer];
+    uint64_t patience = (uint64_t)control->options.heartbeat_ms * RESEND_HEARTBEATS;
+    assert(control->role == CONTROL_LEADING);
+    assert(peer < control->peers_n);
+    if ((int)peer == control->self_index || (to->waiting && control->now_ms - to->sent_ms < patience))
+        return;
+    if (to->next <= control->log.base_index)
+        control_snapshot_send(control, peer, update);
+    else if (to->next <= control_log_last(&control->log))
+        send_append(control, peer, true, update);
+}
+
+void control_replicate_all(struct gossip_control *control, bool heartbeat, struct gossip_update *update)
+{
+    for (size_t i = 0; i < control->peers_n; i++) {
+        if ((int)i == control->self_index)
+            continue;
+        if (heartbeat)
+            send_append(control, i, false, update);
+        control_replicate_to(control, i, update);
+    }
+    if (heartbeat)
+        control->heartbeat_ms = control->now_ms + control->options.heartbeat_ms;
+    gossip_update_wake(update, control->heartbeat_ms);
+}
+
+void control_replicate_append(struct gossip_control *control, struct control_proposal *proposal,
+                              struct gossip_update *update)
+{
+    struct replica_buffer bytes;
+    assert(control->role == CONTROL_LEADING); /* a log has entries of a term from its one leader only */
+    proposal->time_ms = control->wall_ms;
+    if (replica_id_is_zero(&proposal->id))
+        gossip_random_id(&control->random, &proposal->id);
+    replica_buffer_init(&bytes);
+    control_record_pack_proposal(&bytes, proposal);
+    if (bytes.failed)
+        update->failed = true;
+    else
+        control_log_append(control, control->term, proposal, bytes.data, bytes.size, update);
+    replica_buffer_close(&bytes);
+    control_replicate_all(control, proposal->kind == CONTROL_NOOP, update);
+}
+
+/* Committing */
+
+/* The highest index up to which a majority has the log durably; while the members change, one of both. */
+static uint64_t agreed_index(const struct gossip_control *control)
+{
+    uint64_t matches[CONTROL_PEERS_MAX], agreed = 0;
+    for (size_t i = 0; i < control->seats.n; i++) {
+        matches[i] = (int)i == control->self_index ? control->log.durable : control->peers[i].match;
+    }
+    for (size_t i = 0; i < control->seats.n; i++) {
+        gossip_seat_set have = 0;
+        for (size_t j = 0; j < control->seats.n; j++)
+            have |= matches[j] >= matches[i] ? 1u << j : 0;
+        if (matches[i] > agreed && gossip_configuration_decides(&control->members, have))
+            agreed = matches[i];
+    }
+    return agreed;
+}
+
+/* An entry of this term that a majority has commits everything before it; one of an older term by itself
+ * never does. */
+void control_replicate_commit(struct gossip_control *control, struct gossip_update *update)
+{
+    uint64_t agreed, term = 0;
+    assert(control->role == CONTROL_LEADING);
+    if (control_log_last(&control->log) == control->commit)
+        return;
+    agreed = agreed_index(control);
+    if (agreed <= control->commit || !control_log_term(&control->log, agreed, &term) ||
+        (term != control->term && !REPLICA_MUTANT(COMMIT_OLD_TERMS)))
+        return;
+    control->commit = agreed;
+    control_replicate_apply(control, update);
+    control_replicate_all(control, true, update); /* followers learn at once what their callers wait for */
+}
+
+static void compact(struct gossip_control *control, struct gossip_update *update)
+{
+    uint64_t applied = control->registry.index - control->log.base_index;
+    if (applied > control->options.snapshot_entries) /* half stays, for followers that are a little behind */
+        control_log_cut_to(control, control->registry.index - control->options.snapshot_entries / 2, update);
+}
+
+void control_replicate_apply(struct gossip_control *control, struct gossip_update *update)
+{
+    struct control_registry *registry = &control->registry;
+    uint64_t before = registry->index;
+    bool is_news = false; /* Verdicts are frequent, and concern only a few nodes. */
+    assert(control->keeps_log);
+    for (size_t i = 0; i < CONTROL_APPLY_MAX && registry->index < control->commit && !update->failed; i++) {
+        const struct control_entry *entry = control_log_at(&control->log, registry->index + 1);
+        struct control_proposal proposal;
+        if (entry == NULL || control_record_decode_proposal(entry->bytes, entry->size, &proposal) != 0) {
+            update->failed = true; /* checked when it was appended: this memory cannot be trusted */
+            return;
+        }
+        control_apply(control, registry->index + 1, entry->term, &proposal, update);
+        is_news = is_news || proposal.kind != CONTROL_DECIDE;
+    }
+    if (registry->index < control->commit)
+        update->again = true;
+    if (registry->index == before)
+        return;
+    compact(control, update);
+    if (is_news)
+        control_copy_news(control, update);
+}
+
+/* Following */
+
+static void begin_ack(const struct gossip_control *control, const struct control_ack *ack,
+                      struct replica_buffer *ret_statement)
+{
+    replica_proof_begin(ret_statement, &control->options.secret, "acked");
+    replica_pack_id(ret_statement, &control->cluster);
+    replica_pack_uint(ret_statement, control->term);
+    replica_pack_uint(ret_statement, ack->index);
+    replica_pack_uint(ret_statement, ack->term);
+}
+
+/* Whether this store has amnesia: by its own mark it once had an entry which it has not any more, so its disk
+ * went back in time. It does not count if it cut its log's end itself since the start: a member that lies may
+ * have led it to do so */
+static bool has_forgotten(const struct gossip_control *control, const struct control_ack *ack)
+{
+    struct replica_buffer statement;
+    uint64_t term = 0;
+    if (ack->index <= control->commit || ack->index > control->log.kept ||
+        (control_log_term(&control->log, ack->index, &term) && term == ack->term))
+        return false;
+    begin_ack(control, ack, &statement);
+    return replica_proof_check(&statement, &ack->proof);
+}
+
+/* What is durable already is acknowledged at once, so that a slow sync of others' batches costs no election.
+ */
+void control_replicate_reply(struct gossip_control *control, const struct replica_id *to, uint64_t index,
+                             uint64_t known, struct gossip_update *update)
+{
+    bool settled = index <= control->log.durable && control->state_batch <= control->synced;
+    struct control_ack ack = {.index = index};
+    struct replica_buffer payload, statement;
+    assert(control->role == CONTROL_FOLLOWER);
+    assert(!control->is_checking); /* with amnesia it would count for an entry twice */
+    if (index > known && control_log_term(&control->log, index, &ack.term)) {
+        begin_ack(control, &ack, &statement);
+        replica_proof_make(&statement, &ack.proof);
+    }
+    control_message_begin(control, &payload, 6);
+    replica_pack_uint(&payload, control->term);
+    replica_pack_bool(&payload, true);
+    replica_pack_uint(&payload, index);
+    replica_pack_uint(&payload, 0);
+    replica_pack_uint(&payload, ack.term);
+    replica_proof_pack(&payload, &ack.proof);
+    control_send(to, CONTROL_APPENDED, &payload, !settled, update);
+}
+
+/* hint: where the leader should try next, so that it need not go back entry by entry. */
+static void refuse_append(struct gossip_control *control, const struct replica_id *to, uint64_t prev,
+                          uint64_t hint, struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    control_message_begin(control, &payload, 4);
+    replica_pack_uint(&payload, control->term);
+    replica_pack_bool(&payload, false);
+    replica_pack_uint(&payload, prev);
+    replica_pack_uint(&payload, hint);
+    control_send(to, CONTROL_APPENDED, &payload, true, update);
+}
+
+/* The first index of the run of equal terms that ends at prev, never at or below what is committed. */
+static uint64_t back_off(const struct gossip_control *control, uint64_t prev)
+{
+    uint64_t last = control_log_last(&control->log), term = 0, before = 0;
+    if (prev > last)
+        return last + 1;
+    control_log_term(&control->log, prev, &term);
+    while (prev - 1 > control->commit && control_log_term(&control->log, prev - 1, &before) && before == term)
+        prev--;
+    return prev;
+}
+
+static int read_entry(struct replica_pack_reader *reader, struct control_entry *ret_entry,
+                      struct control_proposal *ret_proposal)
+{
+    const uint8_t *bytes;
+    size_t n, size;
+    replica_pack_read_array(reader, 2, &n);
+    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &ret_entry->term);
+    replica_pack_read_bin(reader, CONTROL_ENTRY_MAX, &bytes, &size);
+    if (reader->failed || n != 2 || control_record_decode_proposal(bytes, size, ret_proposal) != 0)
+        return REPLICA_E_MALFORMED;
+    ret_entry->bytes = (uint8_t *)(uintptr_t)bytes; /* borrowed from the message */
+    ret_entry->size = size;
+    return 0;
+}
+
+/* An earlier version does not send it. */
+static void read_mark(struct control_input *input, struct control_ack *ack)
+{
+    ack->term = 0;
+    memset(&ack->proof, 0, sizeof ack->proof);
+    if (input->rest < 2)
+        return;
+    replica_pack_read_uint(&input->reader, CONTROL_NUMBER_MAX, &ack->term);
+    replica_proof_read(&input->reader, &ack->proof);
+    input->rest -= 2;
+}
+
+/* Reads through the whole message, so that a bad one changes nothing. ret_entries: the reader at its first
+ * entry. */
+static int read_append(const struct gossip_message *message, struct append *ret_append,
+                       struct replica_pack_reader *ret_entries)
+{
+    struct control_input input;
+    struct append append;
+    if (control_open(message, 6, &input) != 0)
+        return REPLICA_E_MALFORMED;
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.term);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.prev);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.prev_term);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.commit);
+    replica_pack_read_array(&input.reader, CONTROL_ENTRIES_MAX, &append.entries_n);
+    *ret_entries = input.reader;
+    for (size_t i = 0; i < append.entries_n; i++) {
+        struct control_proposal proposal;
+        struct control_entry entry;
+        if (read_entry(&input.reader, &entry, &proposal) != 0 || entry.term > append.term)
+            return REPLICA_E_MALFORMED;
+    }
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.acked.index);
+    read_mark(&input, &append.acked);
+    *ret_append = append;
+    return control_close(&input);
+}
+
+static void take_entries(struct gossip_control *control, const struct append *append,
+                         struct replica_pack_reader *entries, struct gossip_update *update)
+{
+    assert(control->role != CONTROL_LEADING); /* a leader's log has all that is committed */
+    for (uint64_t index = append->prev + 1; index <= append->prev + append->entries_n; index++) {
+        struct control_proposal proposal;
+        struct control_entry entry;
+        uint64_t term = 0;
+        if (read_entry(entries, &entry, &proposal) != 0)
+            return;
+        if (index <= control->commit) /* the same, as everything that is committed */
+            continue;
+        if (control_log_term(&control->log, index, &term)) {
+            if (term == entry.term)
+                continue;
+            control_log_cut_from(control, index, update);
+        }
+        control_log_append(control, entry.term, &proposal, entry.bytes, entry.size, update);
+    }
+}
+
+static int on_append(struct gossip_control *control, const struct gossip_message *message,
+                     struct gossip_update *update)
+{
+    struct replica_pack_reader entries;
+    struct append append;
+    uint64_t term = 0, last;
+    bool differs;
+    if (read_append(message, &append, &entries) != 0)
+        return REPLICA_E_MALFORMED;
+    if (append.term < control->term) {
+        refuse_append(control, &message->from->store, append.prev, append.prev + 1, update);
+        return 0;
+    }
+    if (append.term == control->term && control->role == CONTROL_LEADING)
+        return REPLICA_E_MALFORMED; /* a term has one leader */
+    control_raft_follow(control, append.term, &message->from->store, update);
+    /* while it checks for amnesia it waits for members, who may have left; then it has to look for others */
+    if (!control->is_checking)
+        control_raft_heard(control);
+    if (!control->keeps_log) { /* a copy has no log to go on from: a snapshot first */
+        refuse_append(control, &message->from->store, append.prev, 0, update);
+        return 0;
+    }
+    if (!gossip_member_is_sole(control->member, control->now_ms))
+        return 0; /* the refusal may be for a message of another leader */
+    differs = append.prev > control->commit && !REPLICA_MUTANT(APPEND_WITHOUT_MATCH) &&
+              (!control_log_term(&control->log, append.prev, &term) || term != append.prev_term);
+    if (has_forgotten(control, &append.acked)) {
+        update->renew = true; /* it may have voted, too */
+        return 0;
+    }
+    if (control->is_checking)
+        return 0;
+    if (differs) {
+        refuse_append(control, &message->from->store, append.prev, back_off(control, append.prev), update);
+        return 0;
+    }
+    take_entries(control, &append, &entries, update);
+    last = append.prev + append.entries_n; /* beyond it the log may still differ from the leader's */
+    control_replicate_reply(control, &message->from->store, last, append.acked.index, update);
+    if (append.commit > control->commit && last > control->commit) {
+        control->commit = append.commit < last ? append.commit : last;
+        control_replicate_apply(control, update);
+    }
+    return 0;
+}
+
+/* Without the leader: what is committed never changes, whoever tells it */
+
+void control_replicate_tell(struct gossip_control *control, const struct replica_id *to, uint64_t after,
+                            struct gossip_update *update)
+{
+    struct append append = {.term = control->term, .prev = after, .commit = control->commit};
+    struct replica_buffer payload;
+    if (after >= control->commit || !control_log_term(&control->log, after, &append.prev_term))
+        return;
+    append.entries_n = count_entries(&control->log, after + 1);
+    if (append.entries_n > control->commit - after)
+        append.entries_n = control->commit - after;
+    pack_append(control, &payload, &append);
+    control_send(to, CONTROL_ENTRIES, &payload, true, update);
+}
+
+int control_replicate_told(struct gossip_control *control, const struct gossip_message *message,
+                           struct gossip_update *update, bool *ret_behind)
+{
+    struct replica_pack_reader entries;
+    struct append append;
+    uint64_t last;
+    if (read_append(message, &append, &entries) != 0)
+        return REPLICA_E_MALFORMED;
+    last = append.prev + append.entries_n;
+    if (append.prev > control->commit || last <= control->commit || control->role == CONTROL_LEADING)
+        return 0;
+    if (append.term > control->term) /* nothing in a log is of a later term than it */
+        control_raft_follow(control, append.term, NULL, update);
+    take_entries(control, &append, &entries, update);
+    control->commit = last;
+    control_replicate_apply(control, update);
+    *ret_behind = last < append.commit;
+    return 0;
+}
+
+/* Where to try next, from what a follower refused: hint 0 says that it has no log. Anything else may be a
+ * late word about an earlier try. */
+static void go_back(struct control_peer *peer, uint64_t refused, uint64_t hint)
+{
+    if (hint == 0 && peer->next != 0) {
+        peer->match = peer->next = peer->snapshot_index = 0;
+        memset(&peer->acked, 0, sizeof peer->acked);
+        peer->waiting = false;
+    } else if (hint != 0 && refused + 1 == peer->next && refused > peer->match) {
+        peer->next = hint > peer->match && hint < peer->next ? hint : peer->match + 1;
+        peer->waiting = false;
+    }
+}
+
+static int on_appended(struct gossip_control *control, const struct gossip_message *message,
+                       struct gossip_update *update)
+{
+    int at = control_peer_index(control, &message->from->store);
+    struct control_peer *peer = &control->peers[at];
+    struct control_input input;
+    struct control_ack ack;
+    uint64_t term, index, hint;
+    bool taken, late = false;
+    if (control_open(message, 4, &input) != 0)
+        return REPLICA_E_MALFORMED;
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
+    replica_pack_read_bool(&input.reader, &taken);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &index);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &hint);
+    read_mark(&input, &ack);
+    if (control_close(&input) != 0)
+        return REPLICA_E_MALFORMED;
+    if (!control_raft_leads_in(control, term, update))
+        return 0;
+    if (taken && index > control_log_last(&control->log))
+        return REPLICA_E_MALFORMED;
+    peer->heard_ms = control->now_ms;
+    if (taken && index > peer->match) {
+        late = index <= control->commit;
+        peer->match = ack.index = index;
+        peer->acked = ack;
+        peer->next = index + 1;
+        peer->waiting = false;
+        peer->snapshot_index = 0;
+    } else if (!taken)
+        go_back(peer, index, hint);
+    control_replicate_commit(control, update);
+    at = control_peer_index(control,
+                            &message->from->store); /* what was committed may have changed the peers */
+    if (control->role != CONTROL_LEADING || at < 0)
+        return 0;
+    control_replicate_to(control, (size_t)at, update);
+    /* Tells followers at once what has just been committed; they would hear of it only with the next
+     * heartbeat. */
+    if (late && !control->peers[at].waiting)
+        send_append(control, (size_t)at, false, update);
+    return 0;
+}
+
+int control_replicate_message(struct gossip_control *control, const struct gossip_message *message,
+                              struct gossip_update *update)
+{
+    if (message->type == CONTROL_APPEND)
+        return control_from_member(control, message) ? on_append(control, message, update) : REPLICA_E_DENIED;
+    return control_from_peer(control, message) ? on_appended(control, message, update) : REPLICA_E_DENIED;
+}

@@ -1,0 +1,667 @@
+/* Proposals: from a local caller to the leader, into the log, and their outcomes back.
+ *
+ *   pending ──a leader is known──▶ sent ──outcome──▶ decided ──the registry has it──▶ answered
+ *      └─in vain─▶ UNAVAILABLE       └───in vain─▶ INDETERMINATE
+ *
+ * A proposal is sent only to a node that is believed to lead: until then nothing was proposed, and running
+ * out of time is UNAVAILABLE; afterwards it is INDETERMINATE. It is repeated until its outcome is known: its
+ * id makes that safe. The caller is answered once this node's registry has the entry that decided. */
+#include "cluster/control/control.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define RETRY_HEARTBEATS 2 /* between tries to reach the leader */
+
+static uint64_t retry_ms(const struct gossip_control *control)
+{
+    return control->now_ms + (uint64_t)control->options.heartbeat_ms * RETRY_HEARTBEATS;
+}
+
+void control_request_reason(struct gossip_update *update, uint64_t token, int code, const char *reason)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 1);
+    replica_pack_cstr(&payload, reason);
+    gossip_update_answer(update, token, code, &payload, false);
+    replica_buffer_close(&payload);
+}
+
+/* A new request */
+
+static bool is_name(const char *text)
+{
+    return text != NULL && control_record_name_valid(text, strlen(text));
+}
+
+/* What a volume is to be called from now on. */
+static bool gives_valid_name(const struct control_proposal *proposal)
+{
+    const char *name = proposal->kind == CONTROL_RENAME ? proposal->new_name : proposal->name;
+    return (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_RENAME) ||
+           gossip_volume_name_valid(name, strlen(name));
+}
+
+static int make_proposal(const struct gossip_control *control, const struct gossip_control_request *request,
+                         struct control_proposal *ret_proposal)
+{
+    static const enum control_kind KINDS[] = {
+        [GOSSIP_CONTROL_CREATE] = CONTROL_CREATE, [GOSSIP_CONTROL_RENAME] = CONTROL_RENAME,
+        [GOSSIP_CONTROL_DELETE] = CONTROL_DELETE, [GOSSIP_CONTROL_UNDELETE] = CONTROL_UNDELETE,
+        [GOSSIP_CONTROL_LOOKUP] = CONTROL_LOOKUP, [GOSSIP_CONTROL_VOTERS] = CONTROL_CHANGE,
+        [GOSSIP_CONTROL_SET] = CONTROL_SET};
+    struct control_proposal proposal = {.kind = KINDS[request->kind],
+                                        .base = control->registry.index,
+                                        .version = request->version,
+                                        .if_missing = request->if_missing,
+                                        .voters_wanted = request->voters_wanted,
+                                        .creator = control->self};
+    assert(proposal.kind != CONTROL_NOOP); /* `cluster init` and `leave` go no way through the log */
+    if (proposal.voters_wanted == 0)
+        proposal.voters_wanted = GOSSIP_VOTERS_WANTED;
+    if (!is_name(request->name) || request->version > 2 || proposal.voters_wanted > GOSSIP_VOTERS_MAX ||
+        proposal.voters_wanted % 2 == 0)
+        return REPLICA_E_INVALID;
+    memcpy(proposal.name, request->name, strlen(request->name));
+    if (request->kind == GOSSIP_CONTROL_CREATE) {
+        proposal.volume = request->recovered;
+        proposal.voters_n = request->voters_n;
+        memcpy(proposal.voters, request->voters, sizeof proposal.voters);
+    }
+    if (request->kind == GOSSIP_CONTROL_RENAME) {
+        if (!is_name(request->new_name))
+            return REPLICA_E_INVALID;
+        memcpy(proposal.new_name, request->new_name, strlen(request->new_name));
+    }
+    if (!gives_valid_name(&proposal))
+        return REPLICA_E_INVALID;
+    *ret_proposal = proposal;
+    return 0;
+}
+
+/* Completes a CREATE or SET. Errors: INVALID, NOTFOUND. */
+static int add_settings(const struct gossip_control *control, const struct gossip_control_request *request,
+                        struct control_proposal *proposal)
+{
+    const struct gossip_volume *volume = control_registry_find_name(&control->registry, proposal->name);
+    const bool is_set = proposal->kind == CONTROL_SET;
+    proposal->settings = request->settings;
+    proposal->features = request->features;
+    proposal->features |= control_record_features_needed(proposal);
+    if (!control_record_settings_valid(&request->settings) || (is_set && proposal->features == 0))
+        return REPLICA_E_INVALID;
+    if (is_set && volume == NULL)
+        return REPLICA_E_NOTFOUND;
+    if (is_set)
+        proposal->volume = volume->id;
+    return 0;
+}
+
+static int make_verdict(const struct gossip_control *control, const struct gossip_control_request *request,
+                        struct control_proposal *ret_proposal)
+{
+    if (replica_id_is_zero(&request->attempt) || request->base > CONTROL_NUMBER_MAX)
+        return REPLICA_E_INVALID;
+    *ret_proposal = (struct control_proposal){.kind = CONTROL_DECIDE,
+                                              .id = request->attempt,
+                                              .base = request->base,
+                                              .creator = control->self,
+                                              .verdict = request->verdict};
+    return 0;
+}
+
+/* A verdict that the quorum module proposes has no caller. */
+static bool has_caller(enum control_kind kind, uint64_t token)
+{
+    return kind != CONTROL_DECIDE || token != 0;
+}
+
+/* True: the verdict needs no proposal, and its caller has been answered. */
+static bool skip_verdict(const struct gossip_control *control, const struct gossip_control_request *request,
+                         struct gossip_update *update)
+{
+    uint64_t verdict;
+    const int rv = gossip_control_verdict(control, &request->attempt, request->base, &verdict);
+    if (rv != REPLICA_E_NOTFOUND && request->token != 0)
+        gossip_update_answer(update, request->token, rv == 0 ? 0 : REPLICA_E_INDETERMINATE, NULL, true);
+    for (size_t i = 0; request->token == 0 && i < control->pending_n; i++)
+        if (replica_id_equal(&control->pending[i].proposal.id, &request->attempt))
+            return true;
+    return rv != REPLICA_E_NOTFOUND;
+}
+
+static struct control_pending *add_pending(struct gossip_control *control)
+{
+    assert(control->pending_n < CONTROL_PENDING_MAX);
+    if (replica_grow(&control->pending, control->pending_n, &control->pending_capacity,
+                     sizeof *control->pending) != 0)
+        return NULL;
+    return memset(&control->pending[control->pending_n++], 0, sizeof control->pending[0]);
+}
+
+void control_request_new(struct gossip_control *control, const struct gossip_control_request *request,
+                         struct gossip_update *update)
+{
+    const bool is_verdict = request->kind == GOSSIP_CONTROL_DECIDE;
+    struct control_proposal proposal;
+    struct control_pending *pending;
+    char reason[CONTROL_REASON_MAX];
+    int rv;
+    if (request->kind == GOSSIP_CONTROL_INIT) {
+        control_init_request(control, request->token, update);
+        return;
+    }
+    if (request->kind == GOSSIP_CONTROL_LEAVE) {
+        control_leave_request(control, request->token, update);
+        return;
+    }
+    if (is_verdict && skip_verdict(control, request, update))
+        return;
+    rv = is_verdict ? make_verdict(control, request, &proposal) : make_proposal(control, request, &proposal);
+    if (rv == 0 && (request->kind == GOSSIP_CONTROL_CREATE || request->kind == GOSSIP_CONTROL_SET))
+        rv = add_settings(control, request, &proposal);
+    if (rv == 0 && request->kind == GOSSIP_CONTROL_VOTERS) {
+        rv = control_change_request(control, request, &proposal, reason);
+        if (rv == REPLICA_E_REFUSED) {
+            control_request_reason(update, request->token, rv, reason);
+            return;
+        }
+    }
+    if (rv == 0 && control->pending_n == CONTROL_PENDING_MAX)
+        rv = REPLICA_E_BUSY;
+    if (rv != 0) {
+        if (!is_verdict || request->token != 0)
+            gossip_update_answer(update, request->token, rv, NULL, false);
+        return;
+    }
+    pending = add_pending(control);
+    if (pending == NULL) {
+        update->failed = true;
+        return;
+    }
+    if (!is_verdict)
+        gossip_random_id(&control->random, &proposal.id);
+    pending->proposal = proposal;
+    pending->token = request->token;
+    pending->deadline_ms =
+        control->now_ms + (request->timeout_ms > 0 ? request->timeout_ms : control->options.request_ms);
+    pending->try_ms = control->now_ms;
+}
+
+/* The leader's side */
+
+/* older: the node because of which the upgrade rule refuses the proposal, or NULL. */
+static void send_outcome(const struct gossip_control *control, const struct replica_id *to,
+                         const struct control_outcome *outcome, const struct replica_id *older,
+                         struct gossip_update *update)
+{
+    static const struct replica_id NONE;
+    struct replica_buffer payload;
+    control_message_begin(control, &payload, 2);
+    control_record_pack_outcome(&payload, outcome);
+    replica_pack_id(&payload, older != NULL ? older : &NONE);
+    control_send(to, CONTROL_OUTCOME, &payload, true, update);
+}
+
+static void add_waiter(struct gossip_control *control, const struct replica_id *proposal,
+                       const struct replica_id *store)
+{
+    for (size_t i = 0; i < control->waiters_n; i++)
+        if (replica_id_equal(&control->waiters[i].proposal, proposal) &&
+            replica_id_equal(&control->waiters[i].store, store))
+            return;
+    if (control->waiters_n == CONTROL_WAITERS_MAX) { /* the oldest asks again */
+        memmove(control->waiters, control->waiters + 1,
+                (CONTROL_WAITERS_MAX - 1) * sizeof control->waiters[0]);
+        control->waiters_n--;
+    }
+    if (replica_grow(&control->waiters, control->waiters_n, &control->waiters_capacity,
+                     sizeof *control->waiters) != 0)
+        return; /* it asks again, too */
+    control->waiters[control->waiters_n++] = (struct control_waiter){*proposal, *store};
+}
+
+static bool in_log(const struct gossip_control *control, const struct replica_id *proposal)
+{
+    for (uint64_t index = control_log_last(&control->log); index > control->registry.index; index--)
+        if (replica_id_equal(&control_log_at(&control->log, index)->id, proposal))
+            return true;
+    return false;
+}
+
+/* Only the creator has a recovered volume, so it has to be the first voter. */
+static void place_recovered(const struct gossip_control *control, struct control_proposal *proposal)
+{
+    proposal->voters_n = 1;
+    proposal->voters[0] = proposal->creator;
+    control_place(control, proposal);
+    if (proposal->voters_n > 0 && replica_id_equal(&proposal->voters[0], &proposal->creator))
+        return;
+    proposal->voters_n = 1;
+    proposal->voters[0] = proposal->creator;
+}
+
+static bool lacks_encrypted_voters(const struct gossip_control *control,
+                                   const struct control_proposal *placed)
+{
+    return placed->kind == CONTROL_CREATE && placed->voters_n == 0 &&
+           (placed->settings.safeguards_on & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 &&
+           control_registry_find_name(&control->registry, placed->name) == NULL;
+}
+
+/* Appends the proposal to this leader's own log. The caller is told when the entry is applied.
+ * Errors: BUSY: it is tried again; REFUSED by the upgrade rule, because of *ret_older. */
+static int propose(struct gossip_control *control, const struct control_proposal *given,
+                   struct gossip_update *update, struct replica_id *ret_older)
+{
+    struct control_proposal proposal = *given;
+    int rv;
+    if (in_log(control, &given->id))
+        return 0;
+    if (control_log_last(&control->log) - control->registry.index >= CONTROL_UNCOMMITTED_MAX)
+        return REPLICA_E_BUSY;
+    if (proposal.kind == CONTROL_CHANGE && control->courses_n == CONTROL_COURSES_MAX)
+        return REPLICA_E_BUSY;
+    rv = control_feature_check(control, &proposal, ret_older);
+    if (rv != 0)
+        return rv;
+    if (proposal.kind == CONTROL_CREATE && proposal.settings.bucket.address[0] != '\0' &&
+        !replica_id_is_zero(&proposal.volume)) {
+        place_recovered(control, &proposal);
+    } else if (proposal.kind == CONTROL_CREATE) {
+        gossip_random_id(&control->random, &proposal.volume);
+        if (proposal.settings.has_frees_history && proposal.settings.frees_history)
+            control_record_mark_frees_history(&proposal.volume);
+        control_place(control, &proposal);
+    }
+    if (lacks_encrypted_voters(control, &proposal)) {
+        *ret_older = control->self;
+        return REPLICA_E_REFUSED;
+    }
+    control_replicate_append(control, &proposal, update);
+    return 0;
+}
+
+/* An outcome became known: by applying the entry, or from the leader. */
+void control_request_outcome(struct gossip_control *control, const struct control_outcome *outcome,
+                             struct gossip_update *update)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < control->pending_n; i++) {
+        struct control_pending *pending = &control->pending[i];
+        if (pending->decided || !replica_id_equal(&pending->proposal.id, &outcome->id))
+            continue;
+        pending->decided = true;
+        pending->code = outcome->code;
+        pending->index = outcome->index;
+        pending->volume = outcome->volume;
+        pending->try_ms = control->now_ms;
+    }
+    for (size_t i = 0; i < control->waiters_n; i++) {
+        if (replica_id_equal(&control->waiters[i].proposal, &outcome->id))
+            send_outcome(control, &control->waiters[i].store, outcome, NULL, update);
+        else
+            control->waiters[kept++] = control->waiters[i];
+    }
+    control->waiters_n = kept;
+}
+
+/* Driving what is pending */
+
+static void ask_who(struct gossip_control *control, struct gossip_update *update)
+{
+    for (size_t i = 0; i < control->seats.n; i++) {
+        struct replica_buffer payload;
+        control_message_begin(control, &payload, 0);
+        control_send(&control->seats.stores[i], CONTROL_WHO, &payload, false, update);
+    }
+}
+
+static void send_proposal(struct gossip_control *control, struct control_pending *pending,
+                          const struct replica_id *to, struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    control_message_begin(control, &payload, 1);
+    control_record_pack_proposal(&payload, &pending->proposal);
+    control_send(to, CONTROL_PROPOSE, &payload, false, update);
+    pending->sent = true;
+}
+
+/* *ret_asked: the members were asked who leads, once for all that is pending. */
+static void try_pending(struct gossip_control *control, struct control_pending *pending, bool *ret_asked,
+                        struct gossip_update *update)
+{
+    bool member = control_is_member(control);
+    const struct replica_id *leader = member ? &control->leader : &control->hint;
+    if (control->role == CONTROL_LEADING && member) {
+        if (pending->appended_term != control->term &&
+            propose(control, &pending->proposal, update, &pending->older) == 0) {
+            pending->appended_term = control->term;
+            pending->sent = true;
+        }
+        return;
+    }
+    /* An older leader cannot apply the upgrade rule, so the proposer checks what it can. */
+    if (!pending->sent &&
+        control_feature_check(control, &pending->proposal, &pending->older) == REPLICA_E_REFUSED)
+        return;
+    if (!replica_id_is_zero(leader) && !replica_id_equal(leader, &control->self))
+        send_proposal(control, pending, leader, update);
+    if (!member && (replica_id_is_zero(leader) || pending->sent) && !*ret_asked) {
+        ask_who(control, update);
+        *ret_asked = true;
+    }
+}
+
+static void answer_request(struct gossip_control *control, const struct control_pending *pending,
+                           struct gossip_update *update)
+{
+    const struct gossip_volume *volume = control_registry_find(&control->registry, &pending->volume);
+    char reason[CONTROL_BUCKET_REASON_MAX];
+    struct replica_buffer payload;
+    assert(pending->decided);
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
+    if (pending->code == REPLICA_E_REFUSED && volume != NULL &&
+        control_bucket_explain(&pending->proposal, volume, reason)) {
+        control_request_reason(update, pending->token, pending->code, reason);
+        return;
+    }
+    if (pending->code != 0 || volume == NULL) {
+        gossip_update_answer(update, pending->token, pending->code, NULL, true);
+        return;
+    }
+    replica_buffer_init(&payload);
+    control_record_pack_volume(&payload, volume);
+    gossip_update_answer(update, pending->token, 0, &payload, true);
+    replica_buffer_close(&payload);
+}
+
+static void expire(struct gossip_control *control, const struct control_pending *pending,
+                   struct gossip_update *update)
+{
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
+    if (pending->sent)
+        control_request_reason(update, pending->token, REPLICA_E_INDETERMINATE,
+                               "the control log did not answer in time; the change may still happen");
+    else if (control->visible)
+        control_request_reason(update, pending->token, REPLICA_E_UNAVAILABLE,
+                               "the control log has no leader; nothing was changed");
+    else
+        control_request_reason(update, pending->token, REPLICA_E_UNAVAILABLE, control->waiting);
+}
+
+static void refuse_for_older(const struct gossip_control *control, const struct control_pending *pending,
+                             struct gossip_update *update)
+{
+    char reason[CONTROL_REASON_MAX];
+    if (!has_caller(pending->proposal.kind, pending->token))
+        return;
+    control_feature_explain(control, &pending->proposal, &pending->older, reason);
+    control_request_reason(update, pending->token, REPLICA_E_REFUSED, reason);
+}
+
+static void pull_outcome(struct gossip_control *control, const struct control_pending *pending,
+                         struct gossip_update *update)
+{
+    if (pending->proposal.kind == CONTROL_DECIDE || pending->proposal.kind == CONTROL_SET)
+        control_copy_urgently(control, &pending->decider, update); /* a commit waits for it */
+    else
+        control_copy_from(control, &pending->decider, update);
+}
+
+/* One request; true: it was answered. */
+static bool drive(struct gossip_control *control, struct control_pending *pending, bool *ret_asked,
+                  struct gossip_update *update)
+{
+    const uint64_t index = pending->proposal.kind == CONTROL_DECIDE || pending->proposal.features != 0
+                               ? control->registry.complete
+                               : control->registry.index;
+    if (pending->decided && index >= pending->index) {
+        answer_request(control, pending, update);
+        return true;
+    }
+    if (control->now_ms >= pending->deadline_ms) {
+        expire(control, pending, update);
+        return true;
+    }
+    if (control->now_ms >= pending->try_ms && control->visible) {
+        pending->try_ms = retry_ms(control);
+        if (!pending->decided && replica_id_is_zero(&pending->older))
+            try_pending(control, pending, ret_asked, update);
+        else if (!replica_id_is_zero(&pending->decider))
+            pull_outcome(control, pending, update);
+    }
+    if (!pending->decided && !replica_id_is_zero(&pending->older)) {
+        refuse_for_older(control, pending, update);
+        return true;
+    }
+    gossip_update_wake(update, pending->deadline_ms);
+    if (control->visible)
+        gossip_update_wake(update, pending->try_ms);
+    return false;
+}
+
+void control_request_timer(struct gossip_control *control, struct gossip_update *update)
+{
+    bool asked = false;
+    size_t kept = 0, n = control->pending_n;
+    for (size_t i = 0; i < n; i++) {
+        if (!drive(control, &control->pending[i], &asked, update))
+            control->pending[kept++] = control->pending[i];
+    }
+    control->pending_n = kept;
+}
+
+/* Sends what is pending at once to a leader that has just become known. Only once for each leader of a term:
+ * word of it and of its end may come in turn, from nodes that have not noticed yet */
+void control_request_hurry(struct gossip_control *control, const struct replica_id *leader, uint64_t term)
+{
+    if (leader != NULL) {
+        if (replica_id_equal(&control->hurried, leader) && control->hurried_term == term)
+            return;
+        control->hurried = *leader;
+        control->hurried_term = term;
+    }
+    for (size_t i = 0; i < control->pending_n; i++)
+        control->pending[i].try_ms = control->now_ms;
+}
+
+/* Messages */
+
+static void send_leader(const struct gossip_control *control, const struct replica_id *to,
+                        struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    control_message_begin(control, &payload, 2);
+    replica_pack_id(&payload, &control->leader);
+    replica_pack_uint(&payload, control->term);
+    control_send(to, CONTROL_LEADER, &payload, true, update);
+}
+
+static int on_who(struct gossip_control *control, const struct gossip_message *message,
+                  struct gossip_update *update)
+{
+    struct control_input input;
+    if (control_open(message, 0, &input) != 0 || control_close(&input) != 0)
+        return REPLICA_E_MALFORMED;
+    if (control_is_member(control))
+        send_leader(control, &message->from->store, update);
+    return 0;
+}
+
+static bool may_write_any(const struct gossip_principal *from)
+{
+    for (size_t i = 0; i < from->volumes_n; i++)
+        if (!from->volumes[i].read_only)
+            return true;
+    return from->every_volume;
+}
+
+/* Safeguards restrict the users of a volume, so only an operator of the cluster may change them. */
+static bool may_set_safeguards(const struct gossip_principal *from, const struct control_proposal *proposal)
+{
+    return proposal->kind != CONTROL_SET ||
+           (proposal->settings.safeguards_on | proposal->settings.safeguards_off) == 0 ||
+           (from->role == GOSSIP_ROLE_VOTER && from->every_volume);
+}
+
+static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
+{
+    if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
+        return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
+    return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
+           control_bucket_may_propose(from, &proposal->settings.bucket) &&
+           may_set_safeguards(from, proposal) &&
+           (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
+}
+
+/* Whether it is a proposal that callers make. All others are the leader's own, and taken from nobody. */
+static bool is_callers(const struct control_proposal *proposal)
+{
+    if (proposal->kind == CONTROL_CHANGE)
+        return proposal->change == CONTROL_CHANGE_LEARN && proposal->name[0] != '\0';
+    return proposal->kind != CONTROL_NOOP && proposal->kind != CONTROL_EXPIRE &&
+           proposal->kind != CONTROL_MEMBERS;
+}
+
+static int read_proposal(const struct gossip_message *message, struct control_proposal *ret_proposal)
+{
+    struct control_input input;
+    size_t start;
+    if (control_open(message, 1, &input) != 0)
+        return REPLICA_E_MALFORMED;
+    start = input.reader.offset;
+    replica_pack_skip(&input.reader);
+    if (input.reader.failed)
+        return REPLICA_E_MALFORMED;
+    if (control_record_decode_proposal(message->payload + start, input.reader.offset - start, ret_proposal) !=
+            0 ||
+        !is_callers(ret_proposal) || !gives_valid_name(ret_proposal))
+        return REPLICA_E_MALFORMED;
+    return control_close(&input);
+}
+
+/* Returns whether the proposal may go on. A full audit log does not stop it, because the proposer's node has recorded it too. */
+static bool admit_proposal(const struct gossip_control *control, const struct gossip_principal *from,
+                           const struct control_proposal *proposal)
+{
+    static const char *const ACTIONS[CONTROL_KINDS] = {[CONTROL_RENAME] = "rename",
+                                                       [CONTROL_DELETE] = "delete",
+                                                       [CONTROL_CHANGE] = "voters",
+                                                       [CONTROL_SET] = "set"};
+    const struct gossip_volume *volume = gossip_control_volume_by_name(control, proposal->name);
+    const char *action =
+        proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
+    const bool is_permitted = may_propose(from, proposal);
+    if (volume == NULL || action == NULL)
+        return is_permitted;
+    return gossip_access_check_request(control, &volume->id, &from->store, action, is_permitted) !=
+           REPLICA_E_DENIED;
+}
+
+static int on_propose(struct gossip_control *control, const struct gossip_message *message,
+                      struct gossip_update *update)
+{
+    const struct replica_id *from = &message->from->store;
+    const struct control_outcome *known;
+    struct control_outcome denied = {.code = REPLICA_E_DENIED};
+    struct control_proposal proposal;
+    if (read_proposal(message, &proposal) != 0)
+        return REPLICA_E_MALFORMED;
+    if (!control_is_member(control))
+        return 0;
+    if (!admit_proposal(control, message->from, &proposal)) {
+        denied.id = proposal.id;
+        send_outcome(control, from, &denied, NULL, update);
+        return REPLICA_E_DENIED;
+    }
+    known = control_registry_outcome(&control->registry, &proposal.id);
+    if (known != NULL)
+        send_outcome(control, from, known, NULL, update);
+    else if (control->role != CONTROL_LEADING)
+        send_leader(control, from, update);
+    else {
+        const struct control_outcome refused = {.id = proposal.id, .code = REPLICA_E_REFUSED};
+        struct replica_id older;
+        proposal.creator = *from;
+        if (propose(control, &proposal, update, &older) == REPLICA_E_REFUSED)
+            send_outcome(control, from, &refused, &older, update);
+        else
+            add_waiter(control, &proposal.id, from);
+    }
+    return 0;
+}
+
+static int on_outcome(struct gossip_control *control, const struct gossip_message *message,
+                      struct gossip_update *update)
+{
+    struct control_outcome outcome;
+    struct control_input input;
+    struct replica_id older = {{0}};
+    if (control_open(message, 1, &input) != 0 || control_record_read_outcome(&input.reader, &outcome) != 0)
+        return REPLICA_E_MALFORMED;
+    if (input.rest > 0 &&
+        replica_pack_peek(&input.reader) == REPLICA_PACK_BIN) { /* earlier versions end before it */
+        replica_pack_read_id(&input.reader, &older);
+        input.rest--;
+    }
+    if (control_close(&input) != 0 ||
+        !(control_record_code_valid(outcome.code) || outcome.code == REPLICA_E_DENIED))
+        return REPLICA_E_MALFORMED;
+    for (size_t i = 0; i < control->pending_n; i++)
+        if (replica_id_equal(&control->pending[i].proposal.id, &outcome.id) && control->pending[i].sent) {
+            control->pending[i].decider = message->from->store;
+            control->pending[i].older = older;
+        }
+    if (replica_id_is_zero(&older))
+        control_request_outcome(control, &outcome, update);
+    return 0;
+}
+
+static int on_leader(struct gossip_control *control, const struct gossip_message *message)
+{
+    struct control_input input;
+    struct replica_id leader;
+    uint64_t term;
+    if (control_open(message, 2, &input) != 0)
+        return REPLICA_E_MALFORMED;
+    replica_pack_read_id(&input.reader, &leader);
+    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
+    if (control_close(&input) != 0)
+        return REPLICA_E_MALFORMED;
+    if (control_is_member(control) || term < control->hint_term)
+        return 0;
+    /* A member since a change that this node has not heard of: it asks again, and knows it by then */
+    if (!replica_id_is_zero(&leader) && control_member_index(control, &leader) < 0)
+        return 0;
+    control->hint_term = term;
+    if (replica_id_is_zero(&leader)) {
+        if (replica_id_equal(&control->hint, &message->from->store)) /* it led, and does no more */
+            control->hint = leader;
+    } else if (!replica_id_equal(&control->hint, &leader)) {
+        control->hint = leader;
+        control_request_hurry(control, &control->hint, term);
+    }
+    return 0;
+}
+
+int control_request_message(struct gossip_control *control, const struct gossip_message *message,
+                            struct gossip_update *update)
+{
+    bool answers = message->type == CONTROL_LEADER || message->type == CONTROL_OUTCOME;
+    if (answers && !control_from_member(control, message))
+        return REPLICA_E_DENIED;
+    switch (message->type) {
+    case CONTROL_WHO:
+        return on_who(control, message, update);
+    case CONTROL_LEADER:
+        return on_leader(control, message);
+    case CONTROL_PROPOSE:
+        return on_propose(control, message, update);
+    default:
+        return on_outcome(control, message, update);
+    }
+}

@@ -1,0 +1,83 @@
+/* Carries out the purges of attached volumes. Each volume with a pass that is due (replica/purge.h) has a job, which takes the
+ * stages below in order. A restart, a further purge, an image or a late commit starts the job again.
+ *
+ * Invariant: a restart never applies a delta over an erased version, and never finds a reference to an erased content. */
+#ifndef GOSSIP_SRC_PEER_PURGE_H
+#define GOSSIP_SRC_PEER_PURGE_H
+
+#include "gossip/purge.h"
+#include "peer/peer.h"
+#include "replica/purge_pass.h"
+#include "replica/spare.h"
+
+enum purge_stage {
+    PURGE_LOAD,
+    PURGE_DISCARD, /* It comes early, because the voters hold back this node's commits until it is done. */
+    PURGE_SEARCH_LOG,
+    PURGE_CHECKPOINT,
+    PURGE_TRUNCATE,
+    PURGE_MAP,
+    PURGE_SYNC_MAP,
+    PURGE_OLD_SPARE,
+    PURGE_NEW_SPARE,
+    PURGE_LAYERS,
+    PURGE_VIEWS,
+    PURGE_PROPOSALS,
+    PURGE_OFFERS,
+    PURGE_LIST_FETCHES,
+    PURGE_FETCHES,
+    PURGE_CONTENTS,
+    PURGE_GARBAGE,
+    PURGE_FINISH,
+    PURGE_WANTS_WIPE,
+    PURGE_WIPING,
+    PURGE_WIPED,
+};
+
+struct purge_job {
+    struct purge_job *next;
+    struct replica_id volume;
+    struct replica_purge_pass *pass;
+    enum purge_stage stage;
+    uint64_t batch;                     /* The stage begins when this batch is durable. */
+    uint64_t retry_ms;                  /* Not 0: the stage was BUSY, and continues then. */
+    uint64_t truncate_seq;              /* the last place that must leave the log */
+    struct replica_id view;             /* Views up to this one are done. */
+    struct replica_id proposal, writer; /* Not zero: the job waits until this proposal has gone. */
+    struct replica_spare_writer spare;
+    struct replica_content_id *fetches; /* at most GOSSIP_SWARM_FETCHES_MAX */
+    size_t fetches_n, fetches_capacity;
+    struct peer_pass contents;
+    struct replica_content_id *garbage; /* unreferenced contents */
+    size_t garbage_n, garbage_capacity;
+    uint64_t garbage_ms; /* when they may be removed */
+};
+
+/* One call of a stage. It returns 0 (the stage is done), AGAIN, BUSY (it waits), or an error of the store. */
+struct purge_step {
+    struct gossip_peer *peer;
+    struct purge_job *job;
+    struct attached_volume *attached;
+    struct gossip_update *update;
+    uint64_t now_ms;
+};
+
+/* Begins a TIMER step. *ret_ends_step: the step has erased records that other modules would still read, so it must end. */
+int retention_purge_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update,
+                             bool *ret_ends_step);
+/* The volume has applied commits. */
+void retention_purge_notify(const struct gossip_peer *peer, const struct replica_id *volume,
+                            struct gossip_update *update);
+void retention_purge_close(struct gossip_peer *peer);
+
+/* purge_contents.c */
+int retention_purge_contents_forget_offers(const struct purge_step *step);
+int retention_purge_contents_list_fetches(const struct purge_step *step);
+int retention_purge_contents_await_fetches(const struct purge_step *step);
+int retention_purge_contents(const struct purge_step *step);
+int retention_purge_contents_collect(const struct purge_step *step);
+/* Whether the last pass had to leave a content that nothing references any more. */
+int retention_purge_contents_is_released(const struct gossip_peer *peer, const struct replica_volume *volume,
+                                         bool *ret_is);
+
+#endif

@@ -1,0 +1,190 @@
+/* The stages of a purge that remove contents: those of the purged files at once, and then all unreferenced ones. The latter
+ * may be expired versions of the files, or op lists with their inline data, and no record says so any more. */
+#include "retention/purge.h"
+
+#include "replica/contents_wipe.h"
+#include "replica/volume_ids.h"
+#include "transfer/swarm_fetches.h"
+
+#define PURGE_STEP_CONTENTS 100     /* Each costs a few reads. */
+#define PURGE_GARBAGE_MAX   1000000 /* 40 MB. With more, the scan pauses until these have been removed. */
+#define PURGE_GARBAGE_MS    10000   /* A writer references new data within this time, as in collect.c. */
+
+/* Offers promise nothing, but they keep their contents for minutes after the commit. */
+int retention_purge_contents_forget_offers(const struct purge_step *step)
+{
+    if (replica_purge_state(step->attached->volume)->needs_wipe)
+        quorum_offer_forget(&step->peer->quorum, &step->job->volume, step->update);
+    return 0;
+}
+
+int retention_purge_contents_is_released(const struct gossip_peer *peer, const struct replica_volume *volume,
+                                         bool *ret_is)
+{
+    const struct replica_content_id *copy = &replica_purge_state(volume)->copy;
+    bool stays = true;
+    const int rv = copy->length > 0 && retention_kept_is_known(peer)
+                       ? retention_kept_refers(peer, NULL, copy, &stays)
+                       : 0;
+    *ret_is = !stays;
+    return rv;
+}
+
+struct need_search {
+    const struct purge_step *step;
+    const struct replica_content_id *content;
+    bool is_purged; /* Otherwise it stays for a rescue, and for a second dot of its commit. */
+};
+
+/* A rescue keeps its contents by need records. An image can leave some behind for the commits that it contains. */
+static int drop_obsolete_need(void *context, const struct replica_id *commit)
+{
+    const struct need_search *search = context;
+    struct replica_volume *volume = search->step->attached->volume;
+    struct replica_dot dot;
+    bool is_in_log = false;
+    int rv = 0;
+    if (replica_view_find(search->step->peer->views, commit) == NULL || !search->is_purged)
+        rv = replica_volume_find(volume, NULL, commit, &replica_volume_state(volume)->base, &dot);
+    if (rv == 0 && !search->is_purged)
+        rv = replica_volume_ids_is_in_log(volume, commit, &is_in_log);
+    if (rv != 0 || is_in_log)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    replica_volume_need_remove(volume, commit, search->content, &search->step->update->log);
+    return REPLICA_E_AGAIN;
+}
+
+/* Whether a purged content is still referenced. AGAIN: an obsolete need record has been dropped. */
+static int is_copy(const struct purge_step *step, const struct replica_content_id *content, bool *ret_is)
+{
+    const int rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
+                                            &(struct need_search){step, content, .is_purged = true});
+    return rv != 0 ? rv : retention_kept_refers(step->peer, NULL, content, ret_is);
+}
+
+static int note_fetch(void *context, const struct replica_content_id *content)
+{
+    struct purge_job *job = context;
+    if (replica_grow(&job->fetches, job->fetches_n, &job->fetches_capacity, sizeof *job->fetches) != 0)
+        return REPLICA_E_NOMEM;
+    job->fetches[job->fetches_n++] = *content;
+    return 0;
+}
+
+int retention_purge_contents_list_fetches(const struct purge_step *step)
+{
+    return swarm_fetches_each(step->peer->swarm, note_fetch, step->job);
+}
+
+/* Any unreferenced content may be a purged version. A reader of its ranges is not awaited, because it may never finish. */
+static int await_fetch(const struct purge_step *step, const struct replica_content_id *content)
+{
+    bool stays = true;
+    int rv = 0;
+    if (!gossip_swarm_is_fetching(step->peer->swarm, content))
+        return 0;
+    if (replica_purge_pass_has_content(step->job->pass, content))
+        rv = is_copy(step, content, &stays);
+    else if (gossip_swarm_is_wanted_whole(step->peer->swarm, content))
+        rv = retention_kept_refers(step->peer, NULL, content, &stays);
+    return rv != 0 || stays ? rv : REPLICA_E_BUSY;
+}
+
+/* A fetch that has received nothing yet could store purged data after the scan of the contents. Without a reference, it ends
+ * with the data or at its next search. */
+int retention_purge_contents_await_fetches(const struct purge_step *step)
+{
+    struct purge_job *job = step->job;
+    for (size_t i = 0; job->fetches_n > 0 && i < PURGE_STEP_CONTENTS; i++, job->fetches_n--) {
+        const int rv = await_fetch(step, &job->fetches[job->fetches_n - 1]);
+        if (rv != 0)
+            return rv;
+    }
+    return job->fetches_n > 0 ? REPLICA_E_AGAIN : 0;
+}
+
+static int erase_content(const struct purge_step *step, const struct replica_content_id *content)
+{
+    struct gossip_peer *peer = step->peer;
+    bool stays = false;
+    int rv = is_copy(step, content, &stays);
+    if (stays)
+        replica_purge_pass_note_copy(step->job->pass, content);
+    if (rv != 0 || stays)
+        return rv;
+    if (gossip_swarm_is_fetching(peer->swarm, content))
+        return REPLICA_E_BUSY;
+    replica_purge_pass_note_found(step->job->pass, &step->update->log);
+    rv = replica_contents_erase(peer->contents, content);
+    retention_usage_forget(peer, content, REPLICA_RANGE_ALL);
+    step->update->sync = true; /* A FILLED content cannot be erased before it is synced. */
+    return rv;
+}
+
+static int is_garbage(const struct gossip_peer *peer, const struct replica_content_id *content, bool *ret_is)
+{
+    bool refers = true;
+    const int rv = retention_kept_refers(peer, NULL, content, &refers);
+    *ret_is = rv == 0 && !refers && !gossip_swarm_is_fetching(peer->swarm, content);
+    return rv;
+}
+
+static int note_garbage(const struct purge_step *step, const struct replica_content_id *content)
+{
+    struct purge_job *job = step->job;
+    bool is_unreferenced = false;
+    int rv;
+    if (!replica_purge_state(step->attached->volume)->needs_wipe)
+        return 0;
+    rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
+                                  &(struct need_search){step, content, .is_purged = false});
+    if (rv == 0)
+        rv = is_garbage(step->peer, content, &is_unreferenced);
+    if (!is_unreferenced)
+        return rv;
+    if (replica_grow(&job->garbage, job->garbage_n, &job->garbage_capacity, sizeof *job->garbage) != 0)
+        return REPLICA_E_NOMEM;
+    job->garbage[job->garbage_n++] = *content;
+    job->garbage_ms = step->now_ms + PURGE_GARBAGE_MS;
+    return 0;
+}
+
+int retention_purge_contents(const struct purge_step *step)
+{
+    struct purge_job *job = step->job;
+    int rv = retention_kept_is_known(step->peer) ? 0 : REPLICA_E_BUSY;
+    if (job->garbage_n >= PURGE_GARBAGE_MAX || (job->garbage_n > 0 && step->now_ms >= job->garbage_ms))
+        rv = retention_purge_contents_collect(step);
+    for (size_t i = 0; rv == 0 && i < PURGE_STEP_CONTENTS; i++) {
+        struct peer_pass next = job->contents;
+        struct replica_content_id content;
+        rv = retention_kept_next(step->peer, &next, &content);
+        if (rv != 0)
+            return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        rv = replica_purge_pass_has_content(job->pass, &content) ? erase_content(step, &content)
+                                                                 : note_garbage(step, &content);
+        if (rv == 0)
+            job->contents = next;
+    }
+    return rv != 0 ? rv : REPLICA_E_AGAIN;
+}
+
+/* A content that is open or being written stays. */
+int retention_purge_contents_collect(const struct purge_step *step)
+{
+    struct purge_job *job = step->job;
+    if (job->garbage_n > 0 && (step->now_ms < job->garbage_ms || !retention_kept_is_known(step->peer)))
+        return REPLICA_E_BUSY;
+    for (size_t i = 0; job->garbage_n > 0 && i < PURGE_STEP_CONTENTS; i++) {
+        const struct replica_content_id *content = &job->garbage[--job->garbage_n];
+        bool is_unreferenced;
+        int rv = is_garbage(step->peer, content, &is_unreferenced);
+        if (is_unreferenced) {
+            rv = replica_contents_remove(step->peer->contents, content);
+            retention_usage_forget(step->peer, content, REPLICA_RANGE_ALL);
+        }
+        if (rv != 0 && rv != REPLICA_E_BUSY && rv != REPLICA_E_ABSENT)
+            return rv;
+    }
+    return job->garbage_n > 0 ? REPLICA_E_AGAIN : 0;
+}

@@ -1,0 +1,578 @@
+/* A voter's run to free history. One runs at a time, and callers that need space ask again until it has ended.
+ *
+ *   IDLE ─▸ DELETING ─▸ PAUSED ─▸ POLLING ─▸ SCANNING ─▸ RELEASING ─▸ IDLE
+ *                         ▴                                  │
+ *                         └──────────────────────────────────┘ there are more candidates, or will be soon
+ *
+ *   DELETING   deletes *leftovers*: data of expired versions that collection has not reached yet
+ *   PAUSED     waits before another poll, or after a restart
+ *   POLLING    learns what open views show (shown.c)
+ *   SCANNING   finds the oldest versions that may go, in all volumes that free their history (replica/reclaim.h)
+ *   RELEASING  releases a few of them in one step and deletes their data in the next, until enough is free
+ *
+ * The log is not truncated and the map is not synced for this. A crash may bring a released reference back, which the next
+ * run releases again. A voter that needs freed data to follow the log learns the current state instead (quorum_learn.c). */
+#include "peer/peer.h"
+
+#include "replica/error.h"
+#include "replica/layer.h"
+#include "replica/mutant.h"
+#include "volume/replication/image.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* A run frees this part of the store beyond what is needed, so that not every small file needs a run of its own. */
+#define HEADROOM_SHARE 16
+#define HEADROOM_MAX   ((uint64_t)1 << 30)
+
+#define LEFTOVERS_MAX      4096 /* The oldest ones are left to collection. */
+#define DELETIONS_PER_STEP 50
+
+#define RESTART_MS      10000 /* A restarted node may not have heard of all live nodes before. */
+#define CATCH_UP_MS     1000 /* A run waits this long for nodes that lack the commits which replaced a version, */
+#define WAIT_MS         20000 /* and this long for anything else, such as a node that is about to be declared dead. */
+#define RETRY_MS        5 /* before the second poll; it doubles up to RETRY_MS << RETRY_SHIFT_MAX */
+#define RETRY_SHIFT_MAX 6
+#define SLOW_SCAN_MS    200 /* After a longer scan the nodes are polled again. */
+
+/* A run that has found too little answers for its successors: long enough for its callers to ask again, and longer while no
+ * commit is applied. The cost of the run extends that time, so a voter that stays full spends little on scans. */
+#define REFUSAL_MIN_MS      60
+#define REFUSAL_MS          200
+#define REFUSAL_COST_FACTOR 10
+
+static bool is_requested(const struct reclaim_run *run)
+{
+    return !replica_id_is_zero(&run->volume);
+}
+
+static uint64_t stored_bytes(const struct gossip_peer *peer)
+{
+    struct replica_contents_totals totals;
+    replica_contents_totals(peer->contents, &totals);
+    return totals.bytes;
+}
+
+/* The bytes that the run has yet to free. */
+static uint64_t remaining_bytes(const struct gossip_peer *peer)
+{
+    const struct reclaim_run *run = &peer->reclaim.run;
+    const uint64_t share = stored_bytes(peer) / HEADROOM_SHARE,
+                   goal = run->needed + (share < HEADROOM_MAX ? share : HEADROOM_MAX);
+    if (is_requested(run))
+        return UINT64_MAX;
+    return goal > run->freed ? goal - run->freed : 0;
+}
+
+/* Leftovers */
+
+static void add_leftover(struct peer_reclaim *reclaim, const struct reclaim_leftover *leftover)
+{
+    if (reclaim->leftovers == NULL)
+        reclaim->leftovers = calloc(LEFTOVERS_MAX, sizeof *reclaim->leftovers);
+    if (reclaim->leftovers == NULL)
+        return;
+    reclaim->leftovers[(reclaim->leftovers_first + reclaim->leftovers_n) % LEFTOVERS_MAX] = *leftover;
+    if (reclaim->leftovers_n < LEFTOVERS_MAX)
+        reclaim->leftovers_n++;
+    else
+        reclaim->leftovers_first = (reclaim->leftovers_first + 1) % LEFTOVERS_MAX;
+}
+
+static void note_unreferenced(void *context, const struct replica_id *volume,
+                              const struct replica_content_id *content)
+{
+    struct gossip_peer *peer = context;
+    if (gossip_control_has_seat(peer->control, volume, &peer->self) &&
+        replica_contents_state(peer->contents, content) != REPLICA_CONTENTS_ABSENT)
+        add_leftover(&peer->reclaim, &(struct reclaim_leftover){*content, *volume, false});
+}
+
+void retention_reclaim_note_expired(struct gossip_peer *peer, const struct gossip_update *update)
+{
+    replica_reclaim_each_unreferenced(&update->map, note_unreferenced, peer);
+}
+
+/* Unlike collection, this ignores offers, which outlast their commits, and what a view has already committed, which stays
+ * in its overlay until it reloads. */
+static int is_needed(const struct gossip_peer *peer, const struct replica_content_id *content,
+                     bool *ret_is_needed)
+{
+    int rv = replica_map_refers(peer->map, NULL, content, ret_is_needed);
+    if (rv == 0 && !*ret_is_needed)
+        rv = replica_layer_refers(peer->log, NULL, content, ret_is_needed);
+    if (rv == 0 && !*ret_is_needed)
+        rv = replica_view_table_needs(peer->views, content, ret_is_needed);
+    if (rv == 0 && !*ret_is_needed)
+        rv = replica_volume_need_exists(peer->log, NULL, content, ret_is_needed);
+    *ret_is_needed = *ret_is_needed || gossip_swarm_is_fetching(peer->swarm, content);
+    return rv;
+}
+
+static void count_freed(struct gossip_peer *peer, const struct reclaim_leftover *leftover, uint64_t bytes)
+{
+    struct attached_volume *attached = attached_volume_find(&peer->table, &leftover->volume);
+    struct reclaim_run *run = &peer->reclaim.run;
+    if (!is_requested(run) || replica_id_equal(&run->volume, &leftover->volume))
+        run->freed += bytes;
+    if (!leftover->is_early || attached == NULL)
+        return;
+    peer->reclaim.freed_bytes += bytes;
+    attached->trim.freed_bytes[is_requested(run)] += bytes;
+}
+
+static int delete_leftover(struct gossip_peer *peer, const struct reclaim_leftover *leftover,
+                           struct gossip_update *update)
+{
+    uint64_t before, after;
+    bool stays;
+    int rv = is_needed(peer, &leftover->content, &stays);
+    update->reads += 6;
+    if (rv != 0 || stays)
+        return rv;
+    before = stored_bytes(peer);
+    rv = replica_contents_remove(peer->contents, &leftover->content);
+    if (rv == REPLICA_E_BUSY) /* A reader has it open, so the next run tries again. */
+        add_leftover(&peer->reclaim, leftover);
+    if (rv != 0)
+        return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
+    retention_usage_forget(peer, &leftover->content, REPLICA_RANGE_ALL);
+    after = stored_bytes(peer); /* Chunks that other contents share are not freed. */
+    count_freed(peer, leftover, before > after ? before - after : 0);
+    update->sync = true; /* The disk gets the space back with the next sync. */
+    return 0;
+}
+
+static int delete_some(struct gossip_peer *peer, struct gossip_update *update)
+{
+    struct peer_reclaim *reclaim = &peer->reclaim;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < DELETIONS_PER_STEP && reclaim->run.deletions_left > 0; i++) {
+        const struct reclaim_leftover leftover = reclaim->leftovers[reclaim->leftovers_first];
+        assert(reclaim->leftovers_n >= reclaim->run.deletions_left);
+        reclaim->leftovers_first = (reclaim->leftovers_first + 1) % LEFTOVERS_MAX;
+        reclaim->leftovers_n--;
+        reclaim->run.deletions_left--;
+        rv = delete_leftover(peer, &leftover, update);
+    }
+    return rv;
+}
+
+/* Beginning and end */
+
+/* A commit that has returned to its writer may have deleted files and not be applied here yet. */
+static bool has_unapplied(const struct attached_volume *attached)
+{
+    struct replica_vector stored;
+    replica_volume_stored(attached->volume, &stored);
+    return !replica_vector_covers(&replica_volume_state(attached->volume)->applied, &stored);
+}
+
+/* The size of the history leaves out deleted tags, which only a volume with that feature can have. */
+static bool is_eligible(const struct gossip_peer *peer, const struct attached_volume *attached)
+{
+    const struct reclaim_run *run = &peer->reclaim.run;
+    const struct gossip_volume *volume = gossip_control_volume(peer->control, &attached->id);
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    /* With a bucket, history takes no space that archiving and eviction cannot free. */
+    const bool frees_for_space = volume != NULL && volume->frees_history && volume->bucket.address[0] == '\0';
+    if (volume == NULL || volume->deleted || state->map_lost || image_is_coming(attached) ||
+        !gossip_configuration_has_seat(&volume->configuration, &peer->self))
+        return false;
+    return (is_requested(run) ? replica_id_equal(&run->volume, &attached->id) : frees_for_space) &&
+           (state->totals.history_bytes > 0 || has_unapplied(attached) ||
+            (volume->features & GOSSIP_FEATURE_VERSIONS) != 0);
+}
+
+/* The first eligible volume whose id is at least `from`, or above it. */
+static struct attached_volume *next_eligible(const struct gossip_peer *peer, const struct replica_id *from,
+                                             bool is_above)
+{
+    for (size_t i = 0; i < peer->table.n; i++)
+        if (replica_id_compare(&peer->table.items[i]->id, from) >= (int)is_above &&
+            is_eligible(peer, peer->table.items[i]))
+            return peer->table.items[i];
+    return NULL;
+}
+
+static bool has_eligible(const struct gossip_peer *peer)
+{
+    return next_eligible(peer, &(struct replica_id){{0}}, false) != NULL;
+}
+
+/* Whether the last scan has missed history because of commits that this voter has applied since, or is about to. */
+static bool is_scan_outdated(const struct gossip_peer *peer, uint64_t now_ms)
+{
+    for (size_t i = 0; i < peer->table.n && now_ms < peer->reclaim.run.waiting_since_ms + CATCH_UP_MS; i++) {
+        const struct attached_volume *attached = peer->table.items[i];
+        if (is_eligible(peer, attached) && !is_requested(&peer->reclaim.run) &&
+            (has_unapplied(attached) ||
+             replica_volume_state(attached->volume)->applied_seq > attached->trim.polled_seq))
+            return true;
+    }
+    return false;
+}
+
+static bool expects_more(const struct gossip_peer *peer, uint64_t now_ms)
+{
+    return peer->reclaim.run.found.later_bytes > 0 || is_scan_outdated(peer, now_ms);
+}
+
+/* It changes whenever a commit is applied. */
+static uint64_t count_applied(const struct gossip_peer *peer)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < peer->table.n; i++)
+        sum += replica_volume_state(peer->table.items[i]->volume)->applied_seq;
+    return sum;
+}
+
+static void begin_run(struct gossip_peer *peer, const struct replica_id *volume, struct gossip_update *update)
+{
+    assert(peer->reclaim.run.phase == RECLAIM_IDLE);
+    peer->reclaim.run = (struct reclaim_run){.phase = RECLAIM_DELETING,
+                                             .volume = *volume,
+                                             .waiting_since_ms = peer->usage.cache.now_ms,
+                                             .deletions_left = peer->reclaim.leftovers_n};
+    update->again = true;
+}
+
+static void end_run(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct peer_reclaim *reclaim = &peer->reclaim;
+    struct reclaim_run *run = &reclaim->run;
+    run->holders.shown_bytes = run->found.shown_bytes + (is_requested(run) ? run->found.own_bytes : 0);
+    run->holders.lost_bytes = run->found.lost_bytes;
+    run->holders.viewer = run->found.viewer;
+    reclaim->refusal.until_ms = 0;
+    peer->quorum.space_holders = (struct gossip_space_holders){0};
+    if (is_requested(run)) {
+        retention_history_freed(peer, run->freed, &run->holders, update);
+    } else if (run->freed < run->needed) {
+        peer->quorum.space_holders = run->holders;
+        reclaim->refusal.at_ms = now_ms + REFUSAL_COST_FACTOR * run->busy_ms + peer->shown.reports_n;
+        reclaim->refusal.until_ms = reclaim->refusal.at_ms + REFUSAL_MS;
+        reclaim->refusal.free_bytes = run->next == 0 ? run->found.free_bytes : 0;
+        reclaim->refusal.applied = count_applied(peer);
+    }
+    replica_reclaim_close(&run->found);
+    *run = (struct reclaim_run){.phase = RECLAIM_IDLE};
+    gossip_swarm_note_space(peer->swarm);
+    update->again = true;
+}
+
+static bool is_refused(const struct gossip_peer *peer, uint64_t bytes)
+{
+    const struct peer_reclaim *reclaim = &peer->reclaim;
+    const uint64_t now_ms = peer->usage.cache.now_ms;
+    return now_ms < reclaim->refusal.until_ms && bytes > reclaim->refusal.free_bytes &&
+           (now_ms < reclaim->refusal.at_ms + REFUSAL_MIN_MS ||
+            reclaim->refusal.applied == count_applied(peer));
+}
+
+int retention_reclaim_for_commit(struct gossip_peer *peer, uint64_t bytes, bool is_fetch,
+                                 struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    int rv;
+    peer->evict.is_exhausted = false;
+    rv = is_fetch ? retention_evict_for_fetch(peer, bytes, false, update)
+                  : retention_evict_for(peer, bytes, false, update);
+    if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !peer->evict.is_exhausted)) ||
+        peer->failed != 0 || is_refused(peer, bytes))
+        return rv;
+    if (run->phase == RECLAIM_IDLE && peer->reclaim.leftovers_n == 0 && !has_eligible(peer)) {
+        peer->quorum.space_holders = (struct gossip_space_holders){0};
+        return rv;
+    }
+    if (run->phase == RECLAIM_IDLE)
+        begin_run(peer, &(struct replica_id){{0}}, update);
+    if (bytes > run->needed && bytes <= stored_bytes(peer))
+        run->needed = bytes;
+    return bytes <= stored_bytes(peer) ? REPLICA_E_BUSY : rv;
+}
+
+bool retention_reclaim_volume(struct gossip_peer *peer, const struct replica_id *volume,
+                              struct gossip_update *update)
+{
+    if (peer->reclaim.run.phase != RECLAIM_IDLE)
+        return false;
+    begin_run(peer, volume, update);
+    return true;
+}
+
+/* The phases */
+
+static void pause_run(struct reclaim_run *run, uint64_t until_ms, struct gossip_update *update)
+{
+    run->phase = RECLAIM_PAUSED;
+    run->resume_ms = until_ms;
+    update->again = true;
+}
+
+static uint64_t first_poll_ms(const struct gossip_peer *peer)
+{
+    for (size_t i = 0; i < peer->table.n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)
+        if (peer->table.items[i]->loaded_seq > 0 && is_eligible(peer, peer->table.items[i]))
+            return peer->reclaim.started_ms + RESTART_MS;
+    return 0;
+}
+
+static void end_deleting(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    if ((!is_requested(run) && run->freed >= run->needed) || !has_eligible(peer)) {
+        end_run(peer, now_ms, update);
+        return;
+    }
+    pause_run(run, first_poll_ms(peer), update);
+    run->waiting_since_ms = run->resume_ms > now_ms ? run->resume_ms : now_ms;
+}
+
+static int begin_polling(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    if (now_ms < run->resume_ms) {
+        gossip_update_wake(update, run->resume_ms);
+        return 0;
+    }
+    run->phase = RECLAIM_POLLING;
+    update->again = true;
+    return retention_shown_poll(peer, run->retries > 0, now_ms, update);
+}
+
+static void give_up(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    if (!replica_id_is_zero(&peer->shown.silent)) {
+        run->holders.obstacle = GOSSIP_SPACE_SILENT_NODE;
+        run->holders.obstacle_node = peer->shown.silent;
+    }
+    run->found.free_bytes = 0;
+    end_run(peer, now_ms, update);
+}
+
+static void await_poll(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    if (!retention_shown_is_known(peer, now_ms, update)) {
+        if (now_ms >= run->waiting_since_ms + WAIT_MS)
+            give_up(peer, now_ms, update);
+        return;
+    }
+    update->again = true;
+    run->phase = run->is_scanned ? RECLAIM_RELEASING : RECLAIM_SCANNING;
+    if (run->is_scanned)
+        return;
+    replica_reclaim_close(&run->found);
+    run->holders = (struct gossip_space_holders){0};
+    run->scanning = (struct replica_id){{0}};
+    run->scan_ms = now_ms;
+    run->next = 0;
+    run->has_released = false;
+}
+
+static void retry(struct reclaim_run *run, uint64_t now_ms, struct gossip_update *update)
+{
+    const unsigned shift = run->retries < RETRY_SHIFT_MAX ? run->retries : RETRY_SHIFT_MAX;
+    run->retries++;
+    run->is_scanned = false;
+    pause_run(run, now_ms + ((uint64_t)RETRY_MS << shift), update);
+}
+
+/* History is not given up for a commit that would be refused anyway. */
+static void end_hopeless(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    if (is_scan_outdated(peer, now_ms))
+        retry(&peer->reclaim.run, now_ms, update);
+    else
+        end_run(peer, now_ms, update);
+}
+
+static void end_scanning(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    replica_reclaim_sort(&run->found);
+    run->is_scanned = true;
+    run->phase = RECLAIM_RELEASING;
+    run->busy_ms = now_ms - run->scan_ms;
+    run->waiting_since_ms += run->busy_ms;
+    if (!is_requested(run) && run->freed + run->found.free_bytes + run->found.later_bytes < run->needed)
+        end_hopeless(peer, now_ms, update);
+    else if (run->busy_ms >= SLOW_SCAN_MS && run->found.n > 0)
+        pause_run(run, now_ms, update);
+}
+
+static int scan_volume(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms,
+                       struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    const struct replica_id *older = retention_shown_older_reader(peer, attached, now_ms);
+    struct replica_reclaim_scope scope;
+    int rv;
+    if (older != NULL) {
+        run->holders.obstacle = GOSSIP_SPACE_OLDER_NODE;
+        run->holders.obstacle_node = *older;
+        return 0;
+    }
+    rv = retention_shown_scope(peer, attached, now_ms, &scope);
+    return rv != 0 ? rv : replica_reclaim_scan(&run->found, attached->volume, &scope, &update->reads);
+}
+
+static int scan_some(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    const struct attached_volume *attached = next_eligible(peer, &run->scanning, false);
+    int rv = 0;
+    update->again = true;
+    if (attached != NULL) {
+        if (!replica_id_equal(&attached->id, &run->scanning))
+            replica_reclaim_rewind(&run->found);
+        run->scanning = attached->id;
+        rv = scan_volume(peer, attached, now_ms, update);
+    }
+    if (rv != 0)
+        return rv == REPLICA_E_AGAIN ? 0 : rv;
+    replica_reclaim_rewind(&run->found);
+    attached = next_eligible(peer, &run->scanning, true);
+    if (attached != NULL)
+        run->scanning = attached->id;
+    else
+        end_scanning(peer, now_ms, update);
+    return 0;
+}
+
+/* All candidates were tried. */
+static void end_releasing(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    const bool has_more = run->found.has_more && run->has_released;
+    const uint64_t wait_ms = is_requested(run) && run->freed > 0 ? 2 * CATCH_UP_MS : WAIT_MS;
+    run->is_scanned = false;
+    if ((!is_requested(run) && run->freed >= run->needed) || (!has_more && !expects_more(peer, now_ms))) {
+        end_run(peer, now_ms, update);
+    } else if (has_more) {
+        run->waiting_since_ms = now_ms;
+        pause_run(run, now_ms, update);
+    } else if (now_ms >= run->waiting_since_ms + wait_ms) {
+        give_up(peer, now_ms, update);
+    } else {
+        if (now_ms >= run->waiting_since_ms + CATCH_UP_MS)
+            retention_shown_excuse(peer, now_ms);
+        retry(run, now_ms, update);
+    }
+}
+
+/* Releases the next candidates of one volume, as many as should be enough. */
+static int release_some(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    const struct replica_reclaim_candidate *first = &run->found.candidates[run->next];
+    const struct replica_id volume = first->volume;
+    const uint64_t remaining = first->is_last_resort ? run->needed - run->freed : remaining_bytes(peer);
+    struct attached_volume *attached = attached_volume_find(&peer->table, &volume);
+    const bool is_allowed = attached != NULL && is_eligible(peer, attached);
+    struct replica_reclaim_scope scope;
+    uint64_t bytes = 0;
+    int rv = is_allowed ? retention_shown_scope(peer, attached, now_ms, &scope) : 0;
+    for (; rv == 0 && run->next < run->found.n && bytes < remaining &&
+           update->reads < GOSSIP_STEP_READS_MAX / 2 &&
+           replica_id_equal(&run->found.candidates[run->next].volume, &volume) &&
+           run->found.candidates[run->next].is_last_resort == first->is_last_resort;
+         run->next++) {
+        const struct replica_reclaim_candidate *candidate = &run->found.candidates[run->next];
+        rv = is_allowed ? replica_reclaim_release(attached->volume, candidate, &scope, &update->reads,
+                                                  &update->log, &update->map)
+                        : REPLICA_E_NOTFOUND;
+        if (rv == 0) {
+            add_leftover(&peer->reclaim, &(struct reclaim_leftover){candidate->content, volume, true});
+            bytes += candidate->content.length;
+            run->has_released = true;
+        }
+        rv = rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    }
+    run->deletions_left = peer->reclaim.leftovers_n;
+    update->again = true;
+    return rv;
+}
+
+/* A last resort is taken only for a commit that would be refused otherwise, and not for the headroom. */
+static int continue_releasing(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    const struct reclaim_run *run = &peer->reclaim.run;
+    const bool may_take_last_resort =
+        !is_requested(run) && run->freed < run->needed &&
+        (!expects_more(peer, now_ms) || now_ms >= run->waiting_since_ms + CATCH_UP_MS);
+    if (remaining_bytes(peer) == 0)
+        end_run(peer, now_ms, update);
+    else if (run->next == run->found.n ||
+             (run->found.candidates[run->next].is_last_resort && !may_take_last_resort))
+        end_releasing(peer, now_ms, update);
+    else
+        return release_some(peer, now_ms, update);
+    return 0;
+}
+
+int retention_reclaim_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+{
+    struct reclaim_run *run = &peer->reclaim.run;
+    if (peer->reclaim.started_ms == 0)
+        peer->reclaim.started_ms = now_ms;
+    if (run->phase == RECLAIM_IDLE)
+        return 0;
+    if (!retention_kept_is_known_of_seats(peer)) { /* The map is being rebuilt from the log. */
+        gossip_update_wake(update, now_ms + RETRY_MS);
+        return 0;
+    }
+    if (run->deletions_left > 0) {
+        update->again = true;
+        return delete_some(peer, update);
+    }
+    switch (run->phase) {
+    case RECLAIM_DELETING:
+        end_deleting(peer, now_ms, update);
+        break;
+    case RECLAIM_PAUSED:
+        return begin_polling(peer, now_ms, update);
+    case RECLAIM_POLLING:
+        await_poll(peer, now_ms, update);
+        break;
+    case RECLAIM_SCANNING:
+        return scan_some(peer, now_ms, update);
+    case RECLAIM_RELEASING:
+        return continue_releasing(peer, now_ms, update);
+    case RECLAIM_IDLE:
+        break;
+    }
+    return 0;
+}
+
+void retention_reclaim_close(struct peer_reclaim *reclaim)
+{
+    replica_reclaim_close(&reclaim->run.found);
+    free(reclaim->leftovers);
+}
+
+/* What the shell reads between steps */
+
+struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)
+{
+    struct gossip_space_status status = quorum_space_status(&peer->quorum);
+    status.freed_bytes = peer->reclaim.freed_bytes;
+    status.is_freeing = peer->reclaim.run.phase != RECLAIM_IDLE;
+    return status;
+}
+
+bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed)
+{
+    for (size_t i = 0; i < 2 * peer->table.n; i++) {
+        struct attached_volume *attached = peer->table.items[i / 2];
+        if (attached->trim.freed_bytes[i % 2] == 0)
+            continue;
+        *ret_freed = (struct gossip_space_freed){attached->id, attached->trim.freed_bytes[i % 2], i % 2 == 1};
+        attached->trim.freed_bytes[i % 2] = 0;
+        return true;
+    }
+    return false;
+}

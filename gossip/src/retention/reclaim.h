@@ -1,0 +1,158 @@
+/* Freeing history before it expires: when a voter has no space for a commit, or when an operator asks.
+ *
+ *   reclaim.c   the voter's run: scan, release, delete
+ *   shown.c     the poll by which the voter learns what the open views of all live nodes show
+ *   history.c   requests to all voters of a volume: for their horizon, or to free its history
+ *
+ * The messages belong to the module replication: docs/protocol-volumes.md, "Freeing history". */
+#ifndef GOSSIP_SRC_RECLAIM_H
+#define GOSSIP_SRC_RECLAIM_H
+
+#include "gossip/peer.h"
+#include "gossip/space.h"
+#include "replica/horizon.h"
+#include "replica/reclaim.h"
+#include "volume/replication/attached_volume.h"
+
+enum { MESSAGE_VIEWS_ASK = 16, MESSAGE_VIEWS = 17, MESSAGE_HISTORY_ASK = 18, MESSAGE_HISTORY = 19 };
+
+/* shown.c */
+
+/* The last answer of a live node. */
+struct shown_report {
+    struct replica_id store;
+    struct replica_buffer entries; /* as it sent them; empty: it has never answered */
+    bool is_fresh;                 /* It answers the current poll. */
+    bool is_silent;                /* The last poll ended without its answer. */
+    bool is_behind;                /* It lacked commits when its entries were last read. */
+    uint64_t excused_until_ms;     /* Until then, nothing is kept for the commits that it lacks. */
+};
+
+struct peer_shown {
+    struct shown_report *reports; /* sorted by store */
+    size_t reports_n;
+    struct shown_report own;
+    size_t awaited_n; /* reports that are neither fresh nor silent */
+    uint64_t round, began_ms, check_ms;
+    bool hurries;
+    struct replica_id older;  /* a live node that cannot report; zero: none */
+    struct replica_id silent; /* a live node that has not answered; zero: none */
+    /* The snapshots of one volume: first those of other nodes, then this node's own. They borrow from the reports. */
+    struct replica_id volume;
+    struct replica_shown *shown;
+    size_t remote_n, shown_n, shown_capacity;
+};
+
+/* Asks all live nodes. hurries: nodes that lack commits should pull them now. Errors: NOMEM. */
+int retention_shown_poll(struct gossip_peer *peer, bool hurries, uint64_t now_ms,
+                         struct gossip_update *update);
+/* Whether the poll has a result. It then has one for every live node, if only from an earlier poll. */
+bool retention_shown_is_known(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+/* What must stay of a volume, as of the last poll. It is valid until the next call. Errors: NOMEM. */
+int retention_shown_scope(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms,
+                          struct replica_reclaim_scope *ret_scope);
+/* A live node that may read the volume and cannot report its views; NULL: there is none. */
+const struct replica_id *retention_shown_older_reader(const struct gossip_peer *peer,
+                                                      const struct attached_volume *attached,
+                                                      uint64_t now_ms);
+/* The nodes that lack commits have had time enough to catch up. */
+void retention_shown_excuse(struct gossip_peer *peer, uint64_t now_ms);
+/* Errors of both: MALFORMED, DENIED, NOMEM. */
+int retention_shown_receive_ask(struct gossip_peer *peer, const struct gossip_message *message,
+                                struct gossip_update *update);
+int retention_shown_receive(struct gossip_peer *peer, const struct gossip_message *message,
+                            struct gossip_update *update);
+void retention_shown_close(struct peer_shown *shown);
+
+/* reclaim.c */
+
+/* A content that has lost a reference in the map. */
+struct reclaim_leftover {
+    struct replica_content_id content;
+    struct replica_id volume;
+    bool is_early; /* It was released, and had not expired. */
+};
+
+struct reclaim_run {
+    enum {
+        RECLAIM_IDLE,
+        RECLAIM_DELETING,
+        RECLAIM_PAUSED,
+        RECLAIM_POLLING,
+        RECLAIM_SCANNING,
+        RECLAIM_RELEASING
+    } phase;
+    struct replica_id volume; /* whose history an operator wants freed; zero: space is needed */
+    uint64_t needed, freed;   /* bytes */
+    uint64_t waiting_since_ms, resume_ms, scan_ms, busy_ms;
+    size_t deletions_left; /* leftovers to examine before the run goes on */
+    struct replica_reclaim found;
+    struct replica_id scanning; /* the volume in hand */
+    bool is_scanned, has_released;
+    size_t next; /* candidate */
+    unsigned retries;
+    struct gossip_space_holders holders;
+};
+
+struct peer_reclaim {
+    struct reclaim_run run;
+    struct reclaim_leftover *leftovers; /* a ring; NULL until the first one */
+    size_t leftovers_first, leftovers_n;
+    /* The last run that has found too little: its answer holds for a while. */
+    struct {
+        uint64_t at_ms, until_ms, free_bytes, applied;
+    } refusal;
+    uint64_t started_ms, freed_bytes;
+};
+
+/* Makes space for data of a commit: evicts cached data, and then frees history. is_fetch: as for retention_evict_for_fetch.
+ * Returns 0 if something was freed. Errors: BUSY (ask again), NOSPACE, IO, NOMEM. */
+int retention_reclaim_for_commit(struct gossip_peer *peer, uint64_t bytes, bool is_fetch,
+                                 struct gossip_update *update);
+/* Starts to free all history of a volume. False: another run is under way. retention_history_freed hears of the end. */
+bool retention_reclaim_volume(struct gossip_peer *peer, const struct replica_id *volume,
+                              struct gossip_update *update);
+/* A bounded part of the run. It must come before anything in the step writes to the map or the log. */
+int retention_reclaim_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+/* Remembers the contents whose references the step's sweeps have removed. */
+void retention_reclaim_note_expired(struct gossip_peer *peer, const struct gossip_update *update);
+void retention_reclaim_close(struct peer_reclaim *reclaim);
+
+/* history.c */
+
+#define HISTORY_JOBS_MAX                                                                                     \
+    16 /* requests to free history that a voter remembers; further ones are repeated until they fit */
+
+/* A voter's side of a request to free history. */
+struct history_job {
+    enum { JOB_NONE, JOB_DONE, JOB_WAITING, JOB_RUNNING } state;
+    struct replica_id asker, volume;
+    uint64_t round, began_ms;
+    struct replica_vector applied; /* The run waits until the voter has these commits. */
+    uint64_t freed;
+    struct gossip_space_holders holders;
+};
+
+struct peer_history {
+    struct history_request *requests;
+    size_t requests_n, requests_capacity;
+    struct history_job *jobs; /* HISTORY_JOBS_MAX; NULL until the first one */
+};
+
+/* GOSSIP_PEER_HORIZON, GOSSIP_PEER_FREE_HISTORY, and the horizon for the GOSSIP_PEER_VIEW_OPEN of a cut. Errors: NOMEM. */
+int retention_history_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                              struct gossip_update *update);
+int retention_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+void retention_history_freed(struct gossip_peer *peer, uint64_t bytes,
+                             const struct gossip_space_holders *holders, struct gossip_update *update);
+/* Errors of both: MALFORMED, DENIED, NOMEM. */
+int retention_history_receive_ask(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                                  struct gossip_update *update);
+int retention_history_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                              struct gossip_update *update);
+/* Ends all requests with that error. */
+void retention_history_fail(struct gossip_peer *peer, int code, const char *reason,
+                            struct gossip_update *update);
+void retention_history_close(struct peer_history *history);
+
+#endif

@@ -1,0 +1,148 @@
+/* Release: what this store need not hold is let go of at once, because an operator asked. What nothing names
+ * goes if collection found it unnamed before, and what is kept only as a cache, though there is space for it.
+ * Nothing that a view, a commit on its way or a fetch names, nor what is pinned, nor what may be the only
+ * copy.
+ *
+ * Either all that is here is looked at, a few contents in each step, or those that the request names, at
+ * once. */
+#include "peer/peer.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+
+#define RELEASE_PER_STEP 50 /* contents in one look; each costs a few reads, and a removal a write */
+
+static void answer_release(uint64_t token, const struct gossip_released *released,
+                           struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    assert(token != 0); /* 0 says that none is under way */
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, GOSSIP_RELEASED_ITEMS);
+    replica_pack_uint(&payload, released->contents);
+    replica_pack_uint(&payload, released->bytes);
+    replica_pack_uint(&payload, released->seat_bytes);
+    replica_pack_uint(&payload, released->pin_bytes);
+    replica_pack_uint(&payload, released->use_bytes);
+    replica_pack_uint(&payload, released->alone_bytes);
+    gossip_update_answer(update, token, 0, &payload, true);
+    replica_buffer_close(&payload);
+}
+
+/* Of what is on its way nothing is known yet: whoever waits for it uses it. */
+static int find_why(struct gossip_peer *peer, const struct replica_content_id *content,
+                    enum peer_kept *ret_kept)
+{
+    bool left = false;
+    int rv;
+    *ret_kept = PEER_KEPT_IN_USE;
+    if (gossip_swarm_is_fetching(peer->swarm, content))
+        return 0;
+    rv = retention_collect_is_left(peer, content, &left);
+    if (left)
+        *ret_kept = PEER_CACHED;
+    return rv != 0 || left ? rv : retention_kept_why(peer, content, ret_kept);
+}
+
+/* A partial content may have less space than it will take. */
+static uint64_t space_of(const struct gossip_peer *peer, const struct replica_content_id *content)
+{
+    return replica_contents_state(peer->contents, content) == REPLICA_CONTENTS_PARTIAL
+               ? replica_contents_part(peer->contents, content).claimed
+               : content->length;
+}
+
+static int release_one(struct gossip_peer *peer, const struct replica_content_id *content, bool dry_run,
+                       struct gossip_released *released)
+{
+    const uint64_t bytes = space_of(peer, content);
+    enum peer_kept kept;
+    int rv = find_why(peer, content, &kept);
+    if (rv == 0 && kept == PEER_CACHED && !dry_run) {
+        rv = replica_contents_remove(peer->contents, content);
+        retention_usage_forget(peer, content, REPLICA_RANGE_ALL);
+    }
+    if (rv == REPLICA_E_ABSENT) /* it has gone */
+        return 0;
+    if (rv == REPLICA_E_BUSY) /* a reader has it */
+        kept = PEER_KEPT_IN_USE;
+    else if (rv != 0)
+        return rv;
+    if (kept == PEER_CACHED)
+        released->contents++;
+    *(kept == PEER_CACHED         ? &released->bytes
+      : kept == PEER_KEPT_BY_SEAT ? &released->seat_bytes
+      : kept == PEER_KEPT_BY_PIN  ? &released->pin_bytes
+      : kept == PEER_KEPT_ALONE   ? &released->alone_bytes
+                                  : &released->use_bytes) += bytes;
+    return 0;
+}
+
+/* Those that the request names and that are here. */
+static int release_named(struct gossip_peer *peer, const struct gossip_peer_request *request,
+                         struct gossip_update *update)
+{
+    struct gossip_released released = {0};
+    for (size_t i = 0; i < request->offered_n; i++) {
+        int rv = replica_contents_state(peer->contents, &request->offered[i]) == REPLICA_CONTENTS_ABSENT
+                     ? 0
+                     : release_one(peer, &request->offered[i], request->dry_run, &released);
+        if (rv != 0)
+            return rv;
+    }
+    answer_release(request->token, &released, update);
+    return 0;
+}
+
+int retention_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,
+                            struct gossip_update *update)
+{
+    bool busy = peer->release.token != 0 && request->offered_n == 0;
+    if (busy || !retention_kept_is_known(peer)) {
+        quorum_answer_code(update, request->token, REPLICA_E_BUSY,
+                           busy ? "another garbage collection or eviction is in progress; try again later"
+                                : "the node is still catching up with its log; try again later",
+                           false);
+        return 0;
+    }
+    if (request->offered_n > 0)
+        return release_named(peer, request, update);
+    peer->release = (struct peer_release){
+        .token = request->token, .dry_run = request->dry_run, .volume = request->volume};
+    update->again = true;
+    return 0;
+}
+
+static int look_at_next(struct gossip_peer *peer, const struct replica_content_id *content)
+{
+    struct peer_release *release = &peer->release;
+    bool refers = true;
+    int rv = replica_id_is_zero(&release->volume)
+                 ? 0
+                 : replica_map_refers(peer->map, &release->volume, content, &refers);
+    return rv != 0 || !refers ? rv : release_one(peer, content, release->dry_run, &release->released);
+}
+
+int retention_release_some(struct gossip_peer *peer, struct gossip_update *update)
+{
+    struct peer_release *release = &peer->release;
+    if (release->token == 0 || update->reads >= GOSSIP_STEP_READS_MAX)
+        return 0;
+    for (size_t i = 0; i < RELEASE_PER_STEP; i++) {
+        struct replica_content_id content;
+        int rv = retention_kept_next(peer, &release->pass, &content);
+        if (rv == REPLICA_E_NOTFOUND) {
+            answer_release(release->token, &release->released, update);
+            release->token = 0;
+            return 0;
+        }
+        if (rv == 0)
+            rv = look_at_next(peer, &content);
+        if (rv != 0)
+            return rv;
+        update->reads += 8;
+    }
+    update->again = true;
+    return 0;
+}

@@ -1,0 +1,156 @@
+/* What must hold between steps, for tests and the simulator. */
+#include "transfer/swarm.h"
+
+#include <assert.h>
+
+/* What was evicted is not offered to others. */
+static void check_evicted(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    const struct swarm_large *large = fetch->large;
+    for (uint32_t chunk = 0; chunk < large->chunks; chunk++) {
+        const struct replica_piece piece = {REPLICA_PIECE_CHUNK, chunk};
+        assert(!swarm_bit(large->have, chunk) ||
+               replica_contents_has(swarm->contents, &fetch->content, piece));
+    }
+    for (uint32_t i = 0; i < large->news_n; i++)
+        assert(swarm_bit(large->have, large->news[i]));
+}
+
+static void check_large(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    const struct swarm_large *large = fetch->large;
+    assert(swarm_bit_count(large->have, large->chunks) == large->present);
+    assert(large->page_low <= large->ids_low); /* a page is complete only if its ids are known */
+    assert(fetch->scanning || large->ids_low == large->pages ||
+           !swarm_bit(large->pages_have, large->ids_low));
+    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
+        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+        assert(request->missing != 0);
+        for (uint32_t i = 0; i <= request->following && request->kind == REPLICA_PIECE_CHUNK; i++)
+            assert((request->missing >> i & 1) == 0 || swarm_bit(large->asked, request->index + i));
+    }
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+        assert(holder->news_told <= large->news_n);
+        assert(holder->present == (holder->bits == NULL ? 0 : swarm_bit_count(holder->bits, large->chunks)));
+    }
+    assert(large->news_n == 0 || !swarm_link_alone(&large->telling));
+    if (large->has_lost)
+        check_evicted(swarm, fetch);
+}
+
+/* Returns the bytes asked for. */
+static uint64_t check_fetch(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    uint64_t bytes = 0;
+    size_t requests = 0, holders = 0;
+    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
+        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+        assert(request->sent);
+        assert(request->holder->fetch == fetch);
+        assert(request->holder->state != SWARM_BAD || request->kind == SWARM_PIECE_CONNECT);
+        bytes += request->bytes;
+        requests++;
+    }
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        holders++;
+    assert(requests == fetch->requests_n);
+    assert(holders == fetch->holders_n);
+    assert(holders <= GOSSIP_SWARM_SOURCES_MAX);
+    assert(fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || fetch->large->reads_until_ms > 0);
+    /* Somebody will come back to it: an answer, a turn, or time. */
+    if (requests == 0 && swarm_link_alone(&fetch->timer)) {
+        bool queued = swarm_route_is_queued(fetch);
+        for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+            queued = queued || !swarm_link_alone(&holder->ready);
+        assert(queued);
+    }
+    if (fetch->large != NULL)
+        check_large(swarm, fetch);
+    return bytes;
+}
+
+/* Chunks that are on their way in turns, counted one by one. */
+struct passing {
+    uint32_t taking[2], giving[2]; /* of and to this zone, others */
+    size_t giving_far;             /* with the slow ones */
+};
+
+static void count_uploads(const struct swarm_link *list, struct passing *passing)
+{
+    for (const struct swarm_link *link = list->next; link != list; link = link->next) {
+        const struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+        passing->giving[upload->far] += upload->turn && !upload->slow;
+        passing->giving_far += upload->far;
+    }
+}
+
+static void count_of_peer(const struct swarm_peer *peer, struct passing *passing)
+{
+    for (const struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
+        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
+        passing->taking[request->far] += request->turn && !request->slow;
+    }
+    for (const struct swarm_link *link = peer->wishes.next; link != &peer->wishes; link = link->next) {
+        const struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
+        passing->giving[wish->far] += wish->given;
+        passing->giving_far += wish->far ? wish->given : 0;
+    }
+    count_uploads(&peer->queue, passing);
+}
+
+static void check_passing(const struct gossip_swarm *swarm, struct passing passing)
+{
+    count_uploads(&swarm->uploading, &passing);
+    count_uploads(&swarm->unheard, &passing);
+    for (size_t far = 0; far < 2; far++) {
+        assert(passing.taking[far] == swarm->taking[far].n);
+        assert(passing.giving[far] == swarm->giving[far].n);
+    }
+    assert(passing.giving_far == swarm->giving_far_n);
+}
+
+static void check_peer(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
+{
+    uint64_t bytes = 0;
+    uint32_t asked = 0, queued = 0, through = 0;
+    assert(swarm_link_alone(&peer->outgoing));
+    for (const struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
+        bytes += SWARM_ITEM(link, struct swarm_request, in_peer)->bytes;
+        through += SWARM_ITEM(link, struct swarm_request, in_peer)->holder->reads_through;
+        asked++;
+    }
+    for (const struct swarm_link *link = peer->queue.next; link != &peer->queue; link = link->next)
+        queued++;
+    assert(bytes == peer->asked_bytes);
+    assert(asked == peer->asked);
+    assert(through == peer->group.asked);
+    assert(peer->group.relays_n <= SWARM_PEER_RELAYS_MAX);
+    assert(queued == peer->queue_n && queued <= SWARM_QUEUE_MAX);
+    assert((asked > 0) == !swarm_link_alone(&peer->active));
+    assert((queued > 0) == !swarm_link_alone(&peer->turn));
+    assert((peer->refs == 0) == !swarm_link_alone(&peer->unused));
+    assert(peer->window >= 1 && peer->window <= swarm->options.outstanding);
+}
+
+void swarm_check_invariants(const struct gossip_swarm *swarm)
+{
+    struct passing passing = {.giving_far = 0};
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
+        for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next)
+            bytes += check_fetch(swarm, SWARM_ITEM(node, struct swarm_fetch, node));
+    for (size_t i = 0; i < swarm->peers.buckets_n; i++)
+        for (const struct swarm_node *node = swarm->peers.buckets[i]; node != NULL; node = node->next) {
+            check_peer(swarm, SWARM_ITEM(node, struct swarm_peer, node));
+            count_of_peer(SWARM_ITEM(node, struct swarm_peer, node), &passing);
+        }
+    check_passing(swarm, passing);
+    assert(bytes == swarm->credit_used);
+    assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);
+    assert(swarm->uploading_n <= swarm->slot_parts);
+    assert(swarm->slot_parts / GOSSIP_SWARM_SLOT_PARTS <= swarm->options.upload_slots);
+    assert(swarm->slot_parts / GOSSIP_SWARM_SLOT_PARTS + swarm->runs_n <= GOSSIP_UPLOADS_MAX);
+    assert(swarm->queued_n <= SWARM_QUEUES_MAX);
+    assert(swarm->peers.n <= SWARM_PEERS_MAX);
+    assert(swarm->ledgers.n <= SWARM_LEDGERS_MAX);
+}

@@ -1,0 +1,413 @@
+/* What is wanted: fetches from the first WANT to the last answer. */
+#include "transfer/swarm_import.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+static uint64_t content_hash(const struct replica_content_id *content)
+{
+    return replica_u64_decode(content->root); /* a hash already */
+}
+
+struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
+                                     const struct replica_content_id *content)
+{
+    for (struct swarm_node *node = swarm_table_chain(&swarm->fetches, content_hash(content)); node != NULL;
+         node = node->next) {
+        struct swarm_fetch *fetch = SWARM_ITEM(node, struct swarm_fetch, node);
+        if (replica_content_id_equal(&fetch->content, content))
+            return fetch;
+    }
+    return NULL;
+}
+
+bool gossip_swarm_is_fetching(const struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    return swarm_fetch_find(swarm, content) != NULL;
+}
+
+bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                       const struct replica_id *volume)
+{
+    if (replica_id_equal(&swarm->volumes[fetch->volume], volume))
+        return true;
+    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        if (replica_id_equal(&swarm->volumes[holder->volume], volume))
+            return true;
+    return false;
+}
+
+bool swarm_fetch_is_wanted_whole(const struct swarm_fetch *fetch)
+{
+    if (fetch->wants > 0)
+        return true;
+    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
+        if (!SWARM_ITEM(link, struct swarm_waiter, in_fetch)->range)
+            return true;
+    return false;
+}
+
+bool swarm_fetch_whole(const struct swarm_fetch *fetch)
+{
+    return (fetch->large != NULL && fetch->large->is_read_all_over) || swarm_fetch_is_wanted_whole(fetch);
+}
+
+/* Not if what was read goes again: others could not rely on it. Nor if the reader is slower than the links: others would wait for
+ * chunks that come to this node only when he gets to them. */
+bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    return !swarm->lag.slow && !swarm_space_is_transient(swarm, fetch) &&
+           (swarm_fetch_whole(fetch) || (swarm_reader_is_in_order(swarm, fetch) && fetch->large->has_reader &&
+                                         swarm->now_ms >= fetch->large->slow_until_ms));
+}
+
+uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch)
+{
+    const struct swarm_large *large = fetch->large;
+    uint64_t bytes;
+    if (large == NULL)
+        return 0;
+    bytes = large->present * REPLICA_CHUNK_SIZE;
+    if (swarm_bit(large->have, large->chunks - 1))
+        bytes -= REPLICA_CHUNK_SIZE - replica_merkle_chunk_size(fetch->content.length, large->chunks - 1);
+    return bytes;
+}
+
+/* Making and unmaking */
+
+static void free_large(struct swarm_large *large)
+{
+    if (large == NULL)
+        return;
+    swarm_link_remove(&large->telling);
+    free(large->have);
+    free(large->asked);
+    free(large->pages_have);
+    free(large->pages_asked);
+    free(large->news);
+    free(large);
+}
+
+static struct swarm_large *make_large(const struct gossip_swarm_event *event)
+{
+    const struct replica_content_id *content = &event->content;
+    struct swarm_large *large = calloc(1, sizeof *large);
+    if (large == NULL)
+        return NULL;
+    swarm_link_init(&large->telling);
+    large->chunks = replica_merkle_chunks(content->length);
+    large->pages = replica_merkle_pages(content->length);
+    large->have = calloc(swarm_bit_words(large->chunks), sizeof(uint64_t));
+    large->asked = calloc(swarm_bit_words(large->chunks), sizeof(uint64_t));
+    large->pages_have = calloc(swarm_bit_words(large->pages), sizeof(uint64_t));
+    large->pages_asked = calloc(swarm_bit_words(large->pages), sizeof(uint64_t));
+    if (!large->have || !large->asked || !large->pages_have || !large->pages_asked) {
+        free_large(large);
+        return NULL;
+    }
+    large->root = large->pages == 1;
+    large->scale = 1;
+    return large;
+}
+
+static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
+                                      uint16_t volume)
+{
+    const struct replica_content_id *content = &event->content;
+    struct swarm_fetch *fetch = calloc(1, sizeof *fetch);
+    if (fetch == NULL)
+        return NULL;
+    swarm_link_init(&fetch->timer);
+    swarm_link_init(&fetch->requests);
+    swarm_link_init(&fetch->waiters);
+    fetch->content = *content;
+    fetch->volume = volume;
+    fetch->progress_ms = swarm->now_ms;
+    if (content->length > REPLICA_CHUNK_SIZE && (fetch->large = make_large(event)) == NULL) {
+        free(fetch);
+        return NULL;
+    }
+    if (fetch->large != NULL)
+        fetch->large->fetch = fetch;
+    if (swarm_table_add(&swarm->fetches, &fetch->node, content_hash(content)) != 0) {
+        free_large(fetch->large);
+        free(fetch);
+        return NULL;
+    }
+    if (fetch->large == NULL)
+        return fetch;
+    if (swarm->wanted_chunks == 0)
+        swarm->job_chunks = 0;
+    swarm->wanted_chunks += fetch->large->chunks;
+    if (swarm->job_chunks < swarm->wanted_chunks)
+        swarm->job_chunks = swarm->wanted_chunks;
+    return fetch;
+}
+
+void swarm_fetch_waiter_free(struct gossip_swarm *swarm, struct swarm_waiter *waiter)
+{
+    assert(swarm->waiters_n > 0);
+    swarm_link_remove(&waiter->in_fetch);
+    swarm_link_remove(&waiter->in_progress);
+    swarm->waiters_n--;
+    free(waiter);
+}
+
+void swarm_fetch_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    while (!swarm_link_alone(&fetch->requests))
+        swarm_peer_request_release(swarm, SWARM_ITEM(fetch->requests.next, struct swarm_request, in_fetch),
+                                   true);
+}
+
+void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    swarm_fetch_release(swarm, fetch);
+    assert(fetch->requests_n == 0);
+    while (!swarm_link_alone(&fetch->waiters))
+        swarm_fetch_waiter_free(swarm, SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch));
+    swarm_route_close(swarm, fetch);
+    swarm_import_end(swarm, fetch);
+    while (fetch->holders != NULL) {
+        struct swarm_holder *holder = fetch->holders;
+        fetch->holders = holder->next;
+        swarm_holder_free(swarm, holder);
+    }
+    swarm_fetch_awake(swarm, fetch);
+    replica_contents_end(swarm->contents, &fetch->content);
+    swarm_table_remove(&swarm->fetches, &fetch->node);
+    swarm_report_forget(swarm, fetch);
+    if (fetch->large != NULL)
+        swarm->wanted_chunks -= fetch->large->chunks;
+    free_large(fetch->large);
+    free(fetch);
+}
+
+bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                                  struct gossip_update *update)
+{
+    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || swarm_reader_keeps(swarm, fetch))
+        return false;
+    if (fetch->large != NULL)
+        swarm_news_tell_rest(swarm, fetch, update);
+    swarm_zone_tell(swarm, fetch, update);
+    swarm_fetch_destroy(swarm, fetch);
+    return true;
+}
+
+/* Wishes */
+
+static void answer_at_once(const struct gossip_swarm_event *event, int code, struct gossip_update *update)
+{
+    if (event->token != 0)
+        gossip_update_answer(update, event->token, code, NULL, false);
+    else if (code == 0)
+        gossip_update_note(update, GOSSIP_NOTE_HAVE, &event->volume, NULL, &event->content);
+}
+
+/* Ranges first: a reader waits for them. */
+static void insert_waiter(struct swarm_fetch *fetch, struct swarm_waiter *waiter)
+{
+    struct swarm_link *at = fetch->waiters.next;
+    while (waiter->range && at != &fetch->waiters && SWARM_ITEM(at, struct swarm_waiter, in_fetch)->range)
+        at = at->next;
+    swarm_link_append(waiter->range ? at : &fetch->waiters, &waiter->in_fetch);
+}
+
+/* What follows is brought, if he reads in order. */
+static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                      const struct gossip_swarm_event *event, struct gossip_update *update)
+{
+    if (fetch->large != NULL && event->count > 0) {
+        const uint32_t rest = fetch->large->chunks - event->first,
+                       n = event->count < rest ? event->count : rest;
+        swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
+    }
+    gossip_update_answer(update, event->token, 0, NULL, false);
+}
+
+static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                      const struct gossip_swarm_event *event)
+{
+    struct swarm_waiter *waiter;
+    if (swarm->waiters_n == SWARM_WAITERS_MAX)
+        return REPLICA_E_BUSY;
+    waiter = calloc(1, sizeof *waiter);
+    if (waiter == NULL)
+        return REPLICA_E_NOMEM;
+    swarm->waiters_n++;
+    waiter->fetch = fetch;
+    waiter->token = event->token;
+    waiter->started_ms = swarm->now_ms;
+    waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
+    waiter->end = UINT32_MAX;
+    waiter->is_prefetch = event->is_prefetch;
+    if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL) {
+        waiter->range = true;
+        waiter->cursor = event->first;
+        waiter->end = event->count > fetch->large->chunks - event->first ? fetch->large->chunks
+                                                                         : event->first + event->count;
+    }
+    if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && !event->is_prefetch && fetch->large == NULL)
+        fetch->is_awaited = true;
+    if (waiter->range) {
+        assert(waiter->cursor < waiter->end);
+        if (!event->is_exact)
+            swarm_reader_follow(swarm, fetch, waiter->cursor, true);
+    }
+    insert_waiter(fetch, waiter);
+    swarm_link_append(&swarm->progress, &waiter->in_progress);
+    return 0;
+}
+
+/* What can be said without fetching; 1: nothing, it must be fetched. */
+static int known_at_once(const struct gossip_swarm *swarm, const struct gossip_swarm_event *event)
+{
+    uint32_t chunks;
+    if (event->content.length > REPLICA_CONTENT_SIZE_MAX)
+        return REPLICA_E_TOOBIG;
+    if (replica_contents_state(swarm->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
+        return 0;
+    chunks = replica_merkle_chunks(event->content.length);
+    if (event->kind != GOSSIP_SWARM_EVENT_WANT && event->count > 0 && event->first >= chunks)
+        return REPLICA_E_INVALID;
+    if (event->kind == GOSSIP_SWARM_EVENT_WAS_READ &&
+        replica_contents_state(swarm->contents, &event->content) != REPLICA_CONTENTS_PARTIAL)
+        return 0; /* it has gone since */
+    return 1;
+}
+
+static int find_or_make(struct gossip_swarm *swarm, const struct gossip_swarm_event *event, uint16_t volume,
+                        struct swarm_fetch **ret_fetch, bool *ret_made)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
+    *ret_made = fetch == NULL;
+    if (fetch == NULL) {
+        if (swarm->fetches.n >= GOSSIP_SWARM_FETCHES_MAX)
+            return REPLICA_E_BUSY;
+        fetch = make_fetch(swarm, event, volume);
+        if (fetch == NULL)
+            return REPLICA_E_NOMEM;
+    }
+    *ret_fetch = fetch;
+    return 0;
+}
+
+/* The store drops a content without the swarm when it finds its file damaged or missing. */
+static bool has_lost_chunk(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                           const struct gossip_swarm_event *event)
+{
+    return event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL &&
+           swarm_bit(fetch->large->have, event->first) &&
+           !replica_contents_has(swarm->contents, &fetch->content,
+                                 (struct replica_piece){REPLICA_PIECE_CHUNK, event->first});
+}
+
+static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                         const struct gossip_swarm_event *event, uint16_t volume, bool made,
+                         struct gossip_update *update)
+{
+    struct swarm_holder *holder = NULL;
+    assert(fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) ||
+           event->kind == GOSSIP_SWARM_EVENT_WAS_READ);
+    if (!replica_id_is_zero(&event->source) && !replica_id_equal(&event->source, &swarm->self))
+        holder = swarm_holder_add(swarm, fetch, &event->source, volume, SWARM_WHOLE);
+    if (made && fetch->large != NULL &&
+        replica_contents_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
+        swarm_arrival_scan(swarm, fetch);
+    } else if (has_lost_chunk(swarm, fetch, event)) {
+        swarm_arrival_restart(swarm, fetch, update);
+    } else if (!fetch->scanning) {
+        if (fetch->large != NULL)
+            swarm_arrival_answer_ranges(swarm, fetch, update);
+        if (swarm_fetch_destroy_unwanted(swarm, fetch, update))
+            return;
+        if (fetch->searching) /* what was found out before is out of date */
+            swarm_holder_search(swarm, fetch, update);
+        else if (made || holder != NULL)
+            swarm_holder_begin_asking(swarm, fetch, update);
+        else
+            swarm_holder_ready_all(swarm, fetch);
+    }
+}
+
+void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
+                         struct gossip_update *update)
+{
+    struct swarm_fetch *fetch;
+    uint16_t volume;
+    bool made;
+    int rv = known_at_once(swarm, event);
+    if (rv != 1) {
+        answer_at_once(event, rv, update);
+        return;
+    }
+    rv = swarm_table_volume_number(swarm, &event->volume, &volume);
+    if (rv == REPLICA_E_NOSPACE)
+        rv = REPLICA_E_BUSY;
+    if (rv == 0)
+        rv = find_or_make(swarm, event, volume, &fetch, &made);
+    if (rv == 0) {
+        if (event->kind == GOSSIP_SWARM_EVENT_WAS_READ)
+            note_read(swarm, fetch, event, update);
+        else if (event->token != 0)
+            rv = add_waiter(swarm, fetch, event);
+        if (rv != 0)
+            swarm_fetch_destroy_unwanted(swarm, fetch, update);
+    }
+    if (rv == REPLICA_E_NOMEM)
+        swarm->no_memory = true;
+    if (rv != 0) {
+        answer_at_once(event, rv, update);
+        return;
+    }
+    if (event->token == 0)
+        fetch->wants++;
+    start_wanted(swarm, fetch, event, volume, made, update);
+}
+
+void swarm_fetch_on_unwant(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
+                           struct gossip_update *update)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
+    if (fetch == NULL || fetch->wants == 0)
+        return;
+    fetch->wants--;
+    swarm_fetch_destroy_unwanted(swarm, fetch, update);
+}
+
+void swarm_fetch_cancel_token(struct gossip_swarm *swarm, uint64_t token, struct gossip_update *update)
+{
+    for (struct swarm_link *link = swarm->progress.next; link != &swarm->progress; link = link->next) {
+        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_progress);
+        struct swarm_fetch *fetch = waiter->fetch;
+        if (waiter->token != token)
+            continue;
+        swarm_fetch_waiter_free(swarm, waiter);
+        swarm_fetch_destroy_unwanted(swarm, fetch, update);
+        return;
+    }
+}
+
+void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *update)
+{
+    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&swarm->progress); n++) {
+        struct swarm_waiter *waiter = SWARM_ITEM(swarm->progress.next, struct swarm_waiter, in_progress);
+        if (waiter->due_ms > swarm->now_ms)
+            return;
+        if (swarm_import_expire(swarm, waiter->fetch, update))
+            continue;
+        replica_buffer_clear(&swarm->payload);
+        replica_pack_array(&swarm->payload, 3);
+        replica_pack_uint(&swarm->payload, swarm_fetch_bytes(waiter->fetch));
+        replica_pack_uint(&swarm->payload, waiter->fetch->content.length);
+        replica_pack_uint(&swarm->payload, waiter->received_bytes);
+        gossip_update_progress(update, waiter->token, &swarm->payload);
+        waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
+        swarm_link_remove(&waiter->in_progress);
+        swarm_link_append(&swarm->progress, &waiter->in_progress);
+    }
+}

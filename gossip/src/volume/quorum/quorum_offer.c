@@ -1,0 +1,288 @@
+/* Contents first: what a writer has taken in is offered to the volume's voters at once, before commit is
+ * called, so that the bytes are on their way while it goes on. An offer promises nothing and keeps nothing:
+ * prepare asks again for what is missing.
+ *
+ * A put may be given up, and its session end. So the writer looks now and then whether its views still name
+ * what it has offered, and takes back what none does, unless it was committed. If the writer itself has died,
+ * or begun another life, its voters forget what it offered; and they forget everything after OFFER_MS.
+ *
+ * An offer lets the volume's readers get the content, so it is ignored if the writer needs an admission (quorum_admission.h). */
+#include "volume/quorum/quorum_admission.h"
+
+#include "gossip/scope.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* A put that takes longer than this before its commit loses only the head start. */
+#define OFFER_MS (10ull * 60 * 1000)
+/* Between looks at what was offered. A content is offered just before a view names it: it is looked at after
+ * that time, too. */
+#define LOOK_MS       5000
+#define LOOK_CONTENTS 100 /* of our own, in one step of a look; each costs some reads … */
+#define LOOK_STEP_MS  20  /* … and between such steps */
+_Static_assert(LOOK_CONTENTS <= OFFER_CONTENTS_MAX, "what one step takes back of a volume is one message");
+
+/* Both in one message, which earlier versions read up to what is taken back. */
+static void send_to_voters(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                           const struct replica_content_id *offered, size_t offered_n,
+                           const struct replica_content_id *back, size_t back_n, struct gossip_update *update)
+{
+    const struct gossip_volume *entry = gossip_control_volume(quorum->control, volume);
+    struct replica_buffer payload;
+    struct gossip_seats seats;
+    assert(offered_n <= OFFER_CONTENTS_MAX); /* more are malformed to those who read them */
+    assert(back_n <= OFFER_CONTENTS_MAX);
+    if (entry == NULL || entry->deleted)
+        return;
+    gossip_configuration_seats(&entry->configuration, &seats);
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 5);
+    replica_pack_id(&payload, volume);
+    replica_pack_uint(&payload, entry->configuration.epoch);
+    replica_pack_uint(&payload, entry->configuration.phase);
+    replica_pack_array(&payload, offered_n);
+    for (size_t i = 0; i < offered_n; i++)
+        replica_pack_content_id(&payload, &offered[i]);
+    replica_pack_array(&payload, back_n);
+    for (size_t i = 0; i < back_n; i++)
+        replica_pack_content_id(&payload, &back[i]);
+    for (size_t i = 0; i < seats.n; i++)
+        if (!replica_id_equal(&seats.stores[i], &quorum->table->self))
+            gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_OFFER, &payload, false);
+    replica_buffer_close(&payload);
+}
+
+/* The writer */
+
+/* Without a place here, an offer is not taken back: its voters forget it after OFFER_MS. */
+static void remember_offered(struct gossip_quorum *quorum, const struct replica_id *volume,
+                             const struct replica_content_id *content, uint64_t now_ms)
+{
+    for (size_t i = 0; i < quorum->offered_n; i++)
+        if (replica_content_id_equal(&quorum->offered[i].content, content) &&
+            replica_id_equal(&quorum->offered[i].volume, volume)) {
+            quorum->offered[i].at_ms = now_ms;
+            return;
+        }
+    if (quorum->offered_n < OFFERS_MAX &&
+        replica_grow(&quorum->offered, quorum->offered_n, &quorum->offered_capacity,
+                     sizeof *quorum->offered) == 0)
+        quorum->offered[quorum->offered_n++] = (struct offered){*content, *volume, now_ms};
+}
+
+void quorum_offer_send(struct gossip_quorum *quorum, const struct replica_id *volume,
+                       const struct replica_content_id *contents, size_t n, struct gossip_time time,
+                       struct gossip_update *update)
+{
+    for (size_t at = 0; at < n; at += OFFER_CONTENTS_MAX)
+        send_to_voters(quorum, volume, &contents[at],
+                       n - at < OFFER_CONTENTS_MAX ? n - at : OFFER_CONTENTS_MAX, NULL, 0, update);
+    for (size_t i = 0; i < n; i++)
+        remember_offered(quorum, volume, &contents[i], time.now_ms);
+    gossip_update_wake(update, time.now_ms + LOOK_MS);
+}
+
+/* One message for each volume. The list is used up. */
+static void send_back(const struct gossip_quorum *quorum, struct offered *back, size_t n,
+                      struct gossip_update *update)
+{
+    struct replica_content_id contents[LOOK_CONTENTS];
+    while (n > 0) {
+        const struct replica_id volume = back[0].volume;
+        size_t others_n = 0, contents_n = 0;
+        for (size_t i = 0; i < n; i++)
+            if (replica_id_equal(&back[i].volume, &volume))
+                contents[contents_n++] = back[i].content;
+            else
+                back[others_n++] = back[i];
+        send_to_voters(quorum, &volume, NULL, 0, contents, contents_n, update);
+        n = others_n;
+    }
+}
+
+/* What the volume names was committed: its voters keep it. */
+static int look_at(const struct gossip_quorum *quorum, const struct offered *offered, bool *ret_committed,
+                   bool *ret_refers)
+{
+    int rv = replica_map_refers(quorum->table->map, &offered->volume, &offered->content, ret_committed);
+    return rv != 0 || *ret_committed
+               ? rv
+               : replica_view_table_refers(quorum->views, &offered->volume, &offered->content, ret_refers);
+}
+
+/* Looks at some of what this node has offered, and takes back what nothing names any more. */
+static int take_back(struct gossip_quorum *quorum, uint64_t now_ms, struct gossip_update *update,
+                     bool *ret_more)
+{
+    struct offered back[LOOK_CONTENTS];
+    size_t back_n = 0;
+    assert(quorum->offered_at <= quorum->offered_n);
+    for (size_t looked = 0; looked < LOOK_CONTENTS && quorum->offered_at < quorum->offered_n; looked++) {
+        struct offered *offered = &quorum->offered[quorum->offered_at];
+        bool committed = false, refers = true;
+        int rv = now_ms < offered->at_ms + LOOK_MS ? 0 : look_at(quorum, offered, &committed, &refers);
+        update->reads += 3;
+        if (rv != 0)
+            return rv;
+        if (!refers)
+            back[back_n++] = *offered;
+        if (committed || !refers || now_ms >= offered->at_ms + OFFER_MS)
+            *offered = quorum->offered[--quorum->offered_n];
+        else
+            quorum->offered_at++;
+    }
+    send_back(quorum, back, back_n, update);
+    *ret_more = quorum->offered_at < quorum->offered_n;
+    if (!*ret_more)
+        quorum->offered_at = 0;
+    return 0;
+}
+
+/* The voter */
+
+static struct offer *find_offer(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                                const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < quorum->offers_n; i++)
+        if (replica_id_equal(&quorum->offers[i].volume, volume) &&
+            replica_content_id_equal(&quorum->offers[i].content, content))
+            return &quorum->offers[i];
+    return NULL;
+}
+
+bool quorum_offer_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                         const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < quorum->offers_n; i++)
+        if (replica_content_id_equal(&quorum->offers[i].content, content) &&
+            (volume == NULL || replica_id_equal(&quorum->offers[i].volume, volume)))
+            return true;
+    return false;
+}
+
+/* The last one takes its place. */
+static void forget_offer(struct gossip_quorum *quorum, struct offer *offer, struct gossip_update *update)
+{
+    assert(offer >= quorum->offers);
+    assert(offer < quorum->offers + quorum->offers_n);
+    if (offer->wanted)
+        gossip_update_note(update, GOSSIP_NOTE_UNWANT, &offer->volume, NULL, &offer->content);
+    *offer = quorum->offers[--quorum->offers_n];
+}
+
+void quorum_offer_forget(struct gossip_quorum *quorum, const struct replica_id *volume,
+                         struct gossip_update *update)
+{
+    for (size_t i = quorum->offers_n; i > 0; i--)
+        if (replica_id_equal(&quorum->offers[i - 1].volume, volume))
+            forget_offer(quorum, &quorum->offers[i - 1], update);
+}
+
+static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                     const struct replica_id *volume, const struct replica_content_id *content,
+                     struct gossip_update *update)
+{
+    const struct replica_id *writer = &event->message.from->store;
+    struct offer *offer = find_offer(quorum, volume, content);
+    if (offer != NULL) {
+        offer->writer = *writer; /* the one before does not take it back any more */
+        offer->generation = 0;
+        return 0;
+    }
+    if (content->length == 0 || quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
+        replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED)
+        return 0;
+    if (replica_grow(&quorum->offers, quorum->offers_n, &quorum->offers_capacity, sizeof *quorum->offers) !=
+        0)
+        return REPLICA_E_NOMEM;
+    quorum->offers[quorum->offers_n++] = (struct offer){.content = *content,
+                                                        .volume = *volume,
+                                                        .wanted = true,
+                                                        .until_ms = event->time.now_ms + OFFER_MS,
+                                                        .writer = *writer};
+    gossip_update_note(update, GOSSIP_NOTE_WANT, volume, writer, content);
+    return 0;
+}
+
+static int receive_taken_back(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                              struct replica_pack_reader *reader, const struct replica_id *volume,
+                              struct gossip_update *update)
+{
+    size_t count;
+    if (replica_pack_peek(reader) == REPLICA_PACK_END) /* an earlier version ends here */
+        return 0;
+    replica_pack_read_array(reader, OFFER_CONTENTS_MAX, &count);
+    for (size_t i = 0; !reader->failed && i < count; i++) {
+        struct replica_content_id content;
+        struct offer *offer;
+        if (replica_pack_read_content_id(reader, &content) != 0)
+            break;
+        offer = find_offer(quorum, volume, &content);
+        if (offer != NULL && replica_id_equal(&offer->writer, &event->message.from->store))
+            forget_offer(quorum, offer, update);
+    }
+    return reader->failed ? REPLICA_E_MALFORMED : 0;
+}
+
+int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                         struct replica_pack_reader *reader, const struct gossip_volume *volume,
+                         struct gossip_update *update)
+{
+    uint64_t epoch, phase;
+    size_t count;
+    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
+    replica_pack_read_uint(reader, UINT32_MAX, &phase);
+    replica_pack_read_array(reader, OFFER_CONTENTS_MAX, &count);
+    if (reader->failed)
+        return REPLICA_E_MALFORMED;
+    if (!gossip_scope_allows(event->message.from, volume, true))
+        return REPLICA_E_DENIED;
+    if (quorum_admission_applies(quorum, &volume->id, event->message.from))
+        return 0;
+    for (size_t i = 0; i < count; i++) {
+        struct replica_content_id content;
+        int rv = replica_pack_read_content_id(reader, &content) != 0
+                     ? REPLICA_E_MALFORMED
+                     : add_offer(quorum, event, &volume->id, &content, update);
+        if (rv != 0)
+            return rv;
+    }
+    return receive_taken_back(quorum, event, reader, &volume->id, update);
+}
+
+/* Whether the life in which the writer offered it is over. */
+static bool is_orphaned(const struct gossip_quorum *quorum, struct offer *offer)
+{
+    struct gossip_member_record writer;
+    if (!gossip_member_find(quorum->member, &offer->writer, &writer))
+        return false; /* not heard of yet */
+    if (offer->generation == 0)
+        offer->generation = writer.generation;
+    return offer->generation != writer.generation || !gossip_member_is_alive(quorum->member, &offer->writer);
+}
+
+int quorum_offer_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                       struct gossip_update *update)
+{
+    uint64_t now_ms = event->time.now_ms;
+    bool looks = event->kind == GOSSIP_QUORUM_EVENT_TIMER && now_ms >= quorum->offers_look_ms;
+    bool more = false;
+    int rv = 0;
+    for (size_t i = quorum->offers_n; i > 0; i--) {
+        struct offer *offer = &quorum->offers[i - 1];
+        if (event->kind == GOSSIP_QUORUM_EVENT_HAVE &&
+            replica_content_id_equal(&offer->content, &event->content))
+            offer->wanted = false; /* kept: nothing else may name it yet */
+        if (looks && (now_ms >= offer->until_ms || is_orphaned(quorum, offer)))
+            forget_offer(quorum, offer, update);
+    }
+    if (looks) {
+        rv = take_back(quorum, now_ms, update, &more);
+        quorum->offers_look_ms = now_ms + (more ? LOOK_STEP_MS : LOOK_MS);
+    }
+    if (quorum->offers_n + quorum->offered_n > 0)
+        gossip_update_wake(update, quorum->offers_look_ms);
+    return rv;
+}

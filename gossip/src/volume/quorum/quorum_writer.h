@@ -1,0 +1,289 @@
+/* A commit as its writer drives it, and what the writer's parts share. quorum_writer.c draws the phases, and
+ * routes to:
+ *   quorum_writer_build.c     drafts become contents, the overlay an op list, both a proposal
+ *   quorum_writer_given.c     op lists that the caller supplies
+ *   quorum_writer_store.c     a long op list becomes a content
+ *   quorum_writer_upload.c    new data goes to the volume's bucket
+ *   quorum_writer_prepare.c   voters are asked to hold the closure
+ *   quorum_writer_gone.c      files whose bytes nobody has any more
+ *   quorum_writer_mint.c      the stamp, and who is asked to mint
+ *   quorum_writer_end.c       thawed, or committed and shown
+ *   quorum_writer_beside.c    others' commits that may have written the same names */
+#ifndef GOSSIP_SRC_QUORUM_WRITER_H
+#define GOSSIP_SRC_QUORUM_WRITER_H
+
+#include "replica/rewind.h"
+#include "volume/quorum/quorum.h"
+
+#define CALLERS_MAX 256 /* callers waiting for one view's commit */
+
+enum commit_phase {
+    COMMIT_SETTLING,  /* drafts become contents */
+    COMMIT_BUILDING,  /* overlay becomes op list */
+    COMMIT_UPLOADING, /* New data goes to the bucket, if the volume has one. */
+    COMMIT_PREPARING, /* voters fetch the closure */
+    COMMIT_AWAITING,  /* It is prepared, and waits for the outcome or the verdict of its group. */
+    COMMIT_MINTING,   /* a request to mint may have been sent */
+    COMMIT_APPLYING,  /* committed; shown here soon */
+};
+
+/* What a seat last said of the proposal. */
+struct commit_answer {
+    bool any, ready, refused;
+    int code;
+    uint64_t hlc,
+        clock_ms;     /* the highest stamp that it knows, and its clock: the commit's stamp is made of them */
+    uint64_t arrived; /* bytes of the closure, as it said last */
+    /* By how much `arrived` rose in all: the commit's progress. It is bounded, since one voter that restarts
+     * again and again must not keep a commit waiting for ever */
+    uint64_t progress;
+    uint64_t history_bytes; /* With a refusal for lack of space: the size of the voter's history, */
+    struct gossip_space_holders holders; /* and what keeps it. */
+};
+
+/* Somebody who waits for a commit. */
+struct commit_caller {
+    uint64_t token; /* 0: it has gone */
+    uint64_t came_ms;
+    uint32_t timeout_ms; /* without progress */
+};
+
+/* What earlier commits have published of changes that were too many for one: the answer adds it all up. */
+struct parts {
+    struct replica_id id; /* of the last one; zero: there was none */
+    struct replica_dot dot;
+    uint64_t op_count, byte_count;
+    struct replica_buffer lost; /* paths, packed */
+    size_t lost_n;
+};
+
+/* A content that these seats lack, and this node as well, while nothing of it comes in anywhere. */
+struct lacking {
+    struct replica_content_id content;
+    gossip_seat_set seats;
+};
+
+/* What a commit remembers of its upload to the bucket. */
+struct commit_upload {
+    size_t offset;               /* The ops before this byte have been added to the stage. */
+    uint64_t bytes, total_bytes; /* its progress */
+    char *failure;               /* why it failed, for users; NULL: it did not */
+    bool is_complete;            /* No new data has to go to the voters. */
+    bool may_insist;             /* If the voters have no space, another attempt may upload more. */
+    bool has_asked;              /* a voter about its conflicts */
+    bool is_repeating;           /* The commit has ended, and that attempt follows. */
+};
+
+/* One view's commit in flight. */
+struct commit {
+    struct replica_id view, volume, id;
+    enum commit_role role; /* Unless it is plain, it has one caller without a token, for its timeout. */
+    enum commit_phase phase;
+    struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
+    size_t callers_n, later_n;
+    struct replica_message message, later_message; /* of this commit, and of the next one */
+    struct replica_tag_change tag;                 /* of a given op list */
+    bool withdrawn;                                /* its callers do not want it any more */
+    bool again; /* it has ended: the next step begins the commit that `later` waits for, or frees this */
+    struct replica_dot dot; /* once committed */
+    /* APPLYING: the batch of the step that found it applied. The answer is made in a later one, which can
+     * read the map records that say whose versions it met; 0: not applied yet */
+    uint64_t applied_batch;
+    /* APPLYING: commits of others that went on beside this one, at most one of each actor. The answer waits
+     * for them until beside_until_ms (quorum_writer_beside.c) */
+    struct replica_dot beside[REPLICA_VECTOR_MAX];
+    size_t beside_n;
+    uint64_t beside_until_ms;
+    uint64_t time_ms;
+    uint64_t draft, settled;        /* SETTLING: the one being settled, 0: none; the last one before */
+    struct replica_buffer position; /* BUILDING */
+    struct replica_buffer ops;
+    struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
+    bool listed;                                 /* ops has all */
+    bool is_given;                               /* The caller supplied the ops. */
+    struct replica_id origin;                    /* with origin_contents, as in struct replica_op_list */
+    struct replica_buffer origin_contents;
+    struct replica_hash *chunks; /* of a long list, while it becomes a content */
+    uint32_t hashed, stored;     /* of its chunks */
+    uint64_t op_count, byte_count;
+    struct commit_upload upload;
+    struct replica_vector deps; /* beyond its view: its locations, or the deps of its parts */
+    uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
+    struct replica_buffer proposal;        /* from PREPARING on */
+    struct replica_content_id ops_content; /* kept from collection; length 0: none */
+    uint64_t epoch;                        /* PREPARING and MINTING: of the configuration asked */
+    enum gossip_phase config_phase;
+    struct commit_answer answers[GOSSIP_SEATS_MAX];
+    struct lacking lacking[QUORUM_LACKING_MAX];
+    size_t lacking_n;
+    bool parted;       /* only the first of what its callers wait for: the next commit goes on for them */
+    struct parts done; /* … and what came before this part */
+    struct replica_stamp stamp; /* MINTING */
+    struct replica_id coordinator;
+    uint64_t retry_at_ms, retry_ms, progress_at_ms;
+};
+
+/* quorum_writer.c */
+struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view);
+/* Adds a commit in phase SETTLING, without an id. NULL: there are too many, or there is no memory. */
+struct commit *quorum_writer_add(struct gossip_quorum *quorum, const struct replica_id *view,
+                                 const struct replica_id *volume, enum commit_role role);
+void quorum_writer_free(struct commit *commit);
+/* Drives a commit that has its proposal and was stamped earlier, or elsewhere. Errors: CORRUPT, NOMEM. */
+int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
+                         const struct replica_stamp *stamp, struct gossip_update *update);
+/* Fails a commit without a stamp: at once, or when the shell has settled the draft in hand. */
+int quorum_writer_withdraw(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update);
+/* To all of its callers, who are answered with that. */
+void quorum_writer_answer_code(struct commit *commit, int code, const char *reason, bool durable,
+                               struct gossip_update *update);
+/* The callers' own timeouts are about progress, too. */
+void quorum_writer_tell_progress(const struct commit *commit, uint64_t bytes, uint64_t total,
+                                 struct gossip_update *update);
+/* The next retry is due soon. */
+void quorum_writer_set_retry(const struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_time time, struct gossip_update *update);
+
+/* quorum_writer_build.c */
+int quorum_writer_build_settle_next(struct commit *commit, struct replica_view *view,
+                                    struct gossip_update *update);
+int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                struct gossip_update *update);
+int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                        const struct gossip_quorum_event *event, struct gossip_update *update);
+
+/* Continues the upload, and proposes the commit once that has ended. */
+int quorum_writer_build_upload(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                               const struct gossip_quorum_event *event, struct gossip_update *update);
+
+/* quorum_writer_upload.c */
+bool quorum_writer_upload_is_due(const struct gossip_quorum *quorum, const struct commit *commit);
+/* A draft of the commit has become that content. Errors: NOMEM. */
+int quorum_writer_upload_note_written(const struct gossip_quorum *quorum, const struct commit *commit,
+                                      const struct replica_content_id *content);
+/* AGAIN until the commit can be proposed, or has ended. */
+int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update);
+/* A commit in a crowd of writers has succeeded. It waits to be applied only if a voter finds conflicts. Errors: NOMEM. */
+int quorum_writer_upload_ask_conflicts(const struct gossip_quorum *quorum, struct commit *commit);
+/* The commit has ended. */
+void quorum_writer_upload_end(const struct gossip_quorum *quorum, struct commit *commit);
+/* DELETED or READONLY, with a constant reason, if the volume takes no commits; otherwise 0. */
+int quorum_writer_upload_refusal(const struct gossip_volume *volume, const char **ret_reason);
+/* Ends a commit whose upload has failed. cause: why the voters cannot take the data instead. */
+int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commit, int code,
+                              const char *cause, struct gossip_update *update);
+/* The voters have no space, for example because a location was retired: repeats the commit, and uploads all that is not
+ * covered. REFUSED: that would not help, and nothing has changed. */
+int quorum_writer_upload_insist(struct gossip_quorum *quorum, struct commit *commit,
+                                struct gossip_update *update);
+
+/* quorum_writer_given.c. Returns true if the request has an op list that cannot be committed, and was answered. */
+bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                 const struct replica_view_info *view, struct gossip_update *update);
+/* Copies the ops and freezes the view. Errors: NOTFOUND (the list is empty), NOMEM. */
+int quorum_writer_given_freeze(struct commit *commit, struct replica_view *view, const struct replica_id *id,
+                               const struct replica_op_list *ops, struct gossip_update *update);
+/* Begins a catalog commit (replica/catalog.h). It has no view and no journal, so a restart forgets it. */
+int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                struct gossip_update *update);
+/* Moves the ops of a commit that has ended into an empty list, so that they can be committed again. */
+void quorum_writer_given_take(struct commit *commit, struct replica_op_list *ret_list);
+/* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */
+void quorum_writer_given_end(struct commit *commit, struct gossip_update *update);
+/* The data that the ops reference exists on no node that can be reached. */
+int quorum_writer_given_fail_gone(struct gossip_quorum *quorum, struct commit *commit,
+                                  struct gossip_update *update);
+
+/* quorum_writer_store.c: makes the list a content, ops_content; AGAIN until 0. Errors: as of
+ * replica_contents_ingest. */
+int quorum_writer_store_list(const struct gossip_quorum *quorum, struct commit *commit);
+void quorum_writer_store_forget(struct commit *commit);
+
+/* quorum_writer_prepare.c */
+int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *commit,
+                                const struct gossip_quorum_event *event, struct gossip_update *update);
+/* Tells one voter, or all, that an id was given up. */
+void quorum_writer_prepare_send_abandon(const struct replica_id *volume, const struct replica_id *commit,
+                                        const struct replica_id *voters, size_t n,
+                                        struct gossip_update *update);
+/* Tells all seats that the commit's proposal, if it has one, will never be minted. */
+void quorum_writer_prepare_abandon(const struct gossip_quorum *quorum, const struct commit *commit,
+                                   struct gossip_update *update);
+/* The bytes of the closure that voters have, and those that they will have in the end. */
+void quorum_writer_prepare_progress(const struct commit *commit,
+                                    const struct gossip_configuration *configuration, uint64_t *ret_bytes,
+                                    uint64_t *ret_total);
+/* What has become of the changes of a commit that fails, for its reason. */
+const char *quorum_writer_prepare_describe_outcome(const struct gossip_quorum *quorum,
+                                                   const struct commit *commit);
+/* Whether its seats were asked under the configuration that is in force. */
+bool quorum_writer_prepare_is_current(const struct commit *commit, const struct gossip_volume *volume);
+/* To all voters that are not ready. */
+void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commit *commit,
+                                const struct gossip_configuration *configuration,
+                                struct gossip_update *update);
+int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                  struct replica_pack_reader *reader, struct commit *commit,
+                                  const struct gossip_volume *volume, struct gossip_update *update);
+
+/* There was no progress for as long as the callers wait: ends the commit, and says what is known of the
+ * reason. */
+int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *commit,
+                                 struct gossip_update *update);
+
+/* quorum_writer_gone.c: what a seat says that it lacks, as the reader has it. */
+void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,
+                             struct replica_pack_reader *reader);
+/* *ret_gone: nobody has the bytes of a file any more. The commit is thawed without it, and its callers
+ * know. */
+int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
+                           const struct gossip_volume *volume, struct gossip_update *update, bool *ret_gone);
+
+/* quorum_writer_mint.c: a majority is ready. */
+int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
+                       const struct gossip_configuration *configuration,
+                       const struct gossip_quorum_event *event, struct gossip_update *update);
+/* The control log has decided to commit a merged commit with that stamp. */
+int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *commit, uint64_t hlc,
+                               const struct gossip_quorum_event *event, struct gossip_update *update);
+/* False: no voter is prepared. */
+bool quorum_writer_mint_choose(struct gossip_quorum *quorum, struct commit *commit,
+                               const struct gossip_configuration *configuration);
+void quorum_writer_mint_send(const struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_update *update);
+/* A commit that has its stamp, but whose bytes are nowhere any more, can neither be prepared nor given up. It
+ * ends when the tombstone floor has passed its stamp: any voter is asked whether that is so; none mints by
+ * this. */
+void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const struct commit *commit,
+                                            const struct gossip_configuration *configuration,
+                                            struct gossip_update *update);
+int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                       struct replica_pack_reader *reader, struct commit *commit,
+                                       const struct gossip_volume *volume, struct gossip_update *update);
+/* Ends the commit if this node's log shows that it was committed. patient: not if the coordinator is another
+ * node, whose answer will also say which commits it met. */
+int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit *commit, bool patient,
+                                    struct gossip_time time, struct gossip_update *update);
+
+/* quorum_writer_end.c: it certainly did not happen. */
+int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, int code, const char *reason,
+                           struct gossip_update *update);
+/* There was nothing to publish, and nothing is frozen. */
+void quorum_writer_end_empty(struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_update *update);
+/* held: what any seat held when it was committed, as far as that is known. */
+int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commit,
+                              const struct replica_dot *dot, const struct replica_vector *held,
+                              struct gossip_time time, struct gossip_update *update);
+void quorum_writer_end_finish(struct gossip_quorum *quorum, struct commit *commit, struct gossip_time time,
+                              struct gossip_update *update);
+void quorum_writer_end_answer(struct gossip_quorum *quorum, struct commit *commit,
+                              struct gossip_update *update);
+
+/* quorum_writer_beside.c: notes which commits that voters held by then may have written the same names … */
+void quorum_writer_beside_note(struct commit *commit, const struct attached_volume *attached,
+                               const struct replica_vector *held, struct gossip_update *update);
+/* … and whether one of them is not applied here yet. */
+bool quorum_writer_beside_awaits(const struct commit *commit, const struct attached_volume *attached);
+
+#endif

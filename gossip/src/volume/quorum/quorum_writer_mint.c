@@ -1,0 +1,180 @@
+/* A commit's stamp, fixed once, and the requests to mint it until its fate is known. */
+#include "volume/quorum/quorum_group.h"
+
+#include "replica/error.h"
+
+#include "replica/hlc.h"
+#include "replica/mutant.h"
+
+#include <assert.h>
+
+#define NO_EPOCH 0 /* nobody mints in it */
+
+static void send_mint(const struct commit *commit, const struct replica_id *voter, uint64_t epoch,
+                      bool durable, struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 5);
+    replica_pack_id(&payload, &commit->volume);
+    replica_pack_id(&payload, &commit->id);
+    replica_pack_uint(&payload, epoch);
+    replica_pack_uint(&payload, commit->config_phase);
+    replica_pack_uint(&payload, commit->stamp.hlc);
+    gossip_update_send(update, voter, GOSSIP_MODULE_QUORUM, QUORUM_MINT, &payload,
+                       durable && !REPLICA_MUTANT(MINT_BEFORE_STAMP_SYNCED));
+    replica_buffer_close(&payload);
+}
+
+/* To others it leaves once the stamp is synced. To ourselves at once: the dot comes into the same log behind
+ * the stamp, so none of it outlives the stamp, and nobody hears of it before both are synced. */
+void quorum_writer_mint_send(const struct gossip_quorum *quorum, struct commit *commit,
+                             struct gossip_update *update)
+{
+    bool own = replica_id_equal(&commit->coordinator, &quorum->table->self);
+    assert(commit->phase == COMMIT_MINTING);
+    assert(!replica_stamp_is_zero(&commit->stamp));
+    send_mint(commit, &commit->coordinator, commit->epoch, !own, update);
+}
+
+/* Only voters mint. This store if it may, else a prepared voter that seems alive, else any prepared one;
+ * never the one that did not answer if there is another. */
+bool quorum_writer_mint_choose(struct gossip_quorum *quorum, struct commit *commit,
+                               const struct gossip_configuration *configuration)
+{
+    struct replica_id before = commit->coordinator;
+    int best = -1, best_score = -1;
+    size_t start = gossip_random_below(&quorum->random, configuration->voters_n);
+    for (size_t k = 0; k < configuration->voters_n; k++) {
+        size_t i = (start + k) % configuration->voters_n;
+        const struct replica_id *voter = &configuration->voters[i];
+        int score;
+        if (!commit->answers[i].ready)
+            continue;
+        score = (replica_id_equal(voter, &before) ? 0 : 4) +
+                (gossip_member_is_alive(quorum->member, voter) ? 2 : 0) +
+                (replica_id_equal(voter, &quorum->table->self) ? 1 : 0);
+        if (score > best_score) {
+            best_score = score;
+            best = (int)i;
+        }
+    }
+    if (best >= 0)
+        commit->coordinator = configuration->voters[best];
+    return best >= 0;
+}
+
+void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const struct commit *commit,
+                                            const struct gossip_configuration *configuration,
+                                            struct gossip_update *update)
+{
+    size_t any = (size_t)gossip_random_below(&quorum->random, configuration->voters_n);
+    if (!replica_stamp_is_zero(&commit->stamp))
+        send_mint(commit, &configuration->voters[any], NO_EPOCH, true, update);
+}
+
+static uint64_t choose_hlc(const struct commit *commit, struct gossip_time time)
+{
+    uint64_t clocks[GOSSIP_SEATS_MAX], highest = 0;
+    size_t n = 0;
+    for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++) {
+        if (!commit->answers[i].ready)
+            continue;
+        clocks[n++] = REPLICA_MUTANT(STAMP_BY_OWN_CLOCK) ? time.wall_ms : commit->answers[i].clock_ms;
+        if (commit->answers[i].hlc > highest && !REPLICA_MUTANT(STAMP_BY_CLOCK_ALONE))
+            highest = commit->answers[i].hlc;
+    }
+    return replica_hlc_stamp(highest, time.wall_ms, clocks, n);
+}
+
+int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
+                       const struct gossip_configuration *configuration,
+                       const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    int rv = 0;
+    assert(commit->phase == COMMIT_PREPARING);
+    if (commit->role == COMMIT_PART)
+        return quorum_group_member_prepared(quorum, commit, update);
+    if (commit->role == COMMIT_MERGED && replica_stamp_is_zero(&commit->stamp)) {
+        quorum_group_attempt_prepared(quorum, commit, choose_hlc(commit, event->time), update);
+        return 0;
+    }
+    if (replica_stamp_is_zero(&commit->stamp) || REPLICA_MUTANT(STAMP_AT_EACH_TRY)) {
+        commit->stamp.hlc = choose_hlc(commit, event->time);
+        commit->stamp.commit = commit->id;
+        commit->progress_at_ms = event->time.now_ms;
+        if (view != NULL)
+            rv = replica_view_commit_stamp(view, &commit->stamp, &update->log);
+        if (rv != 0)
+            return rv;
+    }
+    if (!quorum_writer_mint_choose(quorum, commit, configuration))
+        return 0;
+    commit->phase = COMMIT_MINTING;
+    quorum_writer_mint_send(quorum, commit, update);
+    quorum_writer_set_retry(quorum, commit, event->time, update);
+    return 0;
+}
+
+int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *commit, uint64_t hlc,
+                               const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    assert(commit->role == COMMIT_MERGED);
+    assert(commit->phase == COMMIT_AWAITING);
+    commit->stamp = (struct replica_stamp){.hlc = hlc, .commit = commit->id};
+    commit->phase = COMMIT_PREPARING;
+    return volume != NULL && quorum_writer_prepare_is_current(commit, volume)
+               ? quorum_writer_mint(quorum, commit, &volume->configuration, event, update)
+               : quorum_writer_prepare_start(quorum, commit, event, update);
+}
+
+int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                       struct replica_pack_reader *reader, struct commit *commit,
+                                       const struct gossip_volume *volume, struct gossip_update *update)
+{
+    struct replica_vector held = {.n = 0};
+    struct replica_dot dot;
+    int64_t code;
+    replica_pack_read_int(reader, &code);
+    replica_pack_read_dot(reader, &dot);
+    if (!reader->failed && reader->offset < reader->size) /* earlier versions do not say it */
+        replica_vector_read(reader, &held);
+    if (reader->failed || (code == 0 && dot.seq == 0))
+        return REPLICA_E_MALFORMED;
+    if (!gossip_configuration_has_seat(&volume->configuration, &event->message.from->store))
+        return REPLICA_E_DENIED;
+    if (commit->phase != COMMIT_MINTING && (commit->phase != COMMIT_PREPARING || code != REPLICA_E_EXPIRED))
+        return 0;
+    if (code == 0)
+        return quorum_writer_end_succeed(quorum, commit, &dot, &held, event->time, update);
+    if (code == REPLICA_E_STALE)
+        return quorum_writer_prepare_start(quorum, commit, event, update);
+    if (code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
+                                      "the commit took so long that the volume's voters no longer accept it; "
+                                      "nothing was committed: try again",
+                                      update);
+    return 0; /* not able yet: the retry asks again */
+}
+
+/* Once the log has a committed delta with the commit's own id, it has happened, whoever minted it. */
+int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit *commit, bool patient,
+                                    struct gossip_time time, struct gossip_update *update)
+{
+    static const struct replica_vector unknown;
+    struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    struct replica_dot dot;
+    int rv;
+    if (attached == NULL || commit->phase != COMMIT_MINTING || commit->again ||
+        (patient && !replica_id_equal(&commit->coordinator, &quorum->table->self)) ||
+        quorum_mint_awaits_majority(attached, &commit->id)) /* spares the log a question for each */
+        return 0;
+    rv = replica_volume_find(attached->volume, &update->log, &commit->id,
+                             &replica_volume_state(attached->volume)->committed, &dot);
+    update->reads++;
+    if (rv == REPLICA_E_NOTFOUND)
+        return 0;
+    return rv != 0 ? rv : quorum_writer_end_succeed(quorum, commit, &dot, &unknown, time, update);
+}

@@ -1,0 +1,249 @@
+/* Collects the evidence that a cache's history differs from the voters'. audit.h draws the states. */
+#include "volume/replication/audit.h"
+
+#include "volume/replication/replication.h"
+
+#include <string.h>
+
+#define PROBE_MS 5000 /* between probes of seats that send no fingerprint */
+
+bool audit_applies(const struct attached_volume *attached)
+{
+    return !attached->audit.seated || attached->audit.unchecked;
+}
+
+bool audit_blocks_deltas(const struct attached_volume *attached)
+{
+    return attached->audit.phase == AUDIT_FOLLOWING || attached->audit.foreign;
+}
+
+bool audit_is_disputed(const struct attached_volume *attached,
+                       const struct gossip_configuration *configuration)
+{
+    return audit_blocks_deltas(attached) || dissent_is_majority(&attached->audit.dissent, configuration);
+}
+
+/* Fingerprints */
+
+struct audit_fingerprint audit_fingerprint_of(const struct replica_vector *applied,
+                                              const struct replica_totals *totals)
+{
+    uint64_t hash = gossip_mix(applied->since);
+    for (size_t i = 0; i < applied->n; i++) {
+        const struct replica_actor *actor = &applied->entries[i].actor;
+        hash = gossip_mix(hash ^ replica_u64_decode(actor->store.bytes));
+        hash = gossip_mix(hash ^ replica_u64_decode(actor->store.bytes + 8));
+        hash = gossip_mix(hash ^ actor->epoch);
+        hash = gossip_mix(hash ^ applied->entries[i].seq);
+    }
+    return (struct audit_fingerprint){.vector = hash, .state = replica_u64_decode(totals->state_hash)};
+}
+
+static struct audit_fingerprint own_fingerprint(const struct attached_volume *attached)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    return state->applied_seq == 0 ? (struct audit_fingerprint){.vector = 0}
+                                   : audit_fingerprint_of(&state->applied, &state->totals);
+}
+
+void audit_pack_fingerprint(const struct attached_volume *attached, struct replica_buffer *out)
+{
+    const struct audit_fingerprint own = own_fingerprint(attached);
+    replica_pack_uint(out, own.vector);
+    replica_pack_uint(out, own.state);
+}
+
+int audit_read_fingerprint(struct replica_pack_reader *reader, struct audit_fingerprint *ret_fingerprint)
+{
+    replica_pack_read_uint(reader, UINT64_MAX, &ret_fingerprint->vector);
+    replica_pack_read_uint(reader, UINT64_MAX, &ret_fingerprint->state);
+    return reader->failed ? REPLICA_E_MALFORMED : 0;
+}
+
+/* This replica's state at that vector. False: it is not at that vector, and has not been lately. */
+static bool find_state(const struct attached_volume *attached, uint64_t vector, uint64_t *ret_state)
+{
+    struct audit_fingerprint own = own_fingerprint(attached);
+    for (size_t i = 0; i < AUDIT_RECENT && own.vector != vector; i++)
+        own = attached->audit.recent[i];
+    *ret_state = own.state;
+    return vector != 0 && own.vector == vector;
+}
+
+bool audit_contradicts(const struct attached_volume *attached, const struct audit_fingerprint *theirs)
+{
+    uint64_t state;
+    return find_state(attached, theirs->vector, &state) && state != theirs->state;
+}
+
+static void raise_doubt(struct attached_audit *audit, struct gossip_update *update)
+{
+    audit->doubted = true;
+    update->again = true;
+}
+
+/* A seat that is known to contradict raises no further doubt, because each doubt delays reloads. */
+static void note_contradiction(struct attached_audit *audit, size_t seat, struct gossip_update *update)
+{
+    const gossip_seat_set bit = (gossip_seat_set)1 << seat;
+    if ((audit->dissent.contradicts & bit) == 0)
+        raise_doubt(audit, update);
+    audit->dissent.contradicts |= bit;
+}
+
+static void compare_ahead(struct attached_volume *attached, size_t seat, struct gossip_update *update)
+{
+    struct attached_audit *audit = &attached->audit;
+    uint64_t state;
+    if (!find_state(attached, audit->ahead[seat].vector, &state))
+        return;
+    if (state == audit->ahead[seat].state) {
+        audit->dissent.contradicts &= ~((gossip_seat_set)1 << seat);
+        audit->agreed = true;
+        update->again = update->again || audit->phase == AUDIT_ASKING;
+    } else {
+        note_contradiction(audit, seat, update);
+    }
+    audit->ahead[seat].vector = 0;
+}
+
+void audit_note_applied(struct attached_volume *attached, struct gossip_update *update)
+{
+    struct attached_audit *audit = &attached->audit;
+    audit->recent[audit->recent_next] = own_fingerprint(attached);
+    audit->recent_next = (audit->recent_next + 1) % AUDIT_RECENT;
+    for (size_t seat = 0; seat < GOSSIP_SEATS_MAX && audit_applies(attached); seat++)
+        if (audit->ahead[seat].vector != 0)
+            compare_ahead(attached, seat, update);
+}
+
+/* What seats say */
+
+/* -1: the store has no seat, or this replica is not audited now. */
+static int audited_seat(const struct gossip_replication *replication, const struct attached_volume *attached,
+                        const struct replica_id *store)
+{
+    const struct gossip_configuration *configuration = replication_configuration(replication, attached);
+    struct gossip_seats seats;
+    if (configuration == NULL || !audit_applies(attached) || attached->audit.phase == AUDIT_FOLLOWING)
+        return -1;
+    gossip_configuration_seats(configuration, &seats);
+    return gossip_seats_index(&seats, store);
+}
+
+void audit_hear_fingerprint(const struct gossip_replication *replication, struct attached_volume *attached,
+                            const struct replica_id *from, const struct audit_fingerprint *theirs,
+                            uint64_t now_ms, struct gossip_update *update)
+{
+    struct attached_audit *audit = &attached->audit;
+    const int seat = audited_seat(replication, attached, from);
+    if (seat < 0)
+        return;
+    if (theirs != NULL) {
+        audit->ahead[seat] = *theirs;
+        compare_ahead(attached, (size_t)seat, update);
+    } else if (own_fingerprint(attached).vector != 0 &&
+               (audit->phase == AUDIT_ASKING || now_ms >= audit->probe_at_ms)) {
+        audit->probed |= (gossip_seat_set)1 << seat;
+        audit->probe_at_ms = now_ms + PROBE_MS;
+        pull_send_probe(attached, from, update);
+    }
+}
+
+bool audit_take_probe(const struct gossip_replication *replication, struct attached_volume *attached,
+                      const struct replica_id *from, const struct audit_fingerprint *theirs,
+                      struct gossip_update *update)
+{
+    const int seat = audited_seat(replication, attached, from);
+    if (seat < 0 || (attached->audit.probed >> seat & 1) == 0)
+        return false;
+    attached->audit.probed &= ~((gossip_seat_set)1 << seat);
+    audit_hear_fingerprint(replication, attached, from, theirs, 0, update);
+    return true;
+}
+
+/* A digest may be older than what is applied here, so it is only a reason to ask. */
+void audit_hear_stored(const struct gossip_replication *replication, struct attached_volume *attached,
+                       const struct replica_id *from, const struct replica_vector *stored,
+                       struct gossip_update *update)
+{
+    struct attached_audit *audit = &attached->audit;
+    const int seat = audited_seat(replication, attached, from);
+    if (seat < 0)
+        return;
+    audit->behind &= ~((gossip_seat_set)1 << seat);
+    if (replica_vector_covers(stored, &replica_volume_state(attached->volume)->applied))
+        return;
+    audit->behind |= (gossip_seat_set)1 << seat;
+    if (gossip_configuration_decides(replication_configuration(replication, attached),
+                                     audit->behind | audit->dissent.contradicts))
+        raise_doubt(audit, update);
+}
+
+void audit_hear_mismatch(const struct gossip_replication *replication, struct attached_volume *attached,
+                         const struct replica_id *from, struct gossip_update *update)
+{
+    const int seat = audited_seat(replication, attached, from);
+    if (seat < 0 || own_fingerprint(attached).vector == 0)
+        return;
+    note_contradiction(&attached->audit, (size_t)seat, update);
+}
+
+/* Changes */
+
+/* Whether the vector has dots of an epoch that the configuration has not reached, or beyond an actor's
+ * cut. */
+static bool is_foreign(const struct replica_vector *vector, const struct gossip_configuration *configuration)
+{
+    for (size_t i = 0; i < vector->n; i++) {
+        const struct replica_dot dot = {.actor = vector->entries[i].actor, .seq = vector->entries[i].seq};
+        if (dot.actor.epoch >= configuration->cut.since && !gossip_configuration_admits(configuration, &dot))
+            return true;
+    }
+    return vector->since > configuration->minting;
+}
+
+void audit_follow_change(struct attached_volume *attached, const struct gossip_configuration *configuration,
+                         const struct replica_id *self, struct gossip_update *update)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    const bool seated = gossip_configuration_has_seat(configuration, self);
+    const bool has_voted = state->held.n > 0 || state->held.since > 0;
+    const bool alone = configuration->voters_n == 1 && gossip_configuration_is_voter(configuration, self);
+    struct attached_audit *audit = &attached->audit;
+    const bool foreign = !state->map_lost && is_foreign(&state->ordered, configuration);
+    /* A seat from before a restart is not new. Voters that restart may have no record of holding anything, and if a
+     * majority of them were silent, nobody would answer their audits. */
+    const bool new_seat = audit->loaded ? !audit->seated && state->ordered_seq > 0 : foreign;
+    audit->unchecked = seated && !alone && (audit->unchecked || (new_seat && !has_voted));
+    audit->seated = seated;
+    audit->loaded = true;
+    audit->foreign = audit_applies(attached) && foreign;
+    /* The seats may be other stores now, so an audit begins again. */
+    audit->doubted = audit->doubted || audit->phase == AUDIT_ASKING;
+    if (audit->phase == AUDIT_ASKING || !audit_applies(attached))
+        audit->phase = AUDIT_IDLE;
+    memset(audit->ahead, 0, sizeof audit->ahead);
+    memset(&audit->dissent, 0, sizeof audit->dissent);
+    audit->behind = audit->probed = 0;
+    update->again = update->again || audit->doubted || audit->unchecked || audit->foreign;
+}
+
+void audit_rewound(struct gossip_replication *replication, struct attached_volume *attached,
+                   struct gossip_update *update)
+{
+    const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
+    attached->audit = (struct attached_audit){.loaded = true, .seated = attached->audit.seated};
+    attached->peers_n = 0;
+    memset(&attached->floor, 0, sizeof attached->floor);
+    replica_vector_clear(&attached->target);
+    replica_vector_clear(&attached->durable);
+    for (size_t i = 0; i < attached->marks_n; i++)
+        replica_vector_clear(&attached->marks[i].held);
+    for (size_t i = 0; i < replica_view_table_count(replication->views); i++) {
+        struct replica_view *view = replica_view_table_at(replication->views, i);
+        if (replica_id_equal(&replica_view_info(view)->options.volume, &attached->id))
+            replica_view_lost_history(view, applied, &update->log);
+    }
+    gossip_update_note(update, GOSSIP_NOTE_REWOUND, &attached->id, NULL, NULL);
+}

@@ -1,0 +1,127 @@
+/* Asking a seat for what is missing, one at a time. */
+#include "volume/replication/replication.h"
+
+#include "volume/replication/image.h"
+
+#include <assert.h>
+#include <string.h>
+
+bool pull_is_needed(const struct attached_volume *attached, const struct replica_vector *theirs)
+{
+    struct replica_vector stored;
+    replica_volume_stored(attached->volume, &stored);
+    return replica_volume_state(attached->volume)->map_lost || attached->audit.phase == AUDIT_FOLLOWING ||
+           !replica_vector_covers(&stored, theirs);
+}
+
+/* A delta whose op list does not come is stored for nothing: whoever has cut it from its log answers with an
+ * image. */
+static bool is_stuck(const struct attached_volume *attached, struct gossip_time time)
+{
+    return attached->wanted.length > 0 && time.now_ms >= attached->wanted_ms;
+}
+
+static void send_pull(const struct attached_volume *attached, const struct replica_id *to,
+                      const struct replica_vector *have, bool uncommitted, bool wants_image,
+                      struct gossip_update *update)
+{
+    struct replica_buffer payload;
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 4);
+    replica_pack_id(&payload, &attached->id);
+    replica_vector_pack(&payload, have);
+    replica_pack_bool(&payload, uncommitted);
+    replica_pack_bool(&payload, wants_image);
+    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_PULL, &payload, true);
+    replica_buffer_close(&payload);
+}
+
+void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,
+                     struct gossip_update *update)
+{
+    struct replica_vector stored;
+    replica_volume_stored(attached->volume, &stored);
+    send_pull(attached, to, &stored, false, true, update);
+}
+
+void pull_send(struct gossip_replication *replication, struct attached_volume *attached,
+               const struct replica_id *to, struct gossip_time time, struct gossip_update *update)
+{
+    const bool following = attached->audit.phase == AUDIT_FOLLOWING;
+    struct replica_vector stored;
+    assert(!image_is_coming(attached)); /* what came would be of another state than the image */
+    assert(!replica_id_equal(to, &replication->self));
+    replica_volume_stored(attached->volume, &stored);
+    if (is_stuck(attached, time))
+        stored = replica_volume_state(attached->volume)->applied;
+    if (following) /* the seat would ignore a vector with actors that it does not know */
+        replica_vector_clear(&stored);
+    send_pull(attached, to, &stored,
+              gossip_control_has_seat(replication->control, &attached->id, &replication->self),
+              replica_volume_state(attached->volume)->map_lost || following, update);
+    attached->source = *to;
+    attached->pull_deadline_ms = time.now_ms + replication->options.pull_ms;
+    gossip_update_wake(update, attached->pull_deadline_ms);
+}
+
+/* The seats that may be asked: while this node follows the voters, only those that dissented. */
+static gossip_seat_set eligible_seats(const struct attached_audit *audit)
+{
+    const gossip_seat_set dissenting = audit->dissent.contradicts | audit->dissent.lacks;
+    return audit->phase == AUDIT_FOLLOWING && dissenting != 0 ? dissenting : ~(gossip_seat_set)0;
+}
+
+/* An eligible seat that seems alive, at random; else any. */
+static bool pick_source(struct gossip_replication *replication, const struct attached_volume *attached,
+                        struct replica_id *ret_store)
+{
+    const struct gossip_volume *entry = gossip_control_volume(replication->control, &attached->id);
+    struct replica_id candidates[GOSSIP_SEATS_MAX];
+    struct gossip_seats seats = {.n = 0};
+    size_t n = 0;
+    if (entry != NULL)
+        gossip_configuration_seats(&entry->configuration, &seats);
+    for (int alive = 1; alive >= 0 && n == 0; alive--)
+        for (size_t i = 0; i < seats.n; i++)
+            if (!replica_id_equal(&seats.stores[i], &replication->self) &&
+                (eligible_seats(&attached->audit) >> i & 1) != 0 &&
+                (alive == 0 || gossip_member_is_alive(replication->member, &seats.stores[i])))
+                candidates[n++] = seats.stores[i];
+    if (n > 0)
+        *ret_store = candidates[gossip_random_below(&replication->random, n)];
+    return n > 0;
+}
+
+void pull_begin(struct gossip_replication *replication, struct attached_volume *attached,
+                const struct replica_id *hint, struct gossip_time time, struct gossip_update *update)
+{
+    struct replica_id source;
+    if (image_is_coming(attached))
+        return;
+    if (!pull_is_needed(attached, &attached->target) && !is_stuck(attached, time)) {
+        if (attached->wanted.length > 0)
+            gossip_update_wake(update, attached->wanted_ms);
+        memset(&attached->source, 0, sizeof attached->source);
+        return;
+    }
+    if (time.now_ms < attached->quiet_until_ms) {
+        gossip_update_wake(update, attached->quiet_until_ms);
+        return;
+    }
+    if (!replica_id_is_zero(&attached->source) && time.now_ms < attached->pull_deadline_ms) {
+        gossip_update_wake(update, attached->pull_deadline_ms);
+        return;
+    }
+    if (hint != NULL && attached->audit.phase != AUDIT_FOLLOWING && !replica_id_is_zero(hint) &&
+        !replica_id_equal(hint, &replication->self)) {
+        source = *hint;
+    } else if (time.now_ms <
+               attached->pull_deadline_ms) { /* the last one asked had nothing: not at once again */
+        gossip_update_wake(update, attached->pull_deadline_ms);
+        return;
+    } else if (!pick_source(replication, attached, &source)) {
+        gossip_update_wake(update, time.now_ms + replication->options.pull_ms);
+        return;
+    }
+    pull_send(replication, attached, &source, time, update);
+}

@@ -1,0 +1,242 @@
+/* The module replication: who is told of what, and steps. Its parts: replication.h. Messages:
+ * docs/protocol-volumes.md, "Replication". */
+#include "volume/replication/replication.h"
+
+#include "gossip/access.h"
+#include "gossip/scope.h"
+#include "replica/error.h"
+#include "volume/replication/image.h"
+#include "volume/replication/trim.h"
+
+#include <string.h>
+
+void gossip_replication_options_default(struct gossip_replication_options *options)
+{
+    options->digest_ms = 1000;
+    options->fanout = 3;
+    options->pull_ms = 1000;
+    options->log_bytes = (uint64_t)64 << 20;
+    options->floor_ms = 3600 * 1000;
+    options->history_ms = (uint64_t)7 * 24 * 3600 * 1000;
+    options->history_min_ms = 3600 * 1000;
+    options->history_percent = 10;
+}
+
+void gossip_replication_init(struct gossip_replication *replication,
+                             const struct gossip_replication_options *options,
+                             struct attached_volume_table *table, const struct gossip_member *member,
+                             const struct gossip_control *control, struct replica_views *views,
+                             const struct replica_id *self, uint64_t seed)
+{
+    memset(replication, 0, sizeof *replication);
+    replication->options = *options;
+    replication->table = table;
+    replication->member = member;
+    replication->control = control;
+    replication->views = views;
+    replication->self = *self;
+    gossip_random_init(&replication->random, seed, GOSSIP_STREAM_REPLICATION);
+}
+
+const struct gossip_configuration *replication_configuration(const struct gossip_replication *replication,
+                                                             const struct attached_volume *attached)
+{
+    const struct gossip_volume *volume = gossip_control_volume(replication->control, &attached->id);
+    return volume == NULL ? NULL : &volume->configuration;
+}
+
+bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
+                          const struct replica_id *store)
+{
+    return gossip_scope_may_store(replication->member, store,
+                                  gossip_control_volume(replication->control, volume)) &&
+           gossip_access_check_metadata(replication->control, volume, store, true) == 0;
+}
+
+bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,
+                          const struct gossip_principal *principal)
+{
+    const struct gossip_volume *entry = gossip_control_volume(replication->control, volume);
+    return entry != NULL && gossip_scope_allows(principal, entry, false);
+}
+
+bool replication_admit(const struct gossip_replication *replication, const struct replica_id *volume,
+                       const struct gossip_principal *principal, int *ret_code)
+{
+    const bool is_permitted = replication_may_read(replication, volume, principal);
+    *ret_code = is_permitted ? 0 : REPLICA_E_DENIED; /* An older node is not to blame for asking. */
+    return gossip_access_check_metadata(replication->control, volume, &principal->store, is_permitted) == 0;
+}
+
+int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size_t known)
+{
+    if (reader->failed || n < known)
+        return REPLICA_E_MALFORMED;
+    for (size_t i = known; i < n; i++)
+        replica_pack_skip(reader);
+    return replica_pack_reader_finish(reader);
+}
+
+bool replication_take_vectors(const struct gossip_replication *replication, const struct replica_id *volume,
+                              const struct replica_id *from, struct replica_vector *a,
+                              struct replica_vector *b, struct gossip_update *update)
+{
+    const struct gossip_volume *entry = gossip_control_volume(replication->control, volume);
+    if (entry == NULL)
+        return false;
+    if (gossip_configuration_take(&entry->configuration, a) &&
+        (b == NULL || gossip_configuration_take(&entry->configuration, b)))
+        return true;
+    gossip_update_note(update, GOSSIP_NOTE_BEHIND, volume, from, NULL);
+    return false;
+}
+
+/* To whom */
+
+bool replication_is_told(const struct gossip_replication *replication, const struct attached_volume *attached,
+                         const struct replica_id *store)
+{
+    return gossip_control_has_seat(replication->control, &attached->id, store) ||
+           attached_volume_is_reader(attached, store);
+}
+
+bool replication_pick_told(struct gossip_replication *replication, const struct attached_volume *attached,
+                           struct replica_id *ret_store)
+{
+    const struct gossip_volume *entry = gossip_control_volume(replication->control, &attached->id);
+    struct replica_id told[GOSSIP_SEATS_MAX + READERS_MAX];
+    struct gossip_seats seats = {.n = 0};
+    size_t n = 0;
+    if (entry != NULL)
+        gossip_configuration_seats(&entry->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (!replica_id_equal(&seats.stores[i], &replication->self) &&
+            gossip_member_is_alive(replication->member, &seats.stores[i]))
+            told[n++] = seats.stores[i];
+    for (size_t i = 0; i < attached->readers_n; i++)
+        if (!gossip_control_has_seat(replication->control, &attached->id, &attached->readers[i]) &&
+            gossip_member_is_alive(replication->member, &attached->readers[i]))
+            told[n++] = attached->readers[i];
+    if (n > 0)
+        *ret_store = told[gossip_random_below(&replication->random, n)];
+    return n > 0;
+}
+
+/* Steps */
+
+static int tick(struct gossip_replication *replication, const struct gossip_replication_event *event,
+                struct gossip_update *update)
+{
+    if (event->time.now_ms >= replication->digest_at_ms) {
+        digest_send(replication, update);
+        replication->digest_at_ms = event->time.now_ms + replication->options.digest_ms / 2 +
+                                    gossip_random_below(&replication->random, replication->options.digest_ms);
+    }
+    gossip_update_wake(update, replication->digest_at_ms);
+    for (size_t i = 0; i < replication->table->n; i++) {
+        int rv = image_tick(replication, replication->table->items[i], event, update);
+        if (rv == 0)
+            rv = trim_tick(replication, replication->table->items[i], event, update);
+        if (rv != 0)
+            return rv;
+        pull_begin(replication, replication->table->items[i], NULL, event->time, update);
+    }
+    subscription_tick(replication, event->time.now_ms, update);
+    return subscribers_tick(replication, event->time.now_ms, update);
+}
+
+static int receive_image(struct gossip_replication *replication, const struct gossip_replication_event *event,
+                         struct gossip_update *update)
+{
+    struct replica_pack_reader reader;
+    struct replica_id volume;
+    struct attached_volume *attached;
+    size_t n;
+    int rv;
+    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
+    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
+    replica_pack_read_id(&reader, &volume);
+    if (reader.failed || n < (event->message.type == MESSAGE_IMAGE_PART   ? 4u
+                              : event->message.type == MESSAGE_IMAGE_PULL ? 4u
+                                                                          : 2u))
+        return REPLICA_E_MALFORMED;
+    attached = attached_volume_find(replication->table, &volume);
+    if (attached == NULL)
+        return 0;
+    if (event->message.type == MESSAGE_IMAGE_OFFER)
+        return image_receive_offer(replication, attached, event, &reader, update);
+    if (event->message.type == MESSAGE_IMAGE_PART)
+        return image_receive_part(replication, attached, event, &reader, update);
+    if (!replication_admit(replication, &volume, event->message.from, &rv))
+        return rv;
+    return attached->audit.unchecked ? 0 : image_serve(attached, event, &reader, update);
+}
+
+static int receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
+                   struct gossip_update *update)
+{
+    switch (event->message.type) {
+    case MESSAGE_DIGEST:
+        return digest_receive(replication, event, update);
+    case MESSAGE_PULL:
+        return deltas_serve(replication, event, update);
+    case MESSAGE_DELTAS:
+    case MESSAGE_PUSH:
+        return deltas_receive(replication, event, update);
+    case MESSAGE_SUBSCRIBE:
+        return subscribers_receive(replication, event, update);
+    case MESSAGE_IMAGE_OFFER:
+    case MESSAGE_IMAGE_PULL:
+    case MESSAGE_IMAGE_PART:
+        return receive_image(replication, event, update);
+    default:
+        return REPLICA_E_MALFORMED;
+    }
+}
+
+int gossip_replication_step(struct gossip_replication *replication,
+                            const struct gossip_replication_event *event, struct gossip_update *update)
+{
+    struct attached_volume *attached = attached_volume_find(replication->table, &event->volume);
+    int rv = 0;
+    switch (event->kind) {
+    case GOSSIP_REPLICATION_EVENT_TIMER:
+        rv = tick(replication, event, update);
+        break;
+    case GOSSIP_REPLICATION_EVENT_MESSAGE:
+        rv = receive(replication, event, update);
+        break;
+    case GOSSIP_REPLICATION_EVENT_PULL:
+        if (attached != NULL)
+            pull_begin(replication, attached, &event->store, event->time, update);
+        break;
+    case GOSSIP_REPLICATION_EVENT_COMMITTED:
+        if (attached != NULL) {
+            attached->applying = true;
+            rv = deltas_push(replication, attached, update);
+        }
+        break;
+    case GOSSIP_REPLICATION_EVENT_STORED:
+        if (attached != NULL)
+            attached->applying = true;
+        break;
+    case GOSSIP_REPLICATION_EVENT_HAVE:
+        for (size_t i = 0; i < replication->table->n; i++)
+            if (replication->table->items[i]->wanted.length > 0 &&
+                replica_content_id_equal(&replication->table->items[i]->wanted, &event->content)) {
+                memset(&replication->table->items[i]->wanted, 0, sizeof event->content);
+                replication->table->items[i]->applying = true;
+            }
+        break;
+    case GOSSIP_REPLICATION_EVENT_SYNCED:
+        for (size_t i = 0; i < replication->table->n; i++)
+            attached_volume_synced(replication->table->items[i], event->synced);
+        break;
+    case GOSSIP_REPLICATION_EVENT_MAP_SYNCED:
+        rv = apply_map_synced(replication, update);
+        break;
+    }
+    if (rv == 0)
+        rv = apply_committed(replication, event, update);
+    return rv;
+}

@@ -1,0 +1,23 @@
+/* What a volume forgets here: the beginning of its log, superseded versions, removals, commit ids. Part of
+ * the module replication. Log and history wait for no other node; removals wait for the floor (floor.h). */
+#ifndef GOSSIP_SRC_TRIM_H
+#define GOSSIP_SRC_TRIM_H
+
+#include "volume/replication/replication.h"
+
+/* A bounded piece in each tick. Errors: IO, CORRUPT, NOMEM. */
+int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
+              const struct gossip_replication_event *event, struct gossip_update *update);
+
+/* A node that may read the volume has asked about it. Its history is not freed early while an older version does so. */
+void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
+                      const struct replica_id *store, uint64_t now_ms);
+
+/* Whether this node is the volume's only voter, which has to rebuild a lost map from its own log. */
+bool trim_is_alone(const struct gossip_replication *replication, const struct attached_volume *attached);
+/* The deltas that may leave the log; NULL: all. A voter keeps those that it does not hold yet, since the log
+ * says what their closures lack. It has to hold them durably, as a restart begins from what was durable. */
+const struct replica_vector *trim_may_leave_log(const struct gossip_replication *replication,
+                                                const struct attached_volume *attached);
+
+#endif

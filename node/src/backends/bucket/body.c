@@ -1,0 +1,139 @@
+#include "backends/bucket/body.h"
+
+#include "replica/contents_derived.h"
+#include "replica/contents_reader.h"
+#include "replica/contents_store.h"
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+void node_bucket_body_init(struct node_bucket_body *body, struct replica_contents *contents,
+                           const struct gossip_bucket_order *order)
+{
+    *body = (struct node_bucket_body){
+        .contents = contents, .order = order, .size = order->bytes.size, .piece_at = order->bytes.size};
+    for (size_t i = 0; i < order->extents_n; i++) {
+        assert(replica_extent_is_sound(&order->extents[i]));
+        body->size += replica_extent_size(&order->extents[i]);
+    }
+}
+
+/* Any hold also keeps the content's ids. */
+static struct replica_range chunks_of(const struct replica_extent *extent)
+{
+    const uint64_t length = extent->content.length;
+    const struct replica_piece first = replica_extent_piece(length, extent->first),
+                               last = replica_extent_piece(length, extent->first + extent->count - 1);
+    const uint32_t from = first.kind == REPLICA_PIECE_CHUNK ? first.index : 0;
+    return (struct replica_range){from, last.kind == REPLICA_PIECE_CHUNK ? last.index + 1 - from : 0};
+}
+
+int node_bucket_body_hold(struct node_bucket_body *body)
+{
+    const struct gossip_bucket_order *order = body->order;
+    int rv = 0;
+    body->holds = calloc(order->extents_n + 1, sizeof(struct replica_contents_hold *));
+    if (body->holds == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; rv == 0 && i < order->extents_n; i++)
+        if (!order->extents[i].is_hole)
+            rv = replica_contents_hold(body->contents, &order->extents[i].content,
+                                       chunks_of(&order->extents[i]), &body->holds[i]);
+    return rv;
+}
+
+static void close_reader(struct node_bucket_body *body)
+{
+    if (body->reader != NULL)
+        replica_contents_reader_close(&body->reader);
+}
+
+void node_bucket_body_rest(struct node_bucket_body *body)
+{
+    close_reader(body);
+    replica_buffer_close(&body->piece);
+}
+
+void node_bucket_body_close(struct node_bucket_body *body)
+{
+    node_bucket_body_rest(body);
+    for (size_t i = 0; body->holds != NULL && i < body->order->extents_n; i++)
+        replica_contents_unhold(&body->holds[i]);
+    free(body->holds);
+    body->holds = NULL;
+}
+
+/* Moves the cursor to the piece that contains the position, and returns that piece's size. */
+static size_t seek_piece(struct node_bucket_body *body, uint64_t at)
+{
+    if (at < body->piece_at) {
+        node_bucket_body_rest(body);
+        body->extent = body->slot = 0;
+        body->piece_at = body->order->bytes.size;
+    }
+    for (;;) {
+        const struct replica_extent *extent = &body->order->extents[body->extent];
+        const struct replica_extent part = replica_extent_part(extent, extent->first + body->slot, 1);
+        const size_t size = (size_t)replica_extent_size(&part);
+        if (at < body->piece_at + size)
+            return size;
+        body->piece_at += size;
+        body->piece.size = 0;
+        if (extent->is_hole || ++body->slot == extent->count) {
+            close_reader(body);
+            body->extent++;
+            body->slot = 0;
+        }
+    }
+}
+
+static bool read_without_hashing(struct node_bucket_body *body, const struct replica_content_id *content,
+                                 uint32_t chunk, size_t size)
+{
+    size_t n;
+    if (body->reader == NULL && replica_contents_reader_open(body->contents, content, &body->reader) != 0)
+        return false;
+    return replica_contents_reader_read(body->reader, body->piece.data, size, chunk * REPLICA_CHUNK_SIZE,
+                                        &n) == 0 &&
+           n == size;
+}
+
+static int load_piece(struct node_bucket_body *body, size_t size, bool verifies)
+{
+    const struct replica_extent *extent = &body->order->extents[body->extent];
+    const struct replica_content_id *content = &extent->content;
+    const struct replica_piece piece = replica_extent_piece(content->length, extent->first + body->slot);
+    size_t n = size;
+    int rv = 0;
+    if (replica_buffer_reserve(&body->piece, REPLICA_CHUNK_SIZE) == NULL)
+        return REPLICA_E_NOMEM;
+    if (verifies || piece.kind != REPLICA_PIECE_CHUNK ||
+        !read_without_hashing(body, content, piece.index, size))
+        rv = replica_contents_read_piece(body->contents, content, piece, &body->piece);
+    if (rv == REPLICA_E_ABSENT)
+        rv = replica_derived_read(body->contents, content, piece, body->piece.data, &n);
+    assert(rv != 0 || n == size);
+    body->piece.size = rv == 0 ? size : 0;
+    body->missing = (struct gossip_upload){.content = *content, .piece = piece};
+    return rv;
+}
+
+int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verifies,
+                          const uint8_t **ret_bytes, size_t *ret_n)
+{
+    const struct replica_buffer *bytes = &body->order->bytes;
+    assert(at < body->size);
+    if (at >= bytes->size) {
+        const size_t size = seek_piece(body, at);
+        const int rv = body->piece.size == 0 ? load_piece(body, size, verifies) : 0;
+        if (rv != 0)
+            return rv;
+        bytes = &body->piece;
+        at -= body->piece_at;
+    }
+    *ret_bytes = bytes->data + at;
+    *ret_n = bytes->size - (size_t)at;
+    return 0;
+}

@@ -1,0 +1,239 @@
+#include "backends/bucket/task.h"
+
+#include "platform/http/format.h"
+#include "platform/process/resources.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* A commit waits 30 s, and must have time left to send its data to the voters instead. */
+#define OUTAGE_MS 10000
+/* Beside those for transfers, so that a small request never waits behind them. */
+#define SPARE_CONNECTIONS 64
+/* The client's threads verify and store what they receive, and hashers compute three hashes of an upload. */
+#define THREADS_MIN 2
+#define THREADS_MAX 16
+#define DRAIN_US    1000 /* between checks while the last orders end */
+
+static node_bucket_step_fn *const FIRST_STEPS[GOSSIP_BUCKET_OPERATIONS_N] = {
+    [GOSSIP_BUCKET_DIGEST] = node_bucket_upload_begin,
+    [GOSSIP_BUCKET_PUT] = node_bucket_upload_begin,
+    [GOSSIP_BUCKET_GET] = node_bucket_simple_get,
+    [GOSSIP_BUCKET_FETCH] = node_bucket_download_begin,
+    [GOSSIP_BUCKET_HEAD] = node_bucket_simple_head,
+    [GOSSIP_BUCKET_LIST] = node_bucket_simple_list,
+    [GOSSIP_BUCKET_DELETE] = node_bucket_simple_delete,
+    [GOSSIP_BUCKET_COPY] = node_bucket_simple_copy,
+    [GOSSIP_BUCKET_PRESIGN_GET] = node_bucket_simple_presign,
+    [GOSSIP_BUCKET_PRESIGN_PUT] = node_bucket_simple_presign,
+    [GOSSIP_BUCKET_KEY_ID] = node_bucket_simple_key,
+    [GOSSIP_BUCKET_DATA_KEY] = node_bucket_simple_key,
+};
+
+void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
+                               const struct s3_error *error)
+{
+    for (struct node_bucket_task *task = TAILQ_FIRST(&orders->tasks); task != NULL;
+         task = TAILQ_NEXT(task, link)) {
+        if (!task->is_parked || (site != NULL && task->site != site))
+            continue;
+        task->is_parked = false;
+        if (error == NULL) {
+            FIRST_STEPS[task->order->operation](task);
+        } else {
+            node_bucket_task_take_error(task, error);
+            node_bucket_task_end(task);
+        }
+    }
+}
+
+/* The client. If it cannot start, the next order tries again, so a corrected file needs no restart. */
+
+static void load_settings(struct node_job *job)
+{
+    struct node_bucket_orders *orders = (struct node_bucket_orders *)job;
+    orders->start_error.cause = S3_OK;
+    if (s3_settings_load(&orders->settings, &orders->start_error) == 0)
+        http_client_preload();
+}
+
+static void start_client(struct node_job *job)
+{
+    struct node_bucket_orders *orders = (struct node_bucket_orders *)job;
+    const unsigned threads = (unsigned)node_resources_clamp(node_resources_cpus(), THREADS_MIN, THREADS_MAX);
+    /* An upload begins with a burst of digests. One core stays free to send the objects whose digests are ready. */
+    const unsigned hashers = threads - 1;
+    struct s3_error *error = &orders->start_error;
+    struct http_options *http = &orders->settings.http;
+    orders->is_starting = false;
+    http->connections = 2 * orders->host.transfers + SPARE_CONNECTIONS;
+    http->threads = threads;
+    http->stall_ms = http->retry_ms = OUTAGE_MS;
+    if (error->cause == S3_OK && orders->hashers == NULL &&
+        node_workers_new(orders->host.loop, "bucket-hasher", hashers, &orders->hashers) != 0)
+        s3_error_no_memory(error);
+    if (error->cause == S3_OK)
+        (void)s3_client_new(orders->host.loop, &orders->settings, &orders->client, error);
+    node_bucket_orders_unpark(orders, NULL, orders->client != NULL ? NULL : error);
+}
+
+static void await_client(struct node_bucket_task *task)
+{
+    struct node_bucket_orders *orders = task->orders;
+    task->is_parked = true;
+    if (orders->is_starting)
+        return;
+    orders->is_starting = true;
+    orders->start = (struct node_job){.run = load_settings, .done = start_client};
+    node_workers_submit(orders->host.movers, &orders->start);
+}
+
+/* Orders */
+
+/* NULL without memory. */
+static struct node_bucket_site *find_site(struct node_bucket_orders *orders, const struct s3_bucket *bucket)
+{
+    struct node_bucket_site *site = orders->sites;
+    while (site != NULL && strcmp(site->bucket.name, bucket->name) != 0)
+        site = site->next;
+    if (site != NULL || (site = malloc(sizeof *site)) == NULL)
+        return site;
+    *site = (struct node_bucket_site){.next = orders->sites, .bucket = *bucket};
+    return orders->sites = site;
+}
+
+static void locate_object(struct node_bucket_task *task)
+{
+    struct gossip_bucket_order *order = task->order;
+    struct s3_bucket bucket;
+    struct s3_error error;
+    const char *prefix;
+    if (s3_address_parse(order->bucket, &bucket, &prefix, &error) != 0) {
+        node_bucket_task_take_error(task, &error);
+        return;
+    }
+    snprintf(task->key, sizeof task->key, "%s%s%s", prefix, prefix[0] != '\0' ? "/" : "", order->key);
+    task->prefix_n = strlen(task->key) - strlen(order->key);
+    task->site = find_site(task->orders, &bucket);
+    if (order->url.size > 0)
+        http_format_bytes(&order->url, "", 0); /* adds the NUL */
+    if (task->site == NULL || order->url.failed)
+        node_bucket_task_fail_locally(task, REPLICA_E_NOMEM);
+}
+
+static void find_secret(struct node_bucket_task *task)
+{
+    struct s3_error error;
+    if (node_bucket_keys_find(&task->orders->keys, task->order, &task->secret, &error) != 0)
+        node_bucket_task_take_error(task, &error);
+}
+
+static void cancel_task(struct node_bucket_task *task)
+{
+    atomic_store(&task->is_cancelled, true);
+    if (task->is_parked) {
+        task->is_parked = false;
+        node_bucket_task_end(task);
+    } else if (task->interrupt != NULL) {
+        task->interrupt(task);
+    } else {
+        s3_client_cancel(&task->request);
+    }
+}
+
+/* token: NULL stands for all. */
+static void cancel_tasks(struct node_bucket_orders *orders, const uint64_t *token)
+{
+    for (struct node_bucket_task *task = TAILQ_FIRST(&orders->tasks); task != NULL;
+         task = TAILQ_NEXT(task, link))
+        if (token == NULL || task->order->token == *token)
+            cancel_task(task);
+}
+
+void node_bucket_orders_cancel_all(struct node_bucket_orders *orders)
+{
+    cancel_tasks(orders, NULL);
+}
+
+int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bucket_order *order)
+{
+    struct node_bucket_task *task;
+    assert(node_loop_is_here(orders->host.loop));
+    if (order->operation == GOSSIP_BUCKET_CANCEL) {
+        cancel_tasks(orders, &order->token);
+        gossip_bucket_order_destroy(&order);
+        return 0;
+    }
+    task = calloc(1, sizeof *task);
+    if (task == NULL) {
+        gossip_bucket_order_destroy(&order);
+        return REPLICA_E_NOMEM;
+    }
+    task->orders = orders;
+    task->order = order;
+    TAILQ_INSERT_TAIL(&orders->tasks, task, link);
+    locate_object(task);
+    find_secret(task);
+    if (task->code != 0)
+        node_bucket_task_end(task);
+    else if (orders->client == NULL)
+        await_client(task);
+    else
+        FIRST_STEPS[order->operation](task);
+    return 0;
+}
+
+const struct node_bucket_ledger *node_bucket_orders_ledger(const struct node_bucket_orders *orders)
+{
+    return &orders->ledger;
+}
+
+struct node_key_file *node_bucket_orders_keys(struct node_bucket_orders *orders)
+{
+    return &orders->keys;
+}
+
+int node_bucket_orders_new(const struct node_bucket_orders_host *host, struct node_bucket_orders **ret_orders)
+{
+    struct node_bucket_orders *orders = calloc(1, sizeof *orders);
+    if (orders == NULL)
+        return REPLICA_E_NOMEM;
+    orders->host = *host;
+    TAILQ_INIT(&orders->tasks);
+    *ret_orders = orders;
+    return 0;
+}
+
+/* A loop that was stopped beforehand runs only its posts, and no timer or watch. */
+static void run_only_posts(struct node_loop *loop)
+{
+    node_loop_stop(loop);
+    (void)node_loop_run(loop);
+}
+
+void node_bucket_orders_destroy(struct node_bucket_orders **orders)
+{
+    struct node_bucket_orders *gone = *orders;
+    if (gone == NULL)
+        return;
+    node_bucket_orders_cancel_all(gone);
+    while (!TAILQ_EMPTY(&gone->tasks) || gone->is_starting) {
+        run_only_posts(gone->host.loop);
+        usleep(DRAIN_US);
+    }
+    s3_client_destroy(&gone->client);
+    node_workers_destroy(&gone->hashers);
+    run_only_posts(gone->host.loop); /* for a renewal of the credentials that was under way */
+    while (gone->sites != NULL) {
+        struct node_bucket_site *site = gone->sites;
+        gone->sites = site->next;
+        free(site);
+    }
+    node_bucket_ledger_close(&gone->ledger);
+    node_key_file_close(&gone->keys);
+    free(gone);
+    *orders = NULL;
+}

@@ -1,0 +1,103 @@
+/* task: one order on its way. Private to this folder; for the loop's thread.
+ *
+ * A task waits for one thing at a time: the client's start, a job, a request, or a chunk. Each of these ends with a call
+ * of the task's next step, also after a cancellation, and the last step calls node_bucket_task_end. */
+#ifndef NODE_BUCKET_TASK_H
+#define NODE_BUCKET_TASK_H
+
+#include "backends/bucket/decryptor.h"
+#include "backends/bucket/orders.h"
+#include "platform/s3/client.h"
+
+struct node_bucket_task;
+typedef void node_bucket_step_fn(struct node_bucket_task *task);
+
+/* Whether presigned uploads to a bucket need an MD5. The state only advances. */
+enum node_bucket_md5 { NODE_BUCKET_MD5_UNKNOWN, NODE_BUCKET_MD5_OMITTED, NODE_BUCKET_MD5_NEEDED };
+
+/* A bucket that this node has used. Requests share it, so that its region is discovered once. */
+struct node_bucket_site {
+    struct node_bucket_site *next;
+    struct s3_bucket bucket;
+    bool is_probing;
+    bool has_answered;                /* a signed request, so its region is known */
+    _Atomic enum node_bucket_md5 md5; /* Hashers read it. */
+};
+
+struct node_bucket_orders {
+    struct node_job start; /* first */
+    struct node_bucket_orders_host host;
+    TAILQ_HEAD(, node_bucket_task) tasks;
+    struct s3_client *client; /* NULL until it has started */
+    struct node_workers *hashers;
+    bool is_starting;
+    struct s3_settings settings; /* The job `start` writes these two. */
+    struct s3_error start_error;
+    struct node_bucket_site *sites; /* at most one for each bucket that the registry has named */
+    struct node_bucket_ledger ledger;
+    struct node_key_file keys;
+};
+
+struct node_bucket_receiver {
+    struct node_bucket_range (*begin)(struct node_bucket_task *task); /* before each attempt */
+    node_bucket_sink_fn *sink; /* off the loop; its context is the task */
+    node_bucket_step_fn *end;
+};
+
+struct node_bucket_task {
+    struct node_job job; /* first */
+    TAILQ_ENTRY(node_bucket_task) link;
+    struct node_bucket_orders *orders;
+    struct gossip_bucket_order *order;
+    atomic_bool is_cancelled;
+    node_bucket_step_fn *next;
+    node_bucket_step_fn *interrupt; /* if set, ends the current wait upon a cancellation */
+    bool is_parked;                 /* It begins again when the client has started, or a probe has ended. */
+
+    struct node_bucket_site *site;
+    char key[GOSSIP_BUCKET_ADDRESS_MAX + GOSSIP_BUCKET_KEY_MAX + 2]; /* within the bucket */
+    size_t prefix_n;                                                 /* the part before order->key */
+    struct s3_request request;
+    void *state;                      /* of upload.c or download.c */
+    struct node_bucket_secret secret; /* if the object is encrypted */
+    const struct node_bucket_receiver *receiver;
+    struct node_bucket_decryptor *decryptor;
+
+    int code;
+    struct s3_error error; /* Its cause is S3_OK after a failure for which the bucket is not to blame. */
+    struct replica_buffer data;
+};
+
+/* Run `run` on one of the workers, or send task->request, and then call `next`. A request that fails sets no code. */
+void node_bucket_task_run(struct node_bucket_task *task, struct node_workers *workers,
+                          void (*run)(struct node_job *job), node_bucket_step_fn *next);
+void node_bucket_task_send(struct node_bucket_task *task, node_bucket_step_fn *next);
+/* Resets task->request to one for the order's key or URL. */
+struct s3_request *node_bucket_task_request(struct node_bucket_task *task, enum s3_operation operation);
+
+/* These set the result's code, unless the task has failed before. The first puts the object's address before the
+ * text. They may also be called from the task's job. */
+void node_bucket_task_fail(struct node_bucket_task *task, int code, enum s3_cause cause, const char *format,
+                           ...) __attribute__((format(printf, 4, 5)));
+void node_bucket_task_fail_locally(struct node_bucket_task *task, int code);
+/* Takes over the error of task->request, if it has one. Returns whether the task may go on. */
+bool node_bucket_task_check(struct node_bucket_task *task);
+void node_bucket_task_take_error(struct node_bucket_task *task, const struct s3_error *error);
+/* Reports the result and frees the task, later. */
+void node_bucket_task_end(struct node_bucket_task *task);
+
+/* Requests the order's object, like node_bucket_task_send. */
+void node_bucket_receive(struct node_bucket_task *task, const struct node_bucket_receiver *receiver);
+/* What decryption has found wrong with the response, as static text; NULL: nothing. */
+const char *node_bucket_receive_fault(const struct node_bucket_task *task);
+
+/* Begins the parked tasks of a site again, or all of them if site is NULL. If error is not NULL, they fail with it. */
+void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
+                               const struct s3_error *error);
+
+/* The first step of each operation. */
+node_bucket_step_fn node_bucket_upload_begin, node_bucket_download_begin, node_bucket_simple_get,
+    node_bucket_simple_head, node_bucket_simple_list, node_bucket_simple_delete, node_bucket_simple_copy,
+    node_bucket_simple_presign, node_bucket_simple_key;
+
+#endif

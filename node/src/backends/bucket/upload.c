@@ -1,0 +1,291 @@
+/* DIGEST and PUT.
+ *
+ *   hold the pieces ──▸ hash the body, unless the order has its digest ──▸ send it ──▸ release the pieces
+ *
+ * Hashing verifies each piece against its content id. Sending reads the pieces again without hashing them: the request
+ * carries the digest, so the server refuses a body that was damaged on the disk or in transit since then.
+ *
+ * For an encrypted bucket, both stages encrypt the body with the same salt, so the digest is that of the ciphertext.
+ *
+ * Once the server has confirmed a SHA-256, DIGEST omits the MD5. A PUT without an MD5 succeeds only if it is confirmed too.
+ *
+ * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
+ * continues, and sending starts over. */
+#include "backends/bucket/body.h"
+#include "backends/bucket/encryptor.h"
+#include "backends/bucket/task.h"
+
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+_Static_assert(sizeof(struct s3_digest) == GOSSIP_BUCKET_DIGEST_SIZE, "an order carries a whole digest");
+
+struct bucket_upload {
+    struct node_bucket_body body;
+    struct node_bucket_encryptor *encryptor; /* NULL if the object is not encrypted */
+    uint64_t size;                           /* of the object */
+    bool is_sending;
+    struct s3_digest_state *hashing;
+    struct s3_digest digest;
+    uint64_t at;            /* how much of the object has been hashed */
+    uint64_t body_at;       /* the position of the last read in the body */
+    int code;               /* of that read */
+    uint64_t fetched_end;   /* A stage fetches only for positions from here on, so it cannot loop. */
+    struct base_wait *wait; /* while a chunk is being fetched */
+};
+
+/* It outlives a task that is cancelled, because the fetch cannot be. */
+struct base_wait {
+    struct node_bucket_task *task;
+};
+
+static struct bucket_upload *upload_of_job(struct node_job *job)
+{
+    return ((struct node_bucket_task *)job)->state;
+}
+
+/* Reading */
+
+static int lend_body(void *context, uint64_t at, const uint8_t **ret_bytes, size_t *ret_n)
+{
+    struct bucket_upload *upload = context;
+    upload->body_at = at;
+    return node_bucket_body_read(&upload->body, at, !upload->is_sending, ret_bytes, ret_n);
+}
+
+static int lend_object(struct bucket_upload *upload, uint64_t at, const uint8_t **ret_bytes, size_t *ret_n)
+{
+    return upload->encryptor != NULL ? node_bucket_encryptor_lend(upload->encryptor, at, ret_bytes, ret_n)
+                                     : lend_body(upload, at, ret_bytes, ret_n);
+}
+
+/* The end */
+
+static void release_pieces(struct node_job *job)
+{
+    struct bucket_upload *upload = upload_of_job(job);
+    node_bucket_body_close(&upload->body);
+    s3_digest_destroy(&upload->hashing);
+    node_bucket_encryptor_destroy(&upload->encryptor);
+    free(upload);
+}
+
+static void end_upload(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0)
+        node_bucket_task_fail_locally(task, upload->code);
+    node_bucket_task_run(task, task->orders->host.movers, release_pieces, node_bucket_task_end);
+}
+
+/* Missing chunks of derived contents */
+
+static void stop_waiting(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    upload->wait->task = NULL;
+    upload->wait = NULL;
+    task->interrupt = NULL;
+}
+
+static void interrupt_wait(struct node_bucket_task *task)
+{
+    stop_waiting(task);
+    end_upload(task);
+}
+
+static void base_fetched(void *context, int code)
+{
+    struct base_wait *wait = context;
+    struct node_bucket_task *task = wait->task;
+    if (task != NULL) {
+        stop_waiting(task);
+        (code == 0 ? task->next : end_upload)(task);
+    }
+    free(wait);
+}
+
+/* A read has failed. The upload ends, unless the missing chunk can be fetched. */
+static void fetch_base_or_end(struct node_bucket_task *task, node_bucket_step_fn *again)
+{
+    const struct node_bucket_orders_host *host = &task->orders->host;
+    struct bucket_upload *upload = task->state;
+    const bool may_fetch = upload->code == REPLICA_E_ABSENT && upload->body_at >= upload->fetched_end &&
+                           !atomic_load(&task->is_cancelled);
+    struct base_wait *wait = may_fetch ? malloc(sizeof *wait) : NULL;
+    if (wait == NULL || !host->fetch_base(host->context, &upload->body.missing, base_fetched, wait)) {
+        free(wait);
+        end_upload(task);
+        return;
+    }
+    wait->task = task;
+    upload->wait = wait;
+    upload->fetched_end = upload->body_at + 1;
+    task->next = again;
+    task->interrupt = interrupt_wait;
+}
+
+/* Sending */
+
+static int read_body(void *context, uint64_t at, void *ret_bytes, size_t n)
+{
+    struct bucket_upload *upload = context;
+    for (size_t done = 0, size; done < n; done += size) {
+        const uint8_t *bytes;
+        upload->code = lend_object(upload, at + done, &bytes, &size);
+        if (upload->code != 0)
+            return EIO;
+        size = size < n - done ? size : n - done;
+        memcpy((uint8_t *)ret_bytes + done, bytes, size);
+    }
+    return 0;
+}
+
+/* After MISMATCH or DENIED, the core uploads the data again with a new digest. DENIED may mean that the server
+ * requires an MD5. */
+static void check_confirmation(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    const bool is_confirmed = task->code == 0 && task->request.result.has_sha256;
+    if (is_confirmed && task->site->md5 == NODE_BUCKET_MD5_UNKNOWN)
+        task->site->md5 = NODE_BUCKET_MD5_OMITTED;
+    if (is_confirmed || s3_digest_has_md5(&upload->digest))
+        return;
+    if (task->code == 0)
+        node_bucket_task_fail(task, REPLICA_E_MISMATCH, S3_E_PROTOCOL,
+                              "the server did not confirm the checksum of the upload");
+    if (task->code == REPLICA_E_MISMATCH || task->code == REPLICA_E_DENIED || task->code == REPLICA_E_IO)
+        task->site->md5 = NODE_BUCKET_MD5_NEEDED;
+}
+
+static void send_body(struct node_bucket_task *task);
+
+static void body_sent(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0) {
+        fetch_base_or_end(task, send_body);
+    } else {
+        (void)node_bucket_task_check(task);
+        check_confirmation(task);
+        end_upload(task);
+    }
+}
+
+static void send_body(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    struct s3_request *request = node_bucket_task_request(task, S3_PUT);
+    upload->code = 0;
+    upload->is_sending = true;
+    request->digest = &upload->digest;
+    request->data = (struct http_data){
+        .kind = HTTP_DATA_STREAM, .read = read_body, .context = upload, .size = upload->size};
+    node_bucket_task_send(task, body_sent);
+}
+
+/* Hashing */
+
+static void run_body_hashing(struct node_job *job)
+{
+    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    struct bucket_upload *upload = task->state;
+    struct s3_error error = {0};
+    upload->code = 0;
+    if (upload->hashing == NULL)
+        (void)s3_digest_new(&upload->hashing, &error);
+    if (error.cause == S3_OK && task->order->operation == GOSSIP_BUCKET_DIGEST &&
+        task->site->md5 == NODE_BUCKET_MD5_OMITTED)
+        s3_digest_omit_md5(upload->hashing);
+    while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->size) {
+        const uint8_t *bytes;
+        size_t n;
+        upload->code = atomic_load(&task->is_cancelled) ? REPLICA_E_CANCELLED
+                                                        : lend_object(upload, upload->at, &bytes, &n);
+        if (upload->code == 0 && s3_digest_add(upload->hashing, bytes, n, &error) == 0)
+            upload->at += n;
+    }
+    if (error.cause == S3_OK && upload->code == 0)
+        (void)s3_digest_finish(upload->hashing, &upload->digest, &error);
+    node_bucket_task_take_error(task, &error);
+    node_bucket_body_rest(&upload->body);
+}
+
+static void hash_body(struct node_bucket_task *task);
+
+static void body_hashed(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    if (upload->code != 0) {
+        fetch_base_or_end(task, hash_body);
+    } else if (task->code == 0 && task->order->operation == GOSSIP_BUCKET_PUT) {
+        upload->fetched_end = 0;
+        send_body(task);
+    } else {
+        (void)replica_buffer_append(&task->data, &upload->digest, sizeof upload->digest);
+        if (upload->encryptor != NULL)
+            (void)replica_buffer_append(&task->data, task->order->salt, sizeof task->order->salt);
+        end_upload(task);
+    }
+}
+
+/* A small body, such as a recovery point, does not queue behind large ones. */
+static void hash_body(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    struct node_bucket_orders *orders = task->orders;
+    node_bucket_task_run(task,
+                         upload->body.size <= REPLICA_CHUNK_SIZE ? orders->host.movers : orders->hashers,
+                         run_body_hashing, body_hashed);
+}
+
+/* The start */
+
+static int begin_encrypting(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+    struct gossip_bucket_order *order = task->order;
+    if (sodium_is_zero(order->salt, sizeof order->salt))
+        randombytes_buf(order->salt, sizeof order->salt);
+    upload->size = node_bucket_cipher_stored_size(upload->body.size);
+    return node_bucket_encryptor_new(&task->secret, order->salt, upload->body.size, lend_body, upload,
+                                     &upload->encryptor);
+}
+
+static void hold_pieces(struct node_job *job)
+{
+    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    struct bucket_upload *upload = task->state;
+    upload->size = upload->body.size;
+    upload->code = node_bucket_body_hold(&upload->body);
+    if (upload->code == 0 && node_bucket_keys_covers(task->order, task->order->key))
+        upload->code = begin_encrypting(task);
+}
+
+static void pieces_held(struct node_bucket_task *task)
+{
+    const struct bucket_upload *upload = task->state;
+    if (upload->code != 0)
+        end_upload(task);
+    else if (task->order->operation == GOSSIP_BUCKET_PUT && task->order->has_digest)
+        send_body(task);
+    else
+        hash_body(task);
+}
+
+void node_bucket_upload_begin(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state = calloc(1, sizeof *upload);
+    if (upload == NULL) {
+        node_bucket_task_fail_locally(task, REPLICA_E_NOMEM);
+        node_bucket_task_end(task);
+        return;
+    }
+    node_bucket_body_init(&upload->body, task->orders->host.contents, task->order);
+    memcpy(&upload->digest, task->order->digest, sizeof upload->digest);
+    node_bucket_task_run(task, task->orders->host.movers, hold_pieces, pieces_held);
+}

@@ -1,0 +1,78 @@
+/* The reserve: a file whose only use is the space that it takes. If somebody else fills the disk it is
+ * removed, and the log has space for the little that a node must write to go on answering readers. */
+#include "backends/store/record.h"
+#include "backends/store/store.h"
+#include "replica/error.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define RESERVE_NAME "RESERVE"
+/* This part of the disk may be taken by the log of one volume. (The only voter of a volume lets it grow to
+ * sixteen times as much, a quarter of the disk, since nobody else has it.) */
+#define LOG_PART 64
+/* Enough to write out the memory of both databases twice, and for a compaction … */
+#define RESERVE_MOST ((uint64_t)64 << 20)
+#define RESERVE_PART 16 /* … but at most this part of a small disk */
+
+uint64_t node_store_reserve_size(const struct node_store *store)
+{
+    struct statvfs disk;
+    uint64_t part;
+    if (fstatvfs(store->directory, &disk) != 0)
+        return 0;
+    part = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_PART;
+    return part < RESERVE_MOST ? part : RESERVE_MOST;
+}
+
+uint64_t node_store_log_size(const struct node_store *store)
+{
+    struct statvfs disk;
+    return fstatvfs(store->directory, &disk) != 0 ? UINT64_MAX
+                                                  : (uint64_t)disk.f_blocks * disk.f_frsize / LOG_PART;
+}
+
+uint64_t node_store_space(const struct node_store *store)
+{
+    struct statvfs disk;
+    return fstatvfs(store->directory, &disk) != 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+struct node_store_inodes node_store_inodes(const struct node_store *store)
+{
+    struct statvfs disk;
+    if (fstatvfs(store->directory, &disk) != 0 || disk.f_files == 0)
+        return (struct node_store_inodes){.total = UINT64_MAX, .free = UINT64_MAX};
+    return (struct node_store_inodes){.total = disk.f_files, .free = disk.f_favail};
+}
+
+int node_store_reserve_make(struct node_store *store, uint64_t size)
+{
+    int fd = openat(store->directory, RESERVE_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600), rv = 0;
+    struct stat status;
+    if (fd < 0)
+        return store_record_errno();
+    if (fstat(fd, &status) != 0)
+        rv = store_record_errno();
+    else if ((uint64_t)status.st_size > size && ftruncate(fd, (off_t)size) != 0)
+        rv = store_record_errno();
+    if (rv == 0 && size > 0 && fallocate(fd, 0, 0, (off_t)size) != 0)
+        rv = store_record_errno();
+    close(fd);
+    if (rv != 0)
+        node_store_reserve_release(store);
+    return rv;
+}
+
+void node_store_reserve_release(struct node_store *store)
+{
+    (void)unlinkat(store->directory, RESERVE_NAME, 0);
+}
+
+bool node_store_reserve_is_made(const struct node_store *store)
+{
+    return faccessat(store->directory, RESERVE_NAME, F_OK, 0) == 0;
+}

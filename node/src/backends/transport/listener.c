@@ -1,0 +1,333 @@
+/* The listening side: who speaks on which connection.
+ *
+ * Nothing that a peer sends is believed before its hello was checked against the CURVE key of the very
+ * connection that it came over. libzmq's routing ids are not bound to that key, so they only tell the way
+ * back. */
+#include "backends/transport/bulk.h"
+#include "backends/transport/transport_internal.h"
+
+#include "platform/process/loop.h"
+
+#include <assert.h>
+#include <sodium.h>
+
+#define MESSAGES_PER_TURN 64
+#define PARTS_MAX         3 /* routing id, header, bytes */
+
+struct inbound {
+    zmq_msg_t parts[PARTS_MAX];
+    size_t n;
+    uint8_t key[NODE_CURVE_KEY_SIZE]; /* of the connection; not on a plain channel */
+    const uint8_t *header;
+    size_t header_n;
+    bool is_answered; /* its routing id has been used up */
+};
+
+/* Back over the connection that it came from, once for each message. A peer that does not read is not waited
+ * for: what its queue does not take is dropped, and the peer asks again. */
+static void reply(struct node_channel_actor *channel, struct inbound *inbound, const void *header,
+                  size_t header_n, const struct replica_buffer *body)
+{
+    void *socket = zsock_resolve(channel->router);
+    assert(!inbound->is_answered);
+    if (body != NULL && body->failed)
+        return;
+    inbound->is_answered = true;
+    if (zmq_msg_send(&inbound->parts[0], socket, ZMQ_SNDMORE | ZMQ_DONTWAIT) < 0)
+        return;
+    zmq_send(socket, header, header_n, ZMQ_DONTWAIT | (body != NULL ? ZMQ_SNDMORE : 0));
+    if (body != NULL)
+        zmq_send(socket, body->data, body->size, ZMQ_DONTWAIT);
+}
+
+static void reply_kind(struct node_channel_actor *channel, struct inbound *inbound, enum node_frame_kind kind)
+{
+    uint8_t header = (uint8_t)kind;
+    reply(channel, inbound, &header, 1, NULL);
+}
+
+static void refuse(struct node_channel_actor *channel, struct inbound *inbound, int code, const char *reason,
+                   const struct replica_id *cluster)
+{
+    const uint8_t header = NODE_FRAME_REFUSED;
+    struct replica_buffer body;
+    replica_buffer_init(&body);
+    replica_pack_array(&body, 3);
+    replica_pack_int(&body, code);
+    replica_pack_cstr(&body, reason);
+    replica_pack_id(&body, cluster);
+    reply(channel, inbound, &header, 1, &body);
+    replica_buffer_close(&body);
+    atomic_fetch_add(&channel->transport->refused, 1);
+}
+
+int node_listener_check_peer(struct node_transport *transport, const struct node_hello *hello,
+                             const char **ret_reason, struct replica_id *ret_own_cluster)
+{
+    struct node_hello own;
+    pthread_mutex_lock(&transport->lock);
+    own = transport->hello;
+    pthread_mutex_unlock(&transport->lock);
+    memset(ret_own_cluster, 0, sizeof *ret_own_cluster);
+    if (hello->protocol_max < own.protocol_min || hello->protocol_min > own.protocol_max) {
+        *ret_reason = "no protocol version in common";
+        return REPLICA_E_VERSION;
+    }
+    if (((hello->features ^ own.features) & NODE_FEATURE_DATA_PLAIN) != 0) {
+        *ret_reason =
+            "only one of the two nodes sends data unencrypted; set data-plain on all nodes or on none";
+        return REPLICA_E_MISMATCH;
+    }
+    if (!replica_id_is_zero(&hello->cluster) && !replica_id_is_zero(&own.cluster) &&
+        !replica_id_equal(&hello->cluster, &own.cluster)) {
+        *ret_reason = "another cluster";
+        *ret_own_cluster = own.cluster;
+        return REPLICA_E_MISMATCH;
+    }
+    return 0;
+}
+
+static void remember_foreigner(struct node_transport *transport, const struct node_hello *hello)
+{
+    struct node_foreigner *all = transport->foreigners,
+                          latest = {.store = hello->store, .cluster = hello->cluster};
+    struct gossip_endpoint parsed;
+    size_t at = 0;
+    if (gossip_endpoint_parse(hello->endpoint, &parsed) != 0)
+        return; /* it is shown to people */
+    memcpy(latest.endpoint, hello->endpoint, sizeof latest.endpoint);
+    pthread_mutex_lock(&transport->lock);
+    while (at < transport->foreigners_n && !replica_id_equal(&all[at].store, &hello->store))
+        at++;
+    if (at == transport->foreigners_n && at < NODE_FOREIGNERS_MAX)
+        transport->foreigners_n++;
+    if (at == NODE_FOREIGNERS_MAX)
+        at--;
+    memmove(&all[1], &all[0], at * sizeof all[0]);
+    all[0] = latest;
+    pthread_mutex_unlock(&transport->lock);
+}
+
+size_t node_transport_foreigners(struct node_transport *transport,
+                                 struct node_foreigner ret_foreigners[NODE_FOREIGNERS_MAX])
+{
+    size_t n;
+    if (transport == NULL)
+        return 0;
+    pthread_mutex_lock(&transport->lock);
+    n = transport->foreigners_n;
+    assert(n <= NODE_FOREIGNERS_MAX);
+    memcpy(ret_foreigners, transport->foreigners, n * sizeof ret_foreigners[0]);
+    pthread_mutex_unlock(&transport->lock);
+    return n;
+}
+
+static void log_refused(struct node_channel_actor *channel, struct inbound *inbound,
+                        const struct node_hello *hello, int code, const char *reason,
+                        const struct replica_id *own_cluster)
+{
+    /* Not of the first part: that one is the router's own, and came from nowhere. */
+    const char *address = zmq_msg_gets(&inbound->parts[1], "Peer-Address");
+    const struct node_transport_handler *handler = &channel->transport->handler;
+    char theirs[33], ours[33], store[33];
+    if (handler->on_refused != NULL)
+        handler->on_refused(handler->context, hello, address, reason);
+    if (code == REPLICA_E_MISMATCH && !replica_id_is_zero(own_cluster)) {
+        remember_foreigner(channel->transport, hello);
+        replica_id_format(&hello->cluster, theirs);
+        replica_id_format(own_cluster, ours);
+        replica_id_format(&hello->store, store);
+        node_transport_log(channel, 2,
+                           "refused store %s at %s: it belongs to cluster %s, this node to cluster %s", store,
+                           hello->endpoint, theirs, ours);
+    } else
+        node_transport_log(channel, 2, "refused a peer at %s: %s",
+                           address != NULL ? address : "an unknown address", reason);
+}
+
+static void answer(struct node_channel_actor *channel, struct inbound *inbound, const uint8_t *token)
+{
+    struct node_transport *transport = channel->transport;
+    uint8_t header[NODE_FRAME_ANSWER_SIZE] = {NODE_FRAME_ANSWER};
+    struct replica_buffer body;
+    if (node_hello_prove(transport->curve_secret, inbound->key, inbound->header + 1, token, header + 1) != 0)
+        return;
+    memcpy(header + 1 + NODE_PROOF_SIZE, token, NODE_TOKEN_SIZE);
+    replica_buffer_init(&body);
+    pthread_mutex_lock(&transport->lock);
+    replica_buffer_append(&body, transport->hello_packed.data, transport->hello_packed.size);
+    pthread_mutex_unlock(&transport->lock);
+    reply(channel, inbound, header, sizeof header, &body);
+    replica_buffer_close(&body);
+}
+
+/* The check and the insertion share the lock, so a concurrent node_transport_drop_revoked cannot miss the session.
+ * Errors: DENIED, NOMEM. */
+static int open_session(struct node_transport *transport, const struct node_hello *hello,
+                        const struct gossip_principal *principal, uint8_t ret_token[NODE_TOKEN_SIZE],
+                        const char **ret_reason)
+{
+    int code = REPLICA_E_DENIED;
+    pthread_mutex_lock(&transport->lock);
+    if (!node_revoked_covers(transport->revoked, &hello->lineage))
+        code = node_sessions_put(&transport->sessions, hello->curve_public, hello, principal, ret_token);
+    pthread_mutex_unlock(&transport->lock);
+    if (code != 0)
+        *ret_reason = code == REPLICA_E_DENIED ? NODE_REASON_REVOKED : replica_error_text(code);
+    return code;
+}
+
+static void on_hello(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    struct node_transport *transport = channel->transport;
+    struct gossip_principal principal;
+    struct node_hello hello = {0};
+    struct replica_id own_cluster;
+    uint8_t token[NODE_TOKEN_SIZE];
+    const char *reason;
+    int code;
+    if (inbound->header_n != NODE_FRAME_HELLO_SIZE || inbound->n != PARTS_MAX) {
+        node_transport_count_dropped(channel->transport);
+        return;
+    }
+    memset(&own_cluster, 0, sizeof own_cluster);
+    code = node_hello_check(transport->keyring, zmq_msg_data(&inbound->parts[2]),
+                            zmq_msg_size(&inbound->parts[2]), inbound->key, node_wall_ms(), &hello,
+                            &principal, &reason);
+    if (code == 0)
+        code = node_listener_check_peer(transport, &hello, &reason, &own_cluster);
+    if (code == 0)
+        code = open_session(transport, &hello, &principal, token, &reason);
+    if (code != 0) {
+        log_refused(channel, inbound, &hello, code, reason, &own_cluster);
+        refuse(channel, inbound, code, reason, &own_cluster);
+        return;
+    }
+    answer(channel, inbound, token);
+    node_link_use_gate(channel, &hello);
+}
+
+static int find_sender(struct node_channel_actor *channel, const struct inbound *inbound,
+                       struct gossip_principal *ret_principal)
+{
+    struct node_transport *transport = channel->transport;
+    uint64_t wall_ms = node_wall_ms();
+    int code;
+    assert(!channel->plain || inbound->header_n == NODE_FRAME_MESSAGE_PLAIN_SIZE); /* the token ends it */
+    pthread_mutex_lock(&transport->lock);
+    code = channel->plain
+               ? node_sessions_find_token(&transport->sessions, inbound->header + NODE_FRAME_MESSAGE_SIZE,
+                                          wall_ms, ret_principal)
+               : node_sessions_find_key(&transport->sessions, inbound->key, wall_ms, ret_principal);
+    pthread_mutex_unlock(&transport->lock);
+    return code;
+}
+
+static bool is_for_us(const struct node_channel_actor *channel, const uint8_t *to)
+{
+    struct replica_id id;
+    memcpy(id.bytes, to, sizeof id.bytes);
+    return replica_id_is_zero(&id) || replica_id_equal(&id, &channel->transport->hello.store);
+}
+
+static void on_message(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    const struct node_transport_handler *handler = &channel->transport->handler;
+    size_t n = zmq_msg_size(&inbound->parts[2]);
+    size_t expected = channel->plain ? NODE_FRAME_MESSAGE_PLAIN_SIZE : NODE_FRAME_MESSAGE_SIZE;
+    struct gossip_principal from;
+    int code;
+    if (inbound->header_n != expected || inbound->n != PARTS_MAX || n == 0) {
+        node_transport_count_dropped(channel->transport);
+        return;
+    }
+    code = find_sender(channel, inbound, &from);
+    if (code != 0 || !is_for_us(channel, inbound->header + 1)) {
+        node_transport_count_dropped(channel->transport);
+        if (code != 0)
+            reply_kind(channel, inbound, NODE_FRAME_STRANGER);
+        return;
+    }
+    atomic_fetch_add(&channel->transport->received_bytes, n);
+    handler->on_message(handler->context, channel->which, &from, zmq_msg_data(&inbound->parts[2]), n);
+}
+
+/* Whether the peer has heard where this node listens for contents now. Else it is made to say hello again, by
+ * whose answer it learns that, and asks again. */
+static bool knows_port(struct node_channel_actor *channel, const struct inbound *inbound)
+{
+    struct node_transport *transport = channel->transport;
+    bool outdated;
+    pthread_mutex_lock(&transport->lock);
+    outdated = node_sessions_is_outdated(&transport->sessions, inbound->key);
+    pthread_mutex_unlock(&transport->lock);
+    return !outdated;
+}
+
+static void on_ask_ticket(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    uint8_t header[NODE_FRAME_TICKET_SIZE] = {NODE_FRAME_TICKET};
+    struct node_transport *transport = channel->transport;
+    struct gossip_principal from;
+    int code = transport->bulk == NULL ? REPLICA_E_INVALID : find_sender(channel, inbound, &from);
+    if (code != 0) {
+        node_transport_count_dropped(channel->transport);
+        if (transport->bulk != NULL)
+            reply_kind(channel, inbound, NODE_FRAME_STRANGER);
+        return;
+    }
+    if (!knows_port(channel, inbound)) {
+        reply_kind(channel, inbound, NODE_FRAME_STRANGER);
+        return;
+    }
+    node_bulk_ticket_issue(transport->bulk, inbound->key, header + 1);
+    reply(channel, inbound, header, sizeof header, NULL);
+}
+
+static void on_ping(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    struct gossip_principal from;
+    if (find_sender(channel, inbound, &from) == 0)
+        reply_kind(channel, inbound, NODE_FRAME_PONG);
+    else
+        node_transport_count_dropped(channel->transport);
+}
+
+static void on_inbound(struct node_channel_actor *channel, struct inbound *inbound)
+{
+    bool probe = inbound->n == 2 && zmq_msg_size(&inbound->parts[1]) == 0;
+    inbound->header = zmq_msg_data(&inbound->parts[1]);
+    inbound->header_n = zmq_msg_size(&inbound->parts[1]);
+    inbound->is_answered = false;
+    if (inbound->n < 2 || inbound->n > PARTS_MAX || (inbound->header_n == 0 && !probe) ||
+        (!channel->plain && node_zap_user(&inbound->parts[1], inbound->key) != 0))
+        node_transport_count_dropped(channel->transport);
+    else if (channel->plain && (probe || inbound->header[0] != NODE_FRAME_MESSAGE))
+        node_transport_count_dropped(channel->transport); /* who one is, is said on the control channel */
+    else if (probe)
+        reply_kind(channel, inbound, NODE_FRAME_WHO);
+    else if (inbound->header[0] == NODE_FRAME_HELLO)
+        on_hello(channel, inbound);
+    else if (inbound->header[0] == NODE_FRAME_MESSAGE)
+        on_message(channel, inbound);
+    else if (inbound->header[0] == NODE_FRAME_ASK_TICKET && channel->which == NODE_CHANNEL_CONTROL)
+        on_ask_ticket(channel, inbound);
+    else if (inbound->header[0] == NODE_FRAME_PING && channel->which == NODE_CHANNEL_CONTROL)
+        on_ping(channel, inbound);
+    else
+        node_transport_count_dropped(channel->transport);
+}
+
+void node_listener_service(struct node_channel_actor *channel)
+{
+    void *socket = zsock_resolve(channel->router);
+    struct inbound inbound;
+    assert(node_channel_is_here(channel));
+    for (unsigned i = 0; i < MESSAGES_PER_TURN; i++) {
+        if (node_socket_receive_frames(socket, inbound.parts, PARTS_MAX, &inbound.n) != 0)
+            break;
+        on_inbound(channel, &inbound);
+        node_socket_close_frames(inbound.parts, PARTS_MAX);
+    }
+    channel->router_again = (zsock_events(channel->router) & ZMQ_POLLIN) != 0;
+}

@@ -1,0 +1,149 @@
+/* Names of other nodes are looked up on threads of their own. libzmq would do it on the thread that serves
+ * connections, where one name server that does not answer would hold up everybody. Nobody waits for the end
+ * of a look-up: whoever started it may let go of it before, and the last of the two frees it. */
+#include "backends/transport/transport_internal.h"
+
+#include "platform/process/thread.h"
+
+#include <arpa/inet.h>
+#include <net/if.h>
+#include <netdb.h>
+
+#define LOOKUPS_MAX   16 /* at once, of the whole process; links ask again at their next tick */
+#define ADDRESSES_MAX 64 /* of one name */
+
+enum lookup_state { LOOKUP_RUNNING, LOOKUP_FOUND, LOOKUP_FAILED };
+
+struct node_lookup {
+    _Atomic unsigned references;
+    _Atomic int state;
+    unsigned pick;
+    char host[GOSSIP_ENDPOINT_MAX + 1];
+    char address[INET6_ADDRSTRLEN + 2]; /* v6 in brackets */
+};
+
+static _Atomic unsigned lookups;
+
+bool node_resolve_is_numeric(const struct gossip_endpoint *endpoint)
+{
+    struct in_addr v4;
+    return endpoint->host[0] == '[' || inet_pton(AF_INET, endpoint->host, &v4) == 1;
+}
+
+void node_resolve_release(struct node_lookup **lookup)
+{
+    if (*lookup != NULL && atomic_fetch_sub(&(*lookup)->references, 1) == 1)
+        free(*lookup);
+    *lookup = NULL;
+}
+
+static void format(const struct addrinfo *one, char ret_address[INET6_ADDRSTRLEN + 2])
+{
+    const struct sockaddr_in *v4 = (const void *)one->ai_addr;
+    const struct sockaddr_in6 *v6 = (const void *)one->ai_addr;
+    char text[INET6_ADDRSTRLEN] = "";
+    if (one->ai_family == AF_INET)
+        inet_ntop(AF_INET, &v4->sin_addr, text, sizeof text);
+    else
+        inet_ntop(AF_INET6, &v6->sin6_addr, text, sizeof text);
+    snprintf(ret_address, INET6_ADDRSTRLEN + 2, one->ai_family == AF_INET ? "%s" : "[%s]", text);
+}
+
+/* IPv4 ones first. */
+static unsigned sort(const struct addrinfo *found, const struct addrinfo *ret_sorted[ADDRESSES_MAX])
+{
+    unsigned n = 0;
+    for (int family = 0; family < 2; family++)
+        for (const struct addrinfo *one = found; one != NULL && n < ADDRESSES_MAX; one = one->ai_next)
+            if (one->ai_family == (family == 0 ? AF_INET : AF_INET6))
+                ret_sorted[n++] = one;
+    return n;
+}
+
+/* The pick'th address; picks beyond the last begin again. */
+static bool choose(const struct addrinfo *found, unsigned pick, char ret_address[INET6_ADDRSTRLEN + 2])
+{
+    const struct addrinfo *sorted[ADDRESSES_MAX];
+    unsigned n = sort(found, sorted);
+    if (n > 0)
+        format(sorted[pick % n], ret_address);
+    return n > 0;
+}
+
+static void *run(void *context)
+{
+    struct node_lookup *lookup = context;
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
+    bool chosen = false;
+    if (getaddrinfo(lookup->host, NULL, &hints, &found) == 0) {
+        chosen = choose(found, lookup->pick, lookup->address);
+        freeaddrinfo(found);
+    }
+    atomic_store(&lookup->state, chosen ? LOOKUP_FOUND : LOOKUP_FAILED);
+    node_resolve_release(&lookup);
+    atomic_fetch_sub(&lookups, 1);
+    return NULL;
+}
+
+struct node_lookup *node_resolve_start(const char *host, unsigned pick)
+{
+    struct node_lookup *lookup = NULL;
+    pthread_t thread;
+    if (atomic_fetch_add(&lookups, 1) < LOOKUPS_MAX)
+        lookup = calloc(1, sizeof *lookup);
+    if (lookup != NULL) {
+        atomic_init(&lookup->references, 2); /* the thread's and the caller's */
+        lookup->pick = pick;
+        snprintf(lookup->host, sizeof lookup->host, "%s", host);
+        if (node_thread_start("lookup", run, lookup, &thread) == 0) {
+            pthread_detach(thread); /* nobody waits for it */
+            return lookup;
+        }
+        free(lookup);
+    }
+    atomic_fetch_sub(&lookups, 1);
+    return NULL;
+}
+
+int node_resolve_result(struct node_lookup *lookup, char ret_host[GOSSIP_ENDPOINT_MAX + 1])
+{
+    int state = atomic_load(&lookup->state);
+    if (state == LOOKUP_RUNNING)
+        return REPLICA_E_AGAIN;
+    if (state == LOOKUP_FAILED)
+        return REPLICA_E_NOTFOUND;
+    snprintf(ret_host, GOSSIP_ENDPOINT_MAX + 1, "%s", lookup->address);
+    return 0;
+}
+
+/* Our own names */
+
+static bool is_own(const struct addrinfo *address)
+{
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool own = fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) == 0; /* at any port */
+    if (fd >= 0)
+        close(fd);
+    return own;
+}
+
+int node_resolve_own(struct gossip_endpoint *endpoint)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *sorted[ADDRESSES_MAX];
+    struct addrinfo *found;
+    unsigned n;
+    int code = REPLICA_E_INVALID;
+    if (strcmp(endpoint->host, "*") == 0 || node_resolve_is_numeric(endpoint) ||
+        if_nametoindex(endpoint->host) != 0)
+        return 0;
+    if (getaddrinfo(endpoint->host, NULL, &hints, &found) != 0)
+        return REPLICA_E_NOTFOUND;
+    n = sort(found, sorted);
+    for (unsigned i = 0; i < n && code != 0; i++)
+        if (is_own(sorted[i])) {
+            format(sorted[i], endpoint->host);
+            code = 0;
+        }
+    freeaddrinfo(found);
+    return code;
+}

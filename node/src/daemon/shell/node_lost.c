@@ -1,0 +1,146 @@
+/* Versions that were lost in a commit of this node, because another writer had changed the same path.
+ *
+ * A commit's answer lists such paths, but nobody reads the answer of a background commit, of an fsync or of
+ * an unmount. So every answer passes through here. Its paths are logged and counted, and they are remembered
+ * for the view until an explicit commit reports them. A restart forgets them; the log keeps them. */
+#include "daemon/shell/node_internal.h"
+
+#include <stdlib.h>
+
+#define PATHS_MAX                                                                                            \
+    1000              /* remembered per view, as many as one answer lists; `remora log --lost` has the rest */
+#define LOGGED_MAX 10 /* paths of one commit that get a log line */
+
+struct node_lost {
+    struct node_lost *next;
+    struct replica_id view;
+    struct replica_id commit;    /* the last one noted: each of its callers gets the same answer */
+    struct replica_buffer paths; /* MessagePack strings, as an answer needs them */
+    size_t paths_n;
+};
+
+static struct node_lost **find_lost(struct node *node, const struct replica_id *view)
+{
+    struct node_lost **at = &node->lost;
+    while (*at != NULL && !replica_id_equal(&(*at)->view, view))
+        at = &(*at)->next;
+    return at;
+}
+
+static void remove_lost(struct node_lost **at)
+{
+    struct node_lost *lost = *at;
+    *at = lost->next;
+    replica_buffer_close(&lost->paths);
+    free(lost);
+}
+
+static void remove_closed_views(struct node *node)
+{
+    for (struct node_lost **at = &node->lost; *at != NULL;)
+        if (replica_view_find(gossip_peer_views(node->peer), &(*at)->view) == NULL)
+            remove_lost(at);
+        else
+            at = &(*at)->next;
+}
+
+/* NULL: out of memory. */
+static struct node_lost *add_lost(struct node *node, const struct replica_id *view)
+{
+    struct node_lost **at;
+    remove_closed_views(node);
+    at = find_lost(node, view);
+    if (*at == NULL && (*at = calloc(1, sizeof **at)) != NULL) {
+        (*at)->view = *view;
+        replica_buffer_init(&(*at)->paths);
+    }
+    return *at;
+}
+
+static void remember_path(struct node_lost *lost, struct replica_path path)
+{
+    struct replica_pack_reader reader;
+    struct replica_path known;
+    replica_pack_reader_init(&reader, lost->paths.data, lost->paths.size);
+    for (size_t i = 0; i < lost->paths_n; i++)
+        if (replica_pack_read_str(&reader, REPLICA_PATH_MAX, &known.text, &known.size) == 0 &&
+            replica_bytes_compare(known.text, known.size, path.text, path.size) == 0)
+            return;
+    if (lost->paths_n == PATHS_MAX)
+        return;
+    replica_pack_str(&lost->paths, path.text, path.size);
+    lost->paths_n = lost->paths.failed ? 0 : lost->paths_n + 1;
+}
+
+static void log_path(const struct node *node, const struct replica_id *view_id, struct replica_path path,
+                     size_t n)
+{
+    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), view_id);
+    const struct gossip_volume *volume =
+        view == NULL ? NULL
+                     : gossip_control_volume(gossip_peer_control(node->peer),
+                                             &replica_view_info(view)->options.volume);
+    const char *name = volume == NULL ? "VOLUME" : volume->name;
+    node_log(
+        NODE_LOG_WARNING, "version_lost",
+        "volume=%s paths=%zu path=\"%.*s\" text=\"another writer changed this path at the same time, and one "
+        "version was lost; `remora log %s --lost` lists it, and `remora restore` brings it back\"",
+        name, n, (int)path.size, path.text, name);
+}
+
+void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n)
+{
+    struct replica_pack_reader reader;
+    struct replica_path path;
+    struct replica_id commit;
+    struct node_lost *lost;
+    size_t items, paths_n;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 16, &items);
+    replica_pack_skip(&reader); /* the token */
+    replica_pack_read_id(&reader, &commit);
+    replica_pack_skip(&reader); /* the numbers of ops and of bytes */
+    replica_pack_skip(&reader);
+    if (replica_pack_read_array(&reader, PATHS_MAX, &paths_n) != 0 || paths_n == 0)
+        return;
+    lost = add_lost(node, view);
+    if (lost == NULL || replica_id_equal(&lost->commit, &commit))
+        return;
+    lost->commit = commit;
+    node->lost_total += paths_n;
+    for (size_t i = 0;
+         i < paths_n && replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++) {
+        if (i < LOGGED_MAX)
+            log_path(node, view, path, paths_n);
+        remember_path(lost, path);
+    }
+}
+
+bool node_lost_report(struct node *node, const struct replica_id *view, struct replica_buffer *out)
+{
+    struct node_lost *lost = *find_lost(node, view);
+    if (lost == NULL || lost->paths_n == 0)
+        return false;
+    replica_pack_array(out, lost->paths_n);
+    replica_buffer_append(out, lost->paths.data, lost->paths.size);
+    replica_buffer_close(&lost->paths);
+    lost->paths_n = 0;
+    return true;
+}
+
+size_t node_lost_unreported(struct node *node, const struct replica_id *view, struct replica_path *ret_first)
+{
+    const struct node_lost *lost = *find_lost(node, view);
+    struct replica_pack_reader reader;
+    if (lost == NULL || lost->paths_n == 0)
+        return 0;
+    replica_pack_reader_init(&reader, lost->paths.data, lost->paths.size);
+    (void)replica_pack_read_str(&reader, REPLICA_PATH_MAX, &ret_first->text, &ret_first->size);
+    return lost->paths_n;
+}
+
+void node_lost_close(struct node *node)
+{
+    while (node->lost != NULL)
+        remove_lost(&node->lost);
+}

@@ -1,0 +1,419 @@
+/* Local requests of the API, the mounts and the node itself.
+ *
+ *   node_request ──▸ queued ──▸ stepped: the peer has it ──▸ answered, perhaps with progress first
+ *        └─ a commit of a mounted view: queued once the kernel has sent what programs wrote ─┘
+ *
+ * A reload of a mounted view is not queued at all: the mount makes requests of its own for it, and answers it.
+ *
+ * From node_request to its final answer a request is in `open`, under its token. It has exactly one final
+ * answer: the peer's; that of node_request_fail_all if the store has failed; or that of node_request_end. Who
+ * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
+#include "daemon/shell/node_internal.h"
+
+#include "daemon/audit/life.h"
+#include "fs/mount/writers.h"
+#include "platform/process/user.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REQUESTS_PER_TURN 32 /* steps for callers before messages and timers get their turn */
+
+static struct node_open_request **bucket_of(struct node *node, uint64_t token)
+{
+    return &node->open[token & (NODE_REQUEST_BUCKETS - 1)];
+}
+
+/* Where the open request of that token hangs; points to NULL if there is none. */
+static struct node_open_request **find_open(struct node *node, uint64_t token)
+{
+    struct node_open_request **at = bucket_of(node, token);
+    while (*at != NULL && (*at)->token != token)
+        at = &(*at)->next;
+    return at;
+}
+
+static void forget(struct node *node, struct node_open_request **at)
+{
+    struct node_open_request *gone = *at;
+    assert(gone->kind != GOSSIP_PEER_COMMIT || node->commits_open > 0);
+    *at = gone->next;
+    if (gone->kind == GOSSIP_PEER_COMMIT)
+        node->commits_open--;
+    free(gone);
+}
+
+static void step_one(struct node *node)
+{
+    struct node_queued_request *queued = node->queue;
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST, .request = &queued->request};
+    struct node_open_request *open = *find_open(node, queued->request.token);
+    if (open != NULL)
+        open->stepped = true;
+    node->queue = queued->next;
+    if (node->queue == NULL)
+        node->queue_last = &node->queue;
+    node_step(node, &event);
+    if (node->failed != 0)
+        node_request_fail_all(node); /* one that would have to wait */
+    free(queued);
+}
+
+static void post_queue(struct node *node)
+{
+    if (node->queue_posted)
+        return;
+    node->queue_posted = true;
+    node_loop_post(node->loop, &node->queue_post);
+}
+
+static void run_queue(void *context)
+{
+    struct node *node = context;
+    assert(node->queue_posted);
+    node->queue_posted = false;
+    if (node->ending || node->fatal != 0)
+        return;
+    for (int i = 0; i < REQUESTS_PER_TURN && node->queue != NULL; i++)
+        step_one(node);
+    if (node->queue != NULL)
+        post_queue(node);
+}
+
+void node_request_init(struct node *node)
+{
+    node->queue_last = &node->queue;
+    node->queue_post = (struct node_post){.call = run_queue, .context = node};
+}
+
+/* Of those that were made before `last`. Fetches are ended by the files that they are for. NULL: there is
+ * none. */
+static struct node_open_request **find_unanswered(struct node *node, uint64_t last)
+{
+    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
+        for (struct node_open_request **at = &node->open[i]; *at != NULL; at = &(*at)->next)
+            if ((*at)->token <= last && (*at)->kind != GOSSIP_PEER_FETCH &&
+                (*at)->kind != GOSSIP_PEER_MAKE_SPACE)
+                return at;
+    return NULL;
+}
+
+/* Else a program's call into a mount that the next node takes over would keep that mount for ever. What is
+ * asked for in return is dropped. */
+void node_request_end(struct node *node)
+{
+    const uint64_t last = node->next_token;
+    struct node_open_request **at;
+    assert(node->ending);
+    while ((at = find_unanswered(node, last)) != NULL) {
+        const struct node_open_request request = **at;
+        const bool may_have_happened =
+            request.stepped && (request.kind == GOSSIP_PEER_COMMIT || request.kind == GOSSIP_PEER_CONTROL);
+        forget(node, at);
+        request.answer(request.context, may_have_happened ? REPLICA_E_INDETERMINATE : REPLICA_E_CANCELLED,
+                       NULL, 0, true);
+    }
+}
+
+void node_request_close(struct node *node)
+{
+    assert(node->ending); /* else callers would wait for ever */
+    while (node->queue != NULL) {
+        struct node_queued_request *gone = node->queue;
+        node->queue = gone->next;
+        free(gone);
+    }
+    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
+        while (node->open[i] != NULL)
+            forget(node, &node->open[i]);
+}
+
+static void enqueue(struct node *node, struct node_queued_request *queued)
+{
+    queued->next = NULL;
+    *node->queue_last = queued;
+    node->queue_last = &queued->next;
+    post_queue(node);
+}
+
+/* Called once the mounts have handed over all that programs wrote: now the commit can be queued. */
+static void enqueue_flushed(void *context)
+{
+    struct node_queued_request *queued = context;
+    assert(node_loop_is_here(queued->node->loop));
+    if (*find_open(queued->node, queued->request.token) != NULL)
+        enqueue(queued->node, queued);
+    else
+        free(queued); /* its caller has gone */
+}
+
+/* A request that failed for want of memory is answered from the loop: never from within node_request. */
+struct refusal {
+    struct node_post post;
+    node_answer_fn answer;
+    void *context;
+};
+
+static void refuse(void *context)
+{
+    struct refusal *refusal = context;
+    refusal->answer(refusal->context, REPLICA_E_NOMEM, NULL, 0, true);
+    free(refusal);
+}
+
+static void refuse_later(struct node *node, node_answer_fn answer, void *context)
+{
+    struct refusal *refusal = malloc(sizeof *refusal);
+    if (refusal == NULL)
+        abort(); /* not even 40 bytes: nothing can go on */
+    *refusal =
+        (struct refusal){.post = {.call = refuse, .context = refusal}, .answer = answer, .context = context};
+    node_loop_post(node->loop, &refusal->post);
+}
+
+/* A commit that no client has asked for belongs to the mount's only writer, or else to the user who opened the view. */
+static void attribute_commit(struct node *node, struct gossip_peer_request *request)
+{
+    struct replica_views *views = node->peer == NULL ? NULL : gossip_peer_views(node->peer);
+    const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &request->view);
+    uint32_t uid;
+    if (view == NULL)
+        return;
+    uid = replica_view_info(view)->options.uid;
+    if (node->mounts != NULL)
+        uid = node_mounts_take_writer(node->mounts, &request->view, uid);
+    if (!request->message.user.is_known)
+        request->message.user = node_user_find(uid);
+}
+
+uint64_t node_request(struct node *node, const struct gossip_peer_request *request, node_answer_fn answer,
+                      void *context)
+{
+    struct node_open_request *open = malloc(sizeof *open);
+    struct node_queued_request *queued = malloc(sizeof *queued);
+    struct node_open_request **bucket;
+    uint64_t token = ++node->next_token;
+    assert(node_loop_is_here(node->loop));
+    assert(answer != NULL);
+    if (open == NULL || queued == NULL) {
+        free(open);
+        free(queued);
+        refuse_later(node, answer, context);
+        return token;
+    }
+    bucket = bucket_of(node, token);
+    *open = (struct node_open_request){.next = *bucket,
+                                       .token = token,
+                                       .kind = request->kind,
+                                       .is_part = request->stays || request->up_to != NULL,
+                                       .is_rank = request->group.name != NULL,
+                                       .view = request->view,
+                                       .began_us = node_now_us(),
+                                       .answer = answer,
+                                       .context = context};
+    *bucket = open;
+    if (request->kind == GOSSIP_PEER_COMMIT)
+        node->commits_open++;
+    queued->node = node;
+    queued->request = *request;
+    queued->request.token = token;
+    queued->request.control.token = token;
+    if (request->kind == GOSSIP_PEER_COMMIT)
+        attribute_commit(node, &queued->request);
+    if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && node->mounts != NULL &&
+        node_mounts_reload(node->mounts, &queued->request))
+        free(queued);
+    else if (request->kind != GOSSIP_PEER_COMMIT || node->mounts == NULL ||
+             !node_mounts_flush(node->mounts, &request->view, enqueue_flushed, queued))
+        enqueue(node, queued);
+    return token;
+}
+
+void node_request_now(struct node *node, const struct gossip_peer_request *request, node_answer_fn answer,
+                      void *context)
+{
+    const bool is_first = !node->queue_posted;
+    assert(!node->stepping);
+    node->queue_posted = true; /* The call below takes the place of the post. */
+    node_request(node, request, answer, context);
+    if (is_first)
+        run_queue(node);
+}
+
+bool node_request_is_open(struct node *node, uint64_t token)
+{
+    return *find_open(node, token) != NULL;
+}
+
+/* A request that is still in the queue can simply be taken out of it. */
+static bool drop_queued(struct node *node, uint64_t token)
+{
+    for (struct node_queued_request **at = &node->queue; *at != NULL; at = &(*at)->next)
+        if ((*at)->request.token == token && (*at)->request.kind != GOSSIP_PEER_CANCEL) {
+            struct node_queued_request *gone = *at;
+            *at = gone->next;
+            if (*at == NULL)
+                node->queue_last = at;
+            free(gone);
+            return true;
+        }
+    return false;
+}
+
+void node_request_cancel(struct node *node, uint64_t token)
+{
+    struct node_open_request **at = find_open(node, token);
+    struct node_queued_request *queued;
+    assert(node_loop_is_here(node->loop));
+    if (*at == NULL)
+        return;
+    forget(node, at);
+    if (drop_queued(node, token) || node->ending)
+        return;
+    queued = malloc(sizeof *queued);
+    if (queued == NULL)
+        return; /* the request goes on; its answer is thrown away */
+    memset(queued, 0, sizeof *queued);
+    queued->request.kind = GOSSIP_PEER_CANCEL;
+    queued->request.token = token;
+    enqueue(node, queued);
+}
+
+static void count(struct node *node, const struct node_open_request *open, int code)
+{
+    if (open->is_rank && code == 0) /* Its duration is mostly the wait for other ranks. */
+        return;
+    if (open->kind == GOSSIP_PEER_COMMIT)
+        node_metrics_add_outcome(&node->commits, code, node_now_us() - open->began_us);
+    else if (open->kind == GOSSIP_PEER_RELOAD && !open->is_part)
+        node_metrics_add_outcome(&node->reloads, code, node_now_us() - open->began_us);
+}
+
+void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
+                         size_t n)
+{
+    struct node_open_request **at = find_open(node, answer->token);
+    node_answer_fn call;
+    void *context;
+    int code = answer->code;
+    if (*at == NULL) /* its caller has gone */
+        return;
+    call = (*at)->answer;
+    context = (*at)->context;
+    if ((*at)->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)
+        code = node->failed; /* The edit's own batch may be the one that could not be written. */
+    if (answer->final) {
+        const struct replica_id view = (*at)->view;
+        const bool has_committed = (*at)->kind == GOSSIP_PEER_COMMIT && code == 0;
+        count(node, *at, code);
+        forget(node, at);
+        if (has_committed) {
+            audit_events_committed(node->audit, &view, result, n);
+            node_lost_note(node, &view, result, n);
+            node_unseen_check(node, &view);
+            node_uncommitted_check(node, &view);
+            if (node->mounts != NULL)
+                node_mounts_note_published(node->mounts, &view);
+        }
+    }
+    call(context, code, result, n, answer->final);
+}
+
+/* Answers that were to wait for a sync, and cannot: the store has failed, or there was no memory to keep
+ * them. Their callers are told what is known for certain */
+
+static const char *unknown_text(const struct node *node)
+{
+    return node->failed != 0 ? "the node's store failed before the outcome was known: the operation may have "
+                               "taken effect, or may do so when the store is reopened"
+                             : "the node ran out of memory before the outcome was known: the operation may "
+                               "have taken effect";
+}
+
+static void say_lost(struct node *node, uint64_t token, int code, bool final)
+{
+    struct gossip_answer answer = {.token = token, .code = code, .final = final};
+    struct replica_buffer payload;
+    char text[512] = "the node is out of memory; try again later";
+    assert(code != 0); /* nothing is said to be done before it is durable */
+    if (node->failed != 0)
+        (void)node_space_refuses(node, false, text, sizeof text);
+    replica_buffer_init(&payload);
+    replica_pack_array(&payload, 1);
+    replica_pack_cstr(&payload, code == REPLICA_E_INDETERMINATE ? unknown_text(node) : text);
+    node_request_answer(node, &answer, payload.data, payload.size);
+    replica_buffer_close(&payload);
+}
+
+void node_request_lost(struct node *node, uint64_t token, int code, bool final)
+{
+    const struct node_open_request *open = *find_open(node, token);
+    if (open == NULL)
+        return;
+    if ((open->kind == GOSSIP_PEER_COMMIT || open->kind == GOSSIP_PEER_CONTROL) &&
+        (code == 0 || code == REPLICA_E_INDETERMINATE)) /* others may know of it */
+        say_lost(node, token, REPLICA_E_INDETERMINATE, final);
+    else
+        say_lost(node, token, node->failed != 0 ? node->failed : REPLICA_E_NOMEM, final);
+}
+
+/* After the store has failed: how a commit ended whose answer was lost. Its view is frozen and has no stamp:
+ * it was certainly not minted. Its view is not frozen: it was minted, and only has to appear in the view; or
+ * the caller had joined the commit of another one. The frozen view of a rank may have been published by its
+ * group without a stamp of its own. */
+static int outcome_of(struct node *node, const struct node_open_request *open)
+{
+    struct replica_views *views = gossip_peer_views(node->peer);
+    const struct replica_view *view = views == NULL ? NULL : replica_view_find(views, &open->view);
+    switch (open->kind) {
+    case GOSSIP_PEER_COMMIT:
+        return !open->is_rank && view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_FROZEN
+                   ? node->failed
+                   : REPLICA_E_INDETERMINATE;
+    case GOSSIP_PEER_CONTROL:
+        return REPLICA_E_INDETERMINATE;
+    case GOSSIP_PEER_RELOAD:
+    case GOSSIP_PEER_VIEW_OPEN:
+    case GOSSIP_PEER_SHOW:
+        return node->failed;
+    default:
+        return 0; /* the peer answers */
+    }
+}
+
+static bool fail_one(struct node *node, size_t bucket)
+{
+    for (struct node_open_request *open = node->open[bucket]; open != NULL; open = open->next) {
+        int code = open->stepped ? outcome_of(node, open) : 0;
+        if (code == 0)
+            continue;
+        say_lost(node, open->token, code, true);
+        return true;
+    }
+    return false;
+}
+
+void node_request_fail_all(struct node *node)
+{
+    assert(node->failed != 0);
+    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
+        while (fail_one(node, i)) {
+        }
+}
+
+void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size)
+{
+    struct replica_pack_reader reader;
+    const char *text;
+    size_t items = 0, length;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 1, &items);
+    if (items != 1 || replica_pack_read_str(&reader, size, &text, &length) != 0 || length == 0) {
+        text = replica_error_text(code);
+        length = strlen(text);
+    }
+    snprintf(ret_text, size, "%.*s", (int)length, text);
+}

@@ -1,0 +1,256 @@
+/* Drafts that a commit needs as contents: they are settled.
+ *
+ *   ordered by the peer ──▸ a worker freezes the draft, hashes it and makes it a content ──▸ the peer hears so
+ *                              ▴       │ parts of the draft's base are missing or damaged
+ *                              └───────┴─▸ they are fetched from others
+ *
+ * If there is no space for the content, cached data is evicted, and the worker tries again.
+ *
+ * If the base is not on this node, the content is only derived (replica/contents_derived.h), unless the node is a voter
+ * of the volume and must store it anyway (may_derive). */
+#include "daemon/shell/node_internal.h"
+
+#include "replica/contents_derived.h"
+#include "replica/contents_draft.h"
+#include "replica/contents_draft_verified.h"
+#include "replica/contents_files.h"
+#include "replica/entry.h"
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define DERIVED_SHARE                                                                                        \
+    4 /* A voter does not assemble a changed file that takes more than this part of its store. */
+#define FETCHES_MAX 4 /* of what a draft rests on: then the disk is to blame */
+
+struct settle {
+    struct node_job job;
+    struct node *node;
+    struct gossip_settle order;
+    struct settle *next, *previous; /* of the node: those under way */
+    _Atomic uint64_t read;          /* bytes so far */
+    struct replica_blob blob;
+    uint64_t size, data_bytes;
+    int64_t mtime_ns;
+    uint8_t bytes[REPLICA_INLINE_MAX];
+    int code;
+    uint64_t expected; /* node_uncommitted_expect */
+    struct node_space_waiter space_waiter;
+    bool has_base, may_derive;
+    bool needs_one_chunk; /* of the base, derivation.missing; otherwise all that the draft uses */
+    struct replica_derived_request derivation;
+    /* Set while parts of the draft's base are fetched from others */
+    struct node_file *file;
+    struct node_file_fetching fetching;
+    unsigned fetches;
+};
+
+static void settled(struct node_job *job);
+
+static int count_read(void *context, uint64_t bytes)
+{
+    struct settle *settle = context;
+    atomic_store(&settle->read, bytes);
+    return 0;
+}
+
+/* The freeze waits for writes that have begun: they belong to the commit. */
+static int settle_draft(struct settle *settle, struct replica_draft *draft)
+{
+    struct replica_content_id base;
+    size_t n;
+    int rv;
+    replica_draft_freeze(draft);
+    replica_draft_rest(draft);
+    replica_draft_look(draft, &settle->size, &settle->mtime_ns);
+    settle->data_bytes = replica_draft_data_bytes(draft);
+    settle->has_base = replica_draft_base_content(draft, &base);
+    if (settle->size <= REPLICA_INLINE_MAX) {
+        settle->blob = (struct replica_blob){
+            .kind = REPLICA_BLOB_INLINE, .data = settle->bytes, .size = (size_t)settle->size};
+        return replica_draft_verified_read(draft, settle->bytes, sizeof settle->bytes, 0, &n);
+    }
+    settle->blob.kind = REPLICA_BLOB_CONTENT;
+    rv = settle->may_derive ? replica_derived_make(draft, &settle->derivation, &settle->blob.content)
+                            : REPLICA_E_REFUSED;
+    settle->needs_one_chunk = rv == REPLICA_E_ABSENT;
+    if (rv != REPLICA_E_REFUSED)
+        return rv;
+    return replica_contents_files_ingest_draft(settle->node->store->contents, settle->order.draft, count_read,
+                                               settle, &settle->blob.content);
+}
+
+static void run_settle(struct node_job *job)
+{
+    struct settle *settle = (struct settle *)job;
+    struct replica_draft *draft;
+    settle->code = replica_draft_open(settle->node->store->contents, settle->order.draft, &draft);
+    if (settle->code != 0)
+        return;
+    settle->code = settle_draft(settle, draft);
+    replica_draft_close(&draft);
+}
+
+static void settle_again(void *context)
+{
+    struct settle *settle = context;
+    if (settle->code != 0 || settle->node->workers == NULL)
+        settled(&settle->job);
+    else
+        node_workers_submit(settle->node->workers, &settle->job);
+}
+
+/* Perhaps called from within a step: so it goes on in the loop's next turn. */
+static void fetched_base(struct node_file_fetching *fetching, int code)
+{
+    struct settle *settle = fetching->context;
+    assert(settle->file != NULL);
+    node_files_release(&settle->file);
+    settle->code = code;
+    settle->job.post = (struct node_post){.call = settle_again, .context = settle};
+    node_loop_post(settle->node->loop, &settle->job.post);
+}
+
+/* False: nobody can be asked for them any more. */
+static bool fetch_base(struct settle *settle)
+{
+    struct node *node = settle->node;
+    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &settle->order.view);
+    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
+                                        .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = settle->order.draft}};
+    struct node_file_origin origin = {.view = settle->order.view};
+    /* A derivation needs one chunk for each page of ids, and the chunks whose length has changed. */
+    const unsigned fetches_max =
+        FETCHES_MAX + (settle->may_derive ? 2 * replica_merkle_pages(settle->size) + 2 : 0);
+    assert(settle->file == NULL);
+    if (view == NULL || node->ending || ++settle->fetches > fetches_max)
+        return false;
+    origin.volume = replica_view_info(view)->options.volume;
+    if (node_files_open(node->files, &origin, &entry, &settle->file) != 0)
+        return false;
+    settle->fetching = (struct node_file_fetching){
+        .file = settle->file, .n = REPLICA_CONTENT_SIZE_MAX, .done = fetched_base, .context = settle};
+    if (settle->needs_one_chunk) {
+        settle->fetching.offset = settle->derivation.missing * REPLICA_CHUNK_SIZE;
+        settle->fetching.n = REPLICA_CHUNK_SIZE;
+        settle->fetching.is_exact = true;
+    }
+    node_file_fetch(&settle->fetching);
+    return true;
+}
+
+static void report(struct settle *settle);
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    struct settle *settle = waiter->context;
+    if (code == 0)
+        node_workers_submit(settle->node->workers, &settle->job);
+    else
+        report(settle);
+}
+
+/* A draft without a base becomes the content's file, and needs next to no space. Any other is copied, in part or in full. That
+ * copy did not fit into the free space, so the next attempt gets twice as much, as far as eviction can provide it. */
+static uint64_t estimate_disk_bytes(const struct settle *settle)
+{
+    const struct node_usage usage = node_space_usage(settle->node);
+    const uint64_t spare = usage.available - MIN(usage.available, usage.floor),
+                   copied = settle->has_base ? MIN(settle->data_bytes, spare + MIN(spare, usage.held)) : 0;
+    return MAX(copied, MIN(settle->size, REPLICA_CHUNK_SIZE));
+}
+
+static bool wait_for_space(struct settle *settle)
+{
+    struct node_space_waiter *waiter = &settle->space_waiter;
+    waiter->disk_bytes = estimate_disk_bytes(settle);
+    waiter->capacity_bytes = node_votes(settle->node) ? settle->data_bytes : 0;
+    waiter->done = on_space;
+    waiter->context = settle;
+    return node_make_space(settle->node, waiter);
+}
+
+static void settled(struct node_job *job)
+{
+    struct settle *settle = (struct settle *)job;
+    assert(settle->file == NULL); /* nothing is being fetched for it */
+    if (settle->code == REPLICA_E_ABSENT && fetch_base(settle))
+        return;
+    if (settle->code != REPLICA_E_NOSPACE || !wait_for_space(settle))
+        report(settle);
+}
+
+static void report(struct settle *settle)
+{
+    struct node *node = settle->node;
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_SETTLED,
+                                      .view = settle->order.view,
+                                      .draft = settle->order.draft,
+                                      .blob = settle->blob,
+                                      .size = settle->size,
+                                      .code = settle->code};
+    if (settle->code == 0 && settle->blob.kind == REPLICA_BLOB_CONTENT)
+        node_uncommitted_add(
+            node, &event.view, true,
+            replica_contents_stored(node->store->contents, &settle->blob.content, REPLICA_RANGE_ALL));
+    node_uncommitted_expect(node, &settle->expected, 0);
+    if (settle->order.draft >= REPLICA_DRAFT_DATED)
+        event.mtime_ns = &settle->mtime_ns;
+    if (settle->code == 0)
+        node->contents_dirty = true;
+    if (settle->code == 0 && node->mounts != NULL)
+        node_mounts_settled(node->mounts, &event.view, event.draft, &event.blob);
+    node_step(node, &event);
+    if (settle->previous != NULL)
+        settle->previous->next = settle->next;
+    else
+        node->settling = settle->next;
+    if (settle->next != NULL)
+        settle->next->previous = settle->previous;
+    free(settle);
+}
+
+/* A voter needs the whole content in case its upload fails. But a file in a bucket may be too large for that. */
+static bool may_derive(struct node *node, const struct replica_id *volume, uint64_t size)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    const struct gossip_volume *entry = gossip_control_volume(control, volume);
+    return !gossip_control_has_seat(control, volume, &node->store->id) ||
+           (entry->bucket.address[0] != '\0' && size > node_space_measure(node).limit / DERIVED_SHARE);
+}
+
+void node_settle(struct node *node, const struct gossip_settle *order)
+{
+    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &order->view);
+    struct settle *settle = calloc(1, sizeof *settle);
+    if (settle == NULL) { /* the commit would wait for it for ever */
+        node_step_stop(node, REPLICA_E_NOMEM);
+        return;
+    }
+    *settle = (struct settle){
+        .job = {.run = run_settle, .done = settled}, .node = node, .order = *order, .next = node->settling};
+    if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
+        node_uncommitted_expect(node, &settle->expected, settle->size);
+    if (view != NULL) {
+        settle->derivation = (struct replica_derived_request){
+            .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
+        settle->may_derive = may_derive(node, &settle->derivation.volume, settle->size);
+    }
+    if (node->settling != NULL)
+        node->settling->previous = settle;
+    node->settling = settle;
+    node_workers_submit(node->workers, &settle->job);
+}
+
+uint64_t node_settle_bytes(const struct node *node, const struct replica_id *view)
+{
+    uint64_t bytes = 0;
+    assert(node_loop_is_here(node->loop));
+    for (const struct settle *settle = node->settling; settle != NULL; settle = settle->next)
+        if (replica_id_equal(&settle->order.view, view))
+            bytes += atomic_load(&settle->read);
+    return bytes;
+}

@@ -1,0 +1,253 @@
+/* Signals (SIGHUP: the key file has changed), and the end of a node, which the first SIGTERM or SIGINT
+ * begins:
+ *
+ *   serving ──signal──▸ stopping: no new callers, mounts are taken away
+ *                          │ all are gone
+ *                          ▾
+ *                       last commits, of all AUTO views that have changes
+ *                          │ each has its answer
+ *                          ▾
+ *                       a voter waits until its volumes' buckets have all commits
+ *                          │ they have, or the shutdown timeout is over
+ *                          ▾
+ *                       leaving: the other nodes are told ──LEAVE_MS──▸ the loop stops
+ *
+ * The order matters: only once a mount is gone has the kernel sent all that programs wrote there, and a
+ * commit needs the other nodes. A second signal ends the process at once.
+ *
+ * With --keep-mounts, SIGTERM leaves the mounts to the next node. They are served until the loop stops, and get a
+ * last background commit. What programs write after that is for the next node to commit. */
+#include "daemon/shell/node_internal.h"
+#include "daemon/shell/node_orders.h"
+
+#include "daemon/audit/life.h"
+#include "gossip/bucket_status.h"
+#include "replica/error.h"
+#include "services/api/job.h"
+
+#include <assert.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/signalfd.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#define TICK_MS          20    /* between looks whether the last commits are through */
+#define LEAVE_MS         250   /* for the last messages to leave a busy machine */
+#define WRITE_BACK_MS    30000 /* for the dirty pages of kept mounts */
+#define COMMIT_ROUNDS    3   /* An edit that was under way can reach its view after the first last commit. */
+#define EXIT_INTERRUPTED 130 /* as shells report SIGINT; docs/operations.md */
+
+bool node_publishes(const struct node *node, const struct replica_view_info *info)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node->peer), &info->options.volume);
+    return info->options.flags & REPLICA_VIEW_AUTO && volume != NULL && !volume->deleted;
+}
+
+static bool is_unfinished(const struct node *node, const struct replica_view_info *info)
+{
+    return node_publishes(node, info) && (info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE);
+}
+
+static bool is_kept_mount(const struct node *node, const struct replica_view_info *info)
+{
+    return node->keeps_mounts && node_mounts_path(node->mounts, &info->options.id) != NULL;
+}
+
+/* Programs go on writing to a kept mount, so its changes count only if a last commit has not succeeded. */
+static size_t count_unfinished(struct node *node)
+{
+    const bool has_failed =
+        node->last_commits > 0 || node->commit_rounds == COMMIT_ROUNDS || node->has_failed_commit;
+    struct replica_views *views = gossip_peer_views(node->peer);
+    size_t n = 0;
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        n += is_unfinished(node, info) && (has_failed || !is_kept_mount(node, info));
+    }
+    return n;
+}
+
+static void on_left(void *context)
+{
+    struct node *node = context;
+    assert(node->leaving);
+    node_loop_stop(node->loop);
+}
+
+/* The last words take a moment to go out. */
+static void leave(void *context)
+{
+    struct node *node = context;
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_LEAVE};
+    assert(node->stopping && node->leaving);
+    audit_life_leave(node->audit);
+    if (gossip_member_count(gossip_peer_member(node->peer)) == 1) {
+        node_loop_stop(node->loop);
+        return;
+    }
+    node_step(node, &event);
+    node_loop_timer_set(node->left, node_now_ms() + LEAVE_MS);
+}
+
+static void finish_commits(struct node *node)
+{
+    if (node->leaving)
+        return;
+    node->unfinished = count_unfinished(node);
+    if (node->unfinished > 0)
+        node_log(NODE_LOG_WARNING, "shutdown_unfinished",
+                 "views=%zu text=\"the changes of these views are kept in the store and can be committed "
+                 "after the next start\"",
+                 node->unfinished);
+    node->unfinished += node_bucket_wait_end(node);
+    node->leaving = true;
+    if (!node->keeps_mounts) {
+        leave(node);
+        return;
+    }
+    node_loop_timer_set(node->left, node_now_ms() + WRITE_BACK_MS);
+    node_mounts_write_back(node->mounts, leave, node);
+}
+
+/* A client's file may be in a kept mount, which must be served until the node has closed that file. */
+static void finish_if_done(struct node *node)
+{
+    if (node->stopping && !node->leaving && node->last_commits == 0 && node->commits_open == 0 &&
+        node_bucket_wait_continue(node) && (!node->keeps_mounts || api_job_cancel_reading(node->api)))
+        finish_commits(node);
+}
+
+static void on_deadline(void *context)
+{
+    finish_commits(context);
+}
+
+static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node *node = context;
+    (void)result;
+    (void)n;
+    if (!final)
+        return;
+    if (code != 0 && !node->ending) /* else it is counted as unfinished */
+        node_log(NODE_LOG_WARNING, "shutdown_commit", "error=%s text=\"%s\"", replica_error_symbol(code),
+                 replica_error_text(code));
+    if (code != 0)
+        node->commit_rounds = 0;
+    node->has_failed_commit |= code != 0;
+    assert(node->last_commits > 0);
+    node->last_commits--;
+}
+
+static void begin_commits(struct node *node)
+{
+    struct replica_views *views = gossip_peer_views(node->peer);
+    assert(node->stopping);
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = info->options.id};
+        if (!is_unfinished(node, info) || info->options.flags & REPLICA_VIEW_HELD ||
+            (is_kept_mount(node, info) && node_mounts_defer(node->mounts, &info->options.id)))
+            continue;
+        request.timeout_ms = node->config->shutdown_timeout_s * 1000;
+        node->last_commits++;
+        node_request(node, &request, on_committed, node);
+    }
+}
+
+/* Also waits for commits that callers had asked for. They are found by looking, because their answers go
+ * straight to the callers. */
+static void on_tick(void *context)
+{
+    struct node *node = context;
+    if (node->commit_rounds > 0 && node->last_commits == 0 && !node->leaving) {
+        node->commit_rounds--;
+        begin_commits(node);
+    }
+    finish_if_done(node);
+    node_loop_timer_set(node->tick, node_now_ms() + TICK_MS);
+}
+
+/* The mounts are gone, and have handed over all that programs wrote. */
+static void on_unmounted(void *context)
+{
+    struct node *node = context;
+    node->commit_rounds = COMMIT_ROUNDS;
+    node_loop_timer_set(node->tick, 0);
+}
+
+void node_shutdown(struct node *node)
+{
+    if (node->stopping)
+        return;
+    node->stopping = true;
+    gossip_peer_bucket_begin_stop(node->peer);
+    node_log(NODE_LOG_INFO, "stopping", "views=%zu", count_unfinished(node));
+    sd_notify(0, "STOPPING=1");
+    node_api_stop_accepting(node->api);
+    node_loop_timer_set(node->deadline, node_now_ms() + 1000ull * node->config->shutdown_timeout_s);
+    if (node->keeps_mounts)
+        node_mounts_keep(node->mounts);
+    node_mounts_leave(node->mounts, on_unmounted, node);
+}
+
+static void on_signal(void *context, uint32_t events)
+{
+    struct node *node = context;
+    struct signalfd_siginfo info;
+    (void)events;
+    if (read(node->signal_fd, &info, sizeof info) != (ssize_t)sizeof info)
+        return;
+    if (info.ssi_signo == SIGHUP) {
+        node_orders_reload_keys(node);
+        node_keys_exchange(node);
+        return;
+    }
+    if (node->signals++ > 0) {
+        node_log(NODE_LOG_WARNING, "stopped",
+                 "signal=%u text=\"received a second signal; stopping immediately\"", info.ssi_signo);
+        _exit(EXIT_INTERRUPTED); /* what is not synced now was never acknowledged to anybody */
+    }
+    if (!node->stopping)
+        node->keeps_mounts = info.ssi_signo == SIGTERM && node->config->keep_mounts;
+    node_shutdown(node);
+}
+
+/* Before any thread starts: all of them inherit the mask, so that signals reach the descriptor only. */
+int node_shutdown_init(struct node *node)
+{
+    sigset_t set;
+    int rv;
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGHUP);
+    signal(SIGPIPE, SIG_IGN);
+    if (pthread_sigmask(SIG_BLOCK, &set, NULL) != 0)
+        return REPLICA_E_IO;
+    node->signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+    if (node->signal_fd < 0)
+        return REPLICA_E_IO;
+    rv = node_loop_watch(node->loop, node->signal_fd, EPOLLIN, on_signal, node, &node->signal_watch);
+    if (rv == 0)
+        rv = node_loop_timer_new(node->loop, on_deadline, node, &node->deadline);
+    if (rv == 0)
+        rv = node_loop_timer_new(node->loop, on_left, node, &node->left);
+    return rv == 0 ? node_loop_timer_new(node->loop, on_tick, node, &node->tick) : rv;
+}
+
+void node_shutdown_close(struct node *node)
+{
+    node_loop_watch_destroy(&node->signal_watch);
+    if (node->signal_fd >= 0)
+        close(node->signal_fd);
+    node->signal_fd = -1;
+    node_loop_timer_destroy(&node->deadline);
+    node_loop_timer_destroy(&node->tick);
+    node_loop_timer_destroy(&node->left);
+    free(node->bucket_wait);
+    node->bucket_wait = NULL;
+}

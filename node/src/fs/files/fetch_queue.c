@@ -1,0 +1,235 @@
+#include "fs/files/fetch_queue.h"
+
+#include "daemon/shell/node.h"
+#include "gossip/swarm_report.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A content counts with its length, within these bounds. The largest window thus holds 2,048 small contents, which is
+ * what the swarm requests from four peers at once, or 16 large ones, each of which comes from several peers. */
+#define WEIGHT_MIN ((uint64_t)16 << 10)
+#define WEIGHT_MAX ((uint64_t)2 << 20)
+#define WINDOW_MAX (16 * WEIGHT_MAX)
+/* A prefetching queue begins with this window, and adapts it as LEDBAT does (RFC 6817): the window grows while requests
+ * take at most QUEUEING_MS longer than the fastest one did, and shrinks otherwise. */
+#define WINDOW_MIN  ((uint64_t)256 << 10)
+#define QUEUEING_MS 25
+
+/* An attempt that fails sooner has waited for no peer, and would fail again at once. */
+#define ATTEMPT_MS_MIN 1000
+/* The timeout is checked with each report of progress. A report that comes a moment early must not leave it to the next. */
+#define EARLY_MS 100
+
+struct request {
+    struct node_fetch_queue *queue;
+    struct request *next, **at;
+    struct replica_content_id content;
+    uint64_t token, asked_ms;
+    uint64_t present_bytes;
+    uint64_t received_bytes; /* of the current attempt, as far as the queue has counted them */
+    bool is_unreached;       /* The swarm has given up once, and nothing has come since. */
+    size_t path_size;
+    char path[];
+};
+
+struct node_fetch_queue {
+    struct node *node;
+    struct node_fetch_queue_options options;
+    struct node_fetch_queue_status status;
+    struct request *requests;
+    uint64_t weight, window;
+    bool is_full;
+    uint64_t fastest_ms;
+    uint64_t progress_ms; /* when a content was last added, or made progress */
+};
+
+static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
+{
+    return value < low ? low : value > high ? high : value;
+}
+
+static uint64_t weight_of(const struct request *request)
+{
+    return clamp(request->content.length, WEIGHT_MIN, WEIGHT_MAX);
+}
+
+static void adapt_window(struct node_fetch_queue *queue, const struct request *request)
+{
+    const uint64_t took_ms = queue->progress_ms - request->asked_ms;
+    const uint64_t weight = clamp(weight_of(request), 0, queue->window);
+    if (took_ms < queue->fastest_ms)
+        queue->fastest_ms = took_ms;
+    if (took_ms > queue->fastest_ms + QUEUEING_MS)
+        queue->window = clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
+    else if (queue->is_full)
+        queue->window = clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);
+}
+
+static void finish(struct request *request, int code, const uint8_t *reason, size_t reason_n)
+{
+    struct node_fetch_queue *queue = request->queue;
+    const struct node_fetch_result result = {.content = request->content,
+                                             .path = {request->path, request->path_size},
+                                             .code = code,
+                                             .reason = reason,
+                                             .reason_n = reason_n};
+    assert(queue->status.in_flight > 0);
+    *request->at = request->next;
+    if (request->next != NULL)
+        request->next->at = request->at;
+    queue->status.in_flight--;
+    queue->status.present_bytes -= request->present_bytes;
+    queue->weight -= weight_of(request);
+    if (queue->weight <= queue->window / 4 * 3)
+        queue->is_full = false;
+    queue->options.done(queue->options.context, &result);
+    free(request);
+}
+
+static bool has_timed_out(const struct node_fetch_queue *queue)
+{
+    return node_now_ms() + EARLY_MS >= queue->progress_ms + queue->options.timeout_ms;
+}
+
+/* The next item of reader says how many bytes the current attempt has received from peers. */
+static void count_received(struct request *request, struct replica_pack_reader *reader)
+{
+    uint64_t bytes;
+    if (replica_pack_read_uint(reader, UINT64_MAX, &bytes) != 0)
+        return;
+    request->queue->status.received_bytes += bytes - request->received_bytes;
+    request->received_bytes = bytes;
+}
+
+static void on_progress(struct request *request, struct replica_pack_reader *reader)
+{
+    struct node_fetch_queue *queue = request->queue;
+    const struct node_fetch_queue_options *options = &queue->options;
+    uint64_t present = 0, total;
+    replica_pack_read_uint(reader, UINT64_MAX, &present);
+    replica_pack_read_uint(reader, UINT64_MAX, &total);
+    count_received(request, reader);
+    if (present > request->present_bytes) {
+        queue->status.present_bytes += present - request->present_bytes;
+        queue->progress_ms = node_now_ms();
+        request->present_bytes = present;
+        request->is_unreached = false;
+    }
+    if (options->timeout_ms > 0 && (request->is_unreached || options->is_timeout_strict) &&
+        has_timed_out(queue)) {
+        struct replica_buffer reason = {.size = 0};
+        gossip_swarm_report_failure(gossip_peer_swarm(node_get_peer(queue->node)), &request->content,
+                                    &reason);
+        node_request_cancel(queue->node, request->token);
+        finish(request, REPLICA_E_UNAVAILABLE, reason.data, reason.size);
+        replica_buffer_close(&reason);
+    } else if (options->progress != NULL) {
+        options->progress(options->context);
+    }
+}
+
+static void ask(struct request *request);
+
+static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct request *request = context;
+    struct node_fetch_queue *queue = request->queue;
+    struct replica_pack_reader reader;
+    size_t items;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 8, &items);
+    if (!final) {
+        on_progress(request, &reader);
+    } else if (code == REPLICA_E_UNAVAILABLE && !has_timed_out(queue) &&
+               node_now_ms() >= request->asked_ms + ATTEMPT_MS_MIN) {
+        request->is_unreached = true;
+        ask(request);
+    } else if (code != 0) {
+        finish(request, code, result, n);
+    } else {
+        queue->progress_ms = node_now_ms();
+        count_received(request, &reader);
+        if (queue->options.is_prefetch && request->received_bytes > 0)
+            adapt_window(queue, request);
+        finish(request, 0, NULL, 0);
+    }
+}
+
+static void ask(struct request *request)
+{
+    const struct node_fetch_queue *queue = request->queue;
+    const struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH,
+                                              .volume = queue->options.volume,
+                                              .content = request->content,
+                                              .is_prefetch = queue->options.is_prefetch,
+                                              .is_warm = queue->options.is_warm};
+    request->asked_ms = node_now_ms();
+    request->received_bytes = 0;
+    request->token = node_request(queue->node, &fetch, on_answer, request);
+}
+
+int node_fetch_queue_add(struct node_fetch_queue *queue, const struct replica_content_id *content,
+                         struct replica_path path)
+{
+    struct request *request = malloc(sizeof *request + path.size + 1);
+    if (request == NULL)
+        return REPLICA_E_NOMEM;
+    *request = (struct request){.queue = queue,
+                                .next = queue->requests,
+                                .at = &queue->requests,
+                                .content = *content,
+                                .path_size = path.size};
+    memcpy(request->path, path.text, path.size);
+    request->path[path.size] = '\0';
+    if (queue->requests != NULL)
+        queue->requests->at = &request->next;
+    queue->requests = request;
+    queue->status.in_flight++;
+    queue->weight += weight_of(request);
+    queue->is_full = queue->is_full || queue->weight >= queue->window;
+    ask(request);
+    queue->progress_ms = request->asked_ms;
+    return 0;
+}
+
+bool node_fetch_queue_has_room(const struct node_fetch_queue *queue)
+{
+    return !queue->is_full;
+}
+
+struct node_fetch_queue_status node_fetch_queue_status(const struct node_fetch_queue *queue)
+{
+    return queue->status;
+}
+
+int node_fetch_queue_new(struct node *node, const struct node_fetch_queue_options *options,
+                         struct node_fetch_queue **ret_queue)
+{
+    struct node_fetch_queue *queue = malloc(sizeof *queue);
+    if (queue == NULL)
+        return REPLICA_E_NOMEM;
+    *queue = (struct node_fetch_queue){.node = node,
+                                       .options = *options,
+                                       .window = options->is_prefetch ? WINDOW_MIN : WINDOW_MAX,
+                                       .fastest_ms = UINT64_MAX};
+    *ret_queue = queue;
+    return 0;
+}
+
+void node_fetch_queue_destroy(struct node_fetch_queue **queue)
+{
+    struct node_fetch_queue *gone = *queue;
+    if (gone == NULL)
+        return;
+    while (gone->requests != NULL) {
+        struct request *request = gone->requests;
+        gone->requests = request->next;
+        node_request_cancel(gone->node, request->token);
+        free(request);
+    }
+    free(gone);
+    *queue = NULL;
+}

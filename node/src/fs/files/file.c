@@ -1,0 +1,203 @@
+/* Changing drafts, and their end at a commit.
+ *
+ * Files that are being written are kept in a group for each view, with the generation in which it names their
+ * drafts. The step in which a commit takes that generation is followed by a look at the
+ * groups, before anything that the step has ordered is carried out. */
+#include "fs/files/files_internal.h"
+
+#include "daemon/shell/node.h"
+#include "replica/error.h"
+#include "replica/view_generation.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct file_group {
+    struct file_group *next;
+    struct replica_id view;
+    uint64_t generation;
+    struct node_file *files;
+};
+
+/* Changes */
+
+/* Bytes that the draft rests on have to be fetched before it can be written there: node_file_begin does. */
+static int changed(struct file_version *version, int code)
+{
+    files_version_release(version);
+    return code == REPLICA_E_ABSENT ? REPLICA_E_AGAIN : code;
+}
+
+static struct file_version *writable(struct node_file *file)
+{
+    struct file_version *version = atomic_load(&file->writing) ? files_version(file) : NULL;
+    if (version == NULL || version->source == FILE_DRAFT)
+        return version;
+    files_version_release(version);
+    return NULL;
+}
+
+int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset)
+{
+    struct file_version *version = writable(file);
+    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_write(version->draft, data, n, offset);
+    return changed(version, rv);
+}
+
+int node_file_truncate(struct node_file *file, uint64_t size)
+{
+    struct file_version *version = writable(file);
+    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_truncate(version->draft, size);
+    return changed(version, rv);
+}
+
+int node_file_punch(struct node_file *file, uint64_t offset, uint64_t n)
+{
+    struct file_version *version = writable(file);
+    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_punch(version->draft, offset, n);
+    return changed(version, rv);
+}
+
+int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool keep_size)
+{
+    struct file_version *version = writable(file);
+    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_allocate(version->draft, offset, n, keep_size);
+    return changed(version, rv);
+}
+
+int node_file_set_mtime(struct node_file *file, int64_t mtime_ns)
+{
+    struct file_version *version = writable(file);
+    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_set_mtime(version->draft, mtime_ns);
+    return changed(version, rv);
+}
+
+/* Groups */
+
+/* Lock held. NULL: no memory. */
+static struct file_group *find_group(struct node_files *files, const struct replica_id *view,
+                                     uint64_t generation)
+{
+    struct file_group *group = files->groups;
+    while (group != NULL && (group->generation != generation || !replica_id_equal(&group->view, view)))
+        group = group->next;
+    if (group != NULL)
+        return group;
+    group = malloc(sizeof *group);
+    if (group == NULL)
+        return NULL;
+    *group = (struct file_group){.next = files->groups, .view = *view, .generation = generation};
+    files->groups = group;
+    return group;
+}
+
+void file_groups_close(struct node_files *files)
+{
+    while (files->groups != NULL) {
+        struct file_group *gone = files->groups;
+        files->groups = gone->next;
+        free(gone);
+    }
+}
+
+/* Lock held. */
+static void remove_from_group(struct node_file *file)
+{
+    if (file->group == NULL)
+        return;
+    *file->at = file->next;
+    if (file->next != NULL)
+        file->next->at = file->at;
+    file->group = NULL;
+}
+
+int file_join(struct node_file *file, uint64_t generation)
+{
+    struct node_files *files = file->files;
+    struct file_group *group;
+    assert(file->version->source == FILE_DRAFT);
+    pthread_mutex_lock(&files->lock);
+    remove_from_group(file);
+    group = find_group(files, &file->origin.view, generation);
+    if (group != NULL) {
+        file->group = group;
+        file->next = group->files;
+        file->at = &group->files;
+        if (group->files != NULL)
+            group->files->at = &file->next;
+        group->files = file;
+    }
+    pthread_mutex_unlock(&files->lock);
+    if (group == NULL)
+        return REPLICA_E_NOMEM;
+    atomic_store(&file->writing, true);
+    return 0;
+}
+
+void file_unjoin(struct node_file *file)
+{
+    pthread_mutex_lock(&file->files->lock);
+    remove_from_group(file);
+    pthread_mutex_unlock(&file->files->lock);
+}
+
+/* Lock held. Nobody waits here for writes that are under way: the hashing of the drafts does. */
+static void freeze(struct file_group *group)
+{
+    while (group->files != NULL) {
+        struct node_file *file = group->files;
+        assert(file->group == group && file->version->source == FILE_DRAFT);
+        replica_draft_freeze(file->version->draft);
+        atomic_store(&file->writing, false);
+        remove_from_group(file);
+    }
+}
+
+static bool is_frozen(struct replica_views *views, const struct file_group *group)
+{
+    const struct replica_view *view = replica_view_find(views, &group->view);
+    return view == NULL || !replica_view_generation_is_dirty(view, group->generation);
+}
+
+void node_files_stepped(struct node_files *files)
+{
+    struct replica_views *views = gossip_peer_views(node_get_peer(files->node));
+    struct file_group **at = &files->groups;
+    if (files->groups == NULL) /* only the loop makes them */
+        return;
+    pthread_mutex_lock(&files->lock);
+    while (*at != NULL) {
+        struct file_group *group = *at;
+        if (group->files != NULL && !is_frozen(views, group)) {
+            at = &group->next;
+            continue;
+        }
+        freeze(group);
+        *at = group->next;
+        free(group);
+    }
+    pthread_mutex_unlock(&files->lock);
+}
+
+/* What somebody else is to have as it is now. */
+int node_file_seal(struct node_files *files, const struct replica_entry *entry)
+{
+    struct replica_draft *draft;
+    int rv = entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_DRAFT
+                 ? replica_draft_open(files->contents, entry->blob.draft, &draft)
+                 : REPLICA_E_INVALID;
+    if (rv == REPLICA_E_INVALID)
+        return 0; /* it never changes */
+    if (rv != 0)
+        return rv;
+    rv = replica_draft_seal(draft);
+    replica_draft_close(&draft);
+    return rv;
+}
+
+void node_file_named(struct node_file *file, const struct replica_view *view)
+{
+    atomic_store(&file->version->unnamed, false);
+    if (file_join(file, replica_view_info(view)->generation) != 0)
+        atomic_store(&file->writing, false); /* the next write begins a draft */
+}

@@ -1,0 +1,581 @@
+/* Bringing bytes here that are not.
+ *
+ * A fetch asks the swarm for the chunks that are missing. It waits while the space for them is taken by what
+ * others are reading, and for holders that cannot be reached if its caller says how long. It ends once
+ * nothing has come in for too long. A content whose file somebody touched is read through; if that finds
+ * damage, it is fetched like any other that is missing.
+ *
+ *   ASKING ─bytes are here─▸ done
+ *     │ ▴          └─touched, or not whole for a descriptor─▸ VERIFYING ─▸ ASKING
+ *     ▾ │
+ *    WAITING for space or holders                              └─no space for the copy─▸ MAKING_SPACE ─▸ ASKING
+ *
+ * Of a draft only bytes that it rests on can be missing. Who wants a descriptor to it is to
+ * have it as it is now: so it is sealed, and made whole. */
+#include "fs/files/files_internal.h"
+
+#include "daemon/shell/node.h"
+#include "fs/files/file_name.h"
+#include "gossip/swarm_report.h"
+#include "platform/process/log.h"
+#include "replica/contents_files.h"
+#include "replica/error.h"
+#include "replica/merkle.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define REFUSED_AGAIN_MS 60000  /* between log lines about reads that found no space … */
+#define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
+#define FAILED_AGAIN_MS  10000  /* between log lines about reads that a bucket has failed */
+#define REASON_TEXT      1280
+#define LOOK_MS          250 /* between looks at deadlines, and before holders are tried again */
+
+enum fetch_state {
+    FETCH_BEGINNING,
+    FETCH_ASKING,
+    FETCH_WAITING,
+    FETCH_VERIFYING,
+    FETCH_SEALING,
+    FETCH_MAKING_SPACE
+};
+
+struct node_file_fetch {
+    struct node_job job; /* VERIFYING, SEALING */
+    struct node_file_fetch *next;
+    struct node_file_fetching *fetching; /* NULL: it was cancelled, and ends when its job does */
+    struct node_file *file;
+    struct file_version *version;      /* what the file was when this began */
+    struct replica_content_id content; /* that has its bytes, or those that a draft has not written */
+    bool has_content;
+    enum fetch_state state;
+    unsigned round;                          /* of looks, in which it was looked at */
+    uint64_t token;                          /* of the request to the peer; 0: none */
+    uint64_t at_ms;                          /* WAITING: when to look again */
+    uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
+    struct node_space_wait space;            /* WAITING */
+    struct node_space_waiter space_waiter;   /* MAKING_SPACE */
+    bool unreached;               /* the swarm has given up on the holders, and nothing has come since */
+    struct replica_buffer reason; /* of the swarm's last failure, until something has come */
+    unsigned damaged;
+    _Atomic uint64_t verified; /* bytes */
+    atomic_bool gone;          /* cancelled: for the job */
+    int code;                  /* of the job */
+    struct node_post post;     /* of the beginning */
+};
+
+static void go_on(struct node_file_fetch *fetch);
+
+static void remove_fetch(struct node_file_fetch *fetch)
+{
+    struct node_file_fetch **at = &fetch->file->files->fetches;
+    while (*at != fetch)
+        at = &(*at)->next;
+    *at = fetch->next;
+    node_make_space_cancel(&fetch->space_waiter);
+    files_version_release(fetch->version);
+    replica_buffer_close(&fetch->reason);
+    node_files_release(&fetch->file);
+    free(fetch);
+}
+
+/* A program that reads or writes through a mount is told ENOSPC, and no more than that. Who wants a
+ * descriptor is told why. */
+static void log_no_space(const struct node_file_fetch *fetch)
+{
+    struct node_files *files = fetch->file->files;
+    const struct replica_id *id = &fetch->file->origin.volume;
+    const struct gossip_peer *peer = node_get_peer(files->node);
+    const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
+    char path[NODE_FILE_NAME_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
+    uint64_t now_ms = node_now_ms();
+    if (fetch->fetching->n == UINT64_MAX || fetch->fetching->ahead ||
+        (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS))
+        return;
+    files->refused_ms = now_ms;
+    node_file_name_of_content(peer, id, &fetch->content, path);
+    node_space_explain(files->node, fetch->content.length, fetch->fetching->n >= fetch->content.length, text,
+                       sizeof text);
+    node_space_name_pins(files->node, pins, sizeof pins);
+    snprintf(files->refused, sizeof files->refused, "no room for %s of volume %s: %s%s%s", path,
+             record == NULL ? "" : record->name, text, pins[0] != '\0' ? "; pinned: " : "", pins);
+    node_log(NODE_LOG_WARNING, "read_refused", "volume=%s path=\"%s\" text=\"%s\"",
+             record == NULL ? "" : record->name, path, files->refused);
+}
+
+/* A program that reads through a mount gets only EIO, so the log has the cause. */
+static void log_failure(const struct node_file_fetch *fetch, int code)
+{
+    struct node_files *files = fetch->file->files;
+    const struct replica_id *id = &fetch->file->origin.volume;
+    const struct gossip_peer *peer = node_get_peer(files->node);
+    const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
+    char path[NODE_FILE_NAME_TEXT], text[REASON_TEXT];
+    const uint64_t now_ms = node_now_ms();
+    if (fetch->fetching->ahead || (files->failed_ms != 0 && now_ms < files->failed_ms + FAILED_AGAIN_MS))
+        return;
+    files->failed_ms = now_ms;
+    node_file_name_of_content(peer, id, &fetch->content, path);
+    node_request_reason(code, fetch->reason.data, fetch->reason.size, text, sizeof text);
+    node_log(NODE_LOG_WARNING, "read_failed", "volume=%s path=\"%s\" text=\"%s\"",
+             record == NULL ? "" : record->name, path, text);
+}
+
+const char *node_files_refused(const struct node_files *files)
+{
+    assert(node_loop_is_here(files->loop));
+    return files->refused_ms != 0 && node_now_ms() < files->refused_ms + REFUSED_TOLD_MS ? files->refused
+                                                                                         : NULL;
+}
+
+/* The chunks [*ret_first, *ret_first + *ret_count) that are wanted; none of a file that ends before. */
+static void wanted(const struct node_file_fetching *fetching, uint64_t length, uint32_t *ret_first,
+                   uint32_t *ret_count)
+{
+    uint64_t end = fetching->n > length - fetching->offset ? length : fetching->offset + fetching->n;
+    *ret_first = (uint32_t)(fetching->offset / REPLICA_CHUNK_SIZE);
+    *ret_count = (uint32_t)((end + REPLICA_CHUNK_SIZE - 1) / REPLICA_CHUNK_SIZE) - *ret_first;
+}
+
+/* The hold begins before the chunks arrive, so that the first ones are not evicted for the last. Without memory for it, the
+ * caller may find them missing and fetches again. */
+static void hold(const struct node_file_fetch *fetch, uint32_t first, uint32_t count)
+{
+    struct node_file_fetching *fetching = fetch->fetching;
+    node_file_fetch_end(fetching);
+    if (!fetching->ahead)
+        (void)replica_contents_hold(fetch->file->files->contents, &fetch->content,
+                                    (struct replica_range){first, count}, &fetching->hold);
+}
+
+void node_file_fetch_end(struct node_file_fetching *fetching)
+{
+    replica_contents_unhold(&fetching->hold);
+}
+
+static void finish(struct node_file_fetch *fetch, int code)
+{
+    struct node_file_fetching *fetching = fetch->fetching;
+    struct replica_buffer reason = fetch->reason;
+    const bool has_reason = reason.size > 0 && (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE);
+    assert(fetching != NULL && fetching->fetch == fetch);
+    if (has_reason)
+        log_failure(fetch, code);
+    replica_buffer_init(&fetch->reason);
+    if (code != 0 || !fetching->keeps)
+        node_file_fetch_end(fetching);
+    if (code == REPLICA_E_BUSY)
+        code = REPLICA_E_NOSPACE;
+    if (code == REPLICA_E_NOSPACE && fetch->has_content)
+        log_no_space(fetch);
+    remove_fetch(fetch);
+    fetching->fetch = NULL;
+    fetching->reason = has_reason ? reason.data : NULL;
+    fetching->reason_n = has_reason ? reason.size : 0;
+    fetching->done(fetching, code);
+    replica_buffer_close(&reason);
+}
+
+/* One timer for all fetches: it keeps the earliest. */
+static void wake(struct node_files *files, uint64_t at_ms)
+{
+    if (at_ms >= files->look_at_ms)
+        return;
+    files->look_at_ms = at_ms;
+    node_loop_timer_set(files->timer, at_ms);
+}
+
+static void wait(struct node_file_fetch *fetch, enum fetch_state state, uint32_t ms)
+{
+    fetch->state = state;
+    fetch->at_ms = node_now_ms() + ms;
+    wake(fetch->file->files, fetch->at_ms);
+}
+
+/* Progress */
+
+static uint64_t received_bytes(const struct node_file_fetch *fetch)
+{
+    struct gossip_swarm_status status;
+    gossip_swarm_status(gossip_peer_swarm(node_get_peer(fetch->file->files->node)), &status);
+    return status.received_bytes;
+}
+
+static uint32_t patience_ms(const struct node_file_fetch *fetch)
+{
+    return fetch->fetching->timeout_ms > 0 ? fetch->fetching->timeout_ms : NODE_FILES_TIMEOUT_MS;
+}
+
+/* Bytes of other contents count as progress as long as this one may only be waiting for its turn. */
+static bool has_stalled(struct node_file_fetch *fetch)
+{
+    uint64_t now_ms = node_now_ms(), received = received_bytes(fetch);
+    if (received != fetch->received && !fetch->unreached)
+        fetch->progress_ms = now_ms;
+    fetch->received = received;
+    return now_ms >= fetch->progress_ms + patience_ms(fetch);
+}
+
+static void on_present(struct node_file_fetch *fetch, const uint8_t *result, size_t n)
+{
+    struct replica_pack_reader reader;
+    uint64_t bytes = 0, total = 0;
+    size_t items = 0;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 8, &items);
+    replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
+    replica_pack_read_uint(&reader, UINT64_MAX, &total);
+    if (reader.failed)
+        return;
+    if (bytes != fetch->present) {
+        fetch->progress_ms = node_now_ms();
+        fetch->unreached = false;
+        replica_buffer_clear(&fetch->reason);
+    }
+    fetch->present = bytes;
+    if (fetch->fetching->progress != NULL)
+        fetch->fetching->progress(fetch->fetching, bytes, total);
+}
+
+/* Asking */
+
+static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_file_fetch *fetch = context;
+    assert(fetch->state == FETCH_ASKING);
+    assert(fetch->fetching != NULL); /* who cancels it takes the request back */
+    if (!final) {
+        on_present(fetch, result, n);
+        return;
+    }
+    fetch->token = 0;
+    fetch->unreached = code == REPLICA_E_UNAVAILABLE;
+    replica_buffer_clear(&fetch->reason);
+    if (code != 0)
+        (void)replica_buffer_append(&fetch->reason, result, n);
+    if (code != 0) /* Fetches that wait for space must not keep it from each other. */
+        node_file_fetch_end(fetch->fetching);
+    if (fetch->fetching->ahead)
+        finish(fetch, code);
+    else if (code == 0)
+        go_on(fetch);
+    else if (fetch->unreached && fetch->fetching->timeout_ms > 0 && !has_stalled(fetch))
+        wait(fetch, FETCH_WAITING, LOOK_MS);
+    else if (node_space_is_coming(fetch->file->files->node, &fetch->space, code, patience_ms(fetch)))
+        wait(fetch, FETCH_WAITING, NODE_SPACE_AGAIN_MS);
+    else
+        finish(fetch, code);
+}
+
+static bool is_missing(const struct node_file_fetch *fetch, uint32_t chunk)
+{
+    return (fetch->version->source != FILE_DRAFT || replica_draft_needs_base(fetch->version->draft, chunk)) &&
+           !replica_contents_has(fetch->file->files->contents, &fetch->content,
+                                 (struct replica_piece){REPLICA_PIECE_CHUNK, chunk});
+}
+
+/* Returns whether a chunk of the range is missing. For a draft, shrinks the range to the missing chunks: the draft may
+ * have replaced the others. */
+static bool find_missing(const struct node_file_fetch *fetch, uint32_t *first, uint32_t *count)
+{
+    uint32_t low = *first, end = *first + *count;
+    while (low < end && !is_missing(fetch, low))
+        low++;
+    if (low == end)
+        return false;
+    if (fetch->version->source == FILE_DRAFT) {
+        while (end > low + 1 && !is_missing(fetch, end - 1))
+            end--;
+        *first = low;
+        *count = end - low;
+    }
+    return true;
+}
+
+static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32_t count)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
+                                          .volume = fetch->file->origin.volume,
+                                          .content = fetch->content,
+                                          .first = first,
+                                          .count = count,
+                                          .is_prefetch = fetch->fetching->ahead,
+                                          .is_exact = fetch->fetching->is_exact};
+    assert(fetch->token == 0); /* one request at a time */
+    fetch->state = FETCH_ASKING;
+    wake(fetch->file->files, node_now_ms() + LOOK_MS);
+    fetch->token = node_request(fetch->file->files->node, &request, on_answer, fetch);
+}
+
+/* Space for the copy that a descriptor needs */
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    if (code == 0)
+        go_on(waiter->context);
+    else
+        finish(waiter->context, code);
+}
+
+static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint64_t capacity_bytes)
+{
+    struct node_space_waiter *waiter = &fetch->space_waiter;
+    waiter->disk_bytes = disk_bytes;
+    waiter->capacity_bytes = capacity_bytes;
+    waiter->is_read = true;
+    waiter->timeout_ms = fetch->fetching->timeout_ms;
+    waiter->done = on_space;
+    waiter->context = fetch;
+    fetch->state = FETCH_MAKING_SPACE;
+    if (!node_make_space(fetch->file->files->node, waiter))
+        finish(fetch, REPLICA_E_NOSPACE);
+}
+
+/* A cache needs no capacity for the copy, but must be within its size. Asking for one byte evicts any excess. */
+static void make_space_to_gather(struct node_file_fetch *fetch)
+{
+    const struct node_files *files = fetch->file->files;
+    const uint64_t bytes = replica_contents_gather_bytes(files->contents, &fetch->content);
+    make_space(fetch, bytes, node_votes(files->node) ? bytes : 1);
+}
+
+/* Verifying */
+
+static int on_verifying(void *context, uint64_t bytes)
+{
+    struct node_file_fetch *fetch = context;
+    atomic_store(&fetch->verified, bytes);
+    return atomic_load(&fetch->gone);
+}
+
+static void run_verify(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+    fetch->code =
+        replica_contents_gather_on_demand(fetch->file->files->contents, &fetch->content, on_verifying, fetch);
+}
+
+static void verified(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+    assert(fetch->state == FETCH_VERIFYING);
+    if (fetch->fetching == NULL)
+        remove_fetch(fetch);
+    else if (fetch->code == 0 || fetch->code == REPLICA_E_CORRUPT || fetch->code == REPLICA_E_ABSENT)
+        go_on(fetch);
+    else if (fetch->code == REPLICA_E_NOSPACE) {
+        fetch->damaged--;
+        make_space_to_gather(fetch);
+    } else
+        finish(fetch, fetch->code);
+}
+
+static void verify(struct node_file_fetch *fetch)
+{
+    struct node_workers *workers = node_get_workers(fetch->file->files->node);
+    if (workers == NULL || ++fetch->damaged > FILE_DAMAGES_MAX) {
+        finish(fetch, workers == NULL ? REPLICA_E_CANCELLED : REPLICA_E_IO);
+        return;
+    }
+    fetch->state = FETCH_VERIFYING;
+    fetch->job = (struct node_job){.run = run_verify, .done = verified};
+    wake(fetch->file->files, node_now_ms() + LOOK_MS);
+    node_workers_submit(workers, &fetch->job);
+}
+
+/* All that is wanted is here. A small content is read from memory; of a large one it is seen to that its file
+ * can be opened, if it is complete. */
+static void use(struct node_file_fetch *fetch)
+{
+    struct replica_contents *contents = fetch->file->files->contents;
+    const struct replica_content_id *id = &fetch->content;
+    bool whole = fetch->fetching->n == UINT64_MAX;
+    int fd, rv;
+    if (id->length <= REPLICA_CONTENTS_PACKED_MAX) {
+        finish(fetch, 0);
+        return;
+    }
+    if (replica_contents_state(contents, id) >= REPLICA_CONTENTS_FILLED) {
+        rv = replica_contents_open_file(contents, id, false, &fd);
+        if (rv == 0)
+            close(fd);
+        if (rv == REPLICA_E_STALE || (rv == REPLICA_E_AGAIN && whole))
+            verify(fetch);
+        else if (rv == REPLICA_E_AGAIN) /* its chunks lie in several files, from which it is read */
+            finish(fetch, 0);
+        else if ((rv == REPLICA_E_CORRUPT || rv == REPLICA_E_ABSENT) && ++fetch->damaged <= FILE_DAMAGES_MAX)
+            go_on(fetch);
+        else
+            finish(fetch, rv);
+    } else
+        finish(fetch, 0);
+}
+
+/* Drafts */
+
+static void run_seal(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+    fetch->code = replica_draft_seal(fetch->version->draft);
+    replica_draft_rest(fetch->version->draft);
+    if (fetch->code == 0)
+        fetch->code = replica_draft_make_whole(fetch->version->draft);
+}
+
+static void sealed(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+    assert(fetch->state == FETCH_SEALING);
+    if (fetch->fetching == NULL)
+        remove_fetch(fetch);
+    else if (fetch->code == REPLICA_E_ABSENT && ++fetch->damaged <= FILE_DAMAGES_MAX)
+        go_on(fetch);
+    else if (fetch->code == REPLICA_E_NOSPACE)
+        make_space(fetch, replica_draft_data_bytes(fetch->version->draft), 0);
+    else
+        finish(fetch, fetch->code);
+}
+
+static void seal(struct node_file_fetch *fetch)
+{
+    struct node_workers *workers = node_get_workers(fetch->file->files->node);
+    if (workers == NULL) {
+        finish(fetch, REPLICA_E_CANCELLED);
+        return;
+    }
+    fetch->state = FETCH_SEALING;
+    fetch->job = (struct node_job){.run = run_seal, .done = sealed};
+    node_workers_submit(workers, &fetch->job);
+}
+
+static void go_on(struct node_file_fetch *fetch)
+{
+    const struct node_file_fetching *fetching = fetch->fetching;
+    bool all = fetching->n == UINT64_MAX, seals = all && fetch->version->source == FILE_DRAFT,
+         missing = false;
+    uint32_t first = 0, count = 0;
+    fetch->has_content =
+        files_content_of(fetch->version, &fetch->content); /* a commit can change a draft's base */
+    if (fetch->has_content && fetching->offset < fetch->content.length) {
+        wanted(fetching, fetch->content.length, &first, &count);
+        hold(fetch, first, count);
+        missing = all ? replica_contents_state(fetch->file->files->contents, &fetch->content) <
+                            REPLICA_CONTENTS_FILLED
+                      : find_missing(fetch, &first, &count);
+    }
+    if (missing)
+        ask_for_chunks(fetch, first, all ? 0 : count);
+    else if (seals)
+        seal(fetch);
+    else if (count > 0)
+        use(fetch);
+    else
+        finish(fetch, 0);
+}
+
+/* Time */
+
+static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
+{
+    struct node_file_fetching *fetching = fetch->fetching;
+    if (fetching != NULL && fetching->is_abandoned != NULL && fetching->is_abandoned(fetching)) {
+        node_file_fetch_cancel(fetching);
+        fetching->done(fetching, REPLICA_E_CANCELLED);
+    } else if (fetch->state == FETCH_VERIFYING) {
+        if (fetching != NULL && fetching->progress != NULL)
+            fetching->progress(fetching, atomic_load(&fetch->verified), fetch->content.length);
+    } else if (fetch->state == FETCH_WAITING) {
+        if (now_ms >= fetch->at_ms)
+            go_on(fetch);
+    } else if (fetch->token != 0 && has_stalled(fetch)) {
+        gossip_swarm_report_failure(gossip_peer_swarm(node_get_peer(fetch->file->files->node)),
+                                    &fetch->content, &fetch->reason);
+        node_request_cancel(fetch->file->files->node, fetch->token);
+        finish(fetch, REPLICA_E_UNAVAILABLE);
+    }
+}
+
+/* The callbacks of one may end others and begin new ones, so the list is searched anew after each. */
+static struct node_file_fetch *next_in_round(const struct node_files *files)
+{
+    struct node_file_fetch *fetch = files->fetches;
+    while (fetch != NULL && fetch->round == files->round)
+        fetch = fetch->next;
+    return fetch;
+}
+
+void file_fetch_look(void *context)
+{
+    struct node_files *files = context;
+    struct node_file_fetch *fetch;
+    uint64_t now_ms = node_now_ms();
+    files->round++;
+    files->look_at_ms = UINT64_MAX;
+    while ((fetch = next_in_round(files)) != NULL) {
+        fetch->round = files->round;
+        look_one(fetch, now_ms);
+    }
+    for (fetch = files->fetches; fetch != NULL; fetch = fetch->next)
+        wake(files, fetch->state == FETCH_WAITING ? fetch->at_ms : now_ms + LOOK_MS);
+}
+
+/* Beginning and end */
+
+static void begin_fetch(void *context)
+{
+    struct node_file_fetch *fetch = context;
+    assert(fetch->state == FETCH_BEGINNING);
+    fetch->state = FETCH_ASKING;
+    if (fetch->fetching == NULL)
+        remove_fetch(fetch);
+    else
+        go_on(fetch);
+}
+
+void node_file_fetch(struct node_file_fetching *fetching)
+{
+    struct node_files *files = fetching->file->files;
+    struct node_file_fetch *fetch = calloc(1, sizeof *fetch);
+    assert(node_loop_is_here(files->loop));
+    assert(fetching->fetch == NULL); /* one at a time for each caller's struct */
+    if (fetch == NULL)
+        abort(); /* its caller would wait for ever, and there is nothing left to tell him with */
+    node_files_keep(fetching->file);
+    fetch->file = fetching->file;
+    fetch->version = files_version(fetch->file);
+    fetch->fetching = fetching;
+    fetch->round = files->round;
+    fetch->progress_ms = node_now_ms();
+    fetch->received = received_bytes(fetch);
+    fetch->next = files->fetches;
+    files->fetches = fetch;
+    fetching->fetch = fetch;
+    fetch->post = (struct node_post){.call = begin_fetch, .context = fetch};
+    node_loop_post(files->loop, &fetch->post);
+}
+
+void node_file_fetch_cancel(struct node_file_fetching *fetching)
+{
+    struct node_file_fetch *fetch = fetching->fetch;
+    node_file_fetch_end(fetching);
+    if (fetch == NULL)
+        return;
+    fetching->fetch = NULL;
+    fetch->fetching = NULL;
+    atomic_store(&fetch->gone, true);
+    if (fetch->token != 0)
+        node_request_cancel(fetch->file->files->node, fetch->token);
+    if (fetch->state != FETCH_BEGINNING && fetch->state != FETCH_VERIFYING && fetch->state != FETCH_SEALING)
+        remove_fetch(fetch);
+}
+
+void file_fetch_close(struct node_files *files)
+{
+    while (files->fetches != NULL)
+        if (files->fetches->fetching != NULL)
+            finish(files->fetches, REPLICA_E_CANCELLED);
+        else
+            remove_fetch(files->fetches);
+}

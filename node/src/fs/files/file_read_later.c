@@ -1,0 +1,101 @@
+/* Reading bytes that are not here yet: they are fetched, and a worker reads them then. If they are found
+ * damaged at that moment, they are let go of, and fetched again.
+ *
+ *   on the loop: fetching ──▸ on a worker: reading ──▸ done
+ *                   ▴                 │ damaged
+ *                   └─────────────────┘ */
+#include "fs/files/files_internal.h"
+
+#include "daemon/shell/node.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct later {
+    struct node_job job;
+    struct node_file_fetching fetching;
+    struct node_file_reading *reading; /* NULL: it was told */
+    unsigned attempts;
+};
+
+static void end_reading(struct later *later, int code, size_t n)
+{
+    struct node_file_reading *reading = later->reading;
+    assert(reading != NULL); /* it is told once */
+    later->reading = NULL;
+    reading->done(reading, code, n); /* which may free it */
+}
+
+static void run_read(struct node_job *job)
+{
+    struct later *later = (struct later *)job;
+    const struct node_file_reading *reading = later->reading;
+    size_t n = 0;
+    int rv = (reading->verifies ? node_file_read_verified : node_file_read)(reading->file, reading->data,
+                                                                            reading->n, reading->offset, &n);
+    if (rv != REPLICA_E_AGAIN || ++later->attempts > FILE_DAMAGES_MAX)
+        end_reading(later, rv == REPLICA_E_AGAIN ? REPLICA_E_IO : rv, n);
+}
+
+static void read_done(struct node_job *job)
+{
+    struct later *later = (struct later *)job;
+    node_file_fetch_end(&later->fetching);
+    if (later->reading != NULL) { /* found to be damaged, and let go of */
+        node_file_fetch(&later->fetching);
+        return;
+    }
+    node_files_release(&later->fetching.file);
+    free(later);
+}
+
+static void fetched(struct node_file_fetching *fetching, int code)
+{
+    struct later *later = fetching->context;
+    struct node_workers *workers = node_get_movers(fetching->file->files->node);
+    later->job = (struct node_job){.run = run_read, .done = read_done};
+    if (code == 0 && workers != NULL) {
+        node_workers_submit(workers, &later->job);
+        return;
+    }
+    end_reading(later, code != 0 ? code : REPLICA_E_CANCELLED, 0);
+    read_done(&later->job);
+}
+
+static bool is_abandoned(struct node_file_fetching *fetching)
+{
+    struct node_file_reading *reading = ((struct later *)fetching->context)->reading;
+    return reading->is_abandoned != NULL && reading->is_abandoned(reading);
+}
+
+static void read_on_loop(void *context)
+{
+    struct node_file_reading *reading = context;
+    struct node_file *file = reading->file;
+    struct later *later = calloc(1, sizeof *later);
+    if (later == NULL) {
+        reading->done(reading, REPLICA_E_NOMEM, 0);
+        node_files_release(&file);
+        return;
+    }
+    later->reading = reading;
+    later->fetching = (struct node_file_fetching){.file = file,
+                                                  .offset = reading->offset,
+                                                  .n = reading->n,
+                                                  .keeps = true,
+                                                  .timeout_ms = reading->timeout_ms,
+                                                  .done = fetched,
+                                                  .is_abandoned = is_abandoned,
+                                                  .context = later};
+    node_file_fetch(&later->fetching);
+    node_files_note_miss(file, reading->offset);
+    file_ahead_fetch(file, reading->offset, reading->offset + reading->n);
+}
+
+void node_file_read_later(struct node_file_reading *reading)
+{
+    node_files_keep(reading->file);
+    reading->post = (struct node_post){.call = read_on_loop, .context = reading};
+    node_loop_post(reading->file->files->loop, &reading->post);
+}

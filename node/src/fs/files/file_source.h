@@ -1,0 +1,13 @@
+/* file_source: what the next node needs to open a file that has no name any more. Any thread. */
+#ifndef NODE_FILES_FILE_SOURCE_H
+#define NODE_FILES_FILE_SOURCE_H
+
+#include "fs/files/files.h"
+
+/* Returns the blob that the file reads now. Inline data is copied to ret_bytes. */
+void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLINE_MAX],
+                          struct replica_blob *ret_blob);
+/* Closing the file will not delete its draft, even if no view names the draft. */
+void node_file_source_disown(struct node_file *file);
+
+#endif

@@ -1,0 +1,56 @@
+/* handles: the files and directories that the kernel has open.
+ *
+ * A handle is the id of the request that opened it. An open that is sent again therefore finds its handle, and a release
+ * that is sent again finds none, so neither is counted twice. The kernel limits their number (fs.file-max).
+ *
+ * Each file with handles has a *source*: the inline bytes, content or draft that it reads. The next node opens a file by
+ * its source if the file has been unlinked or replaced.
+ *
+ * Any thread. The lock of inodes guards all of this; the functions take it unless a comment says otherwise. */
+#ifndef NODE_MOUNT_HANDLES_H
+#define NODE_MOUNT_HANDLES_H
+
+#include "fs/mount/inside.h"
+
+struct mount_handle {
+    struct mount_index_entry entry;
+    struct mount_inode
+        *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
+    bool is_directory, is_writer;
+    struct listing *listing; /* directory.c; NULL until the directory is read */
+    /* How far a directory has been read: the uint64 number of names before the page, the last of those names, and the
+     * page's names. Each name follows a byte with its length. */
+    struct replica_buffer position;
+};
+
+/* The handle takes over the caller's open of a file, or use of a directory, also on failure. Errors: NOMEM. */
+int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer);
+/* Releases the handle's locks and closes it. An unknown handle is ignored. */
+void mount_handles_close(struct node_mount *mount, uint64_t id);
+/* Nothing uses the mount any more. The kernel does not release each handle when a mount ends. */
+void mount_handles_free_all(struct node_mount *mount);
+/* The result is borrowed until the request is answered. NULL: the handle is unknown. */
+struct mount_handle *mount_handles_find(struct node_mount *mount, uint64_t id);
+/* position is taken. */
+void mount_handles_set_position(struct node_mount *mount, struct mount_handle *handle,
+                                struct replica_buffer *position);
+
+/* The inode's file may have a new source. */
+void mount_handles_update_source(struct node_mount *mount, struct mount_inode *inode);
+/* The same, with the lock held. */
+void mount_handles_read_source(struct node_mount *mount, const struct mount_inode *inode);
+/* A commit has turned the draft into `blob`. */
+void mount_handles_settled(struct node_mount *mount, uint64_t draft, const struct replica_blob *blob);
+
+/* Before the threads start: opens the files of the restored handles. A file whose data is gone fails with ESTALE. */
+void mount_handles_reopen(struct node_mount *mount);
+/* After the threads have stopped: the drafts of unlinked files stay on the disk for the next node. */
+void mount_handles_disown(struct node_mount *mount);
+
+/* For state.c, which holds the lock. Errors: CORRUPT, NOMEM. */
+void mount_handles_write_all(struct node_mount *mount);
+int mount_handles_restore(struct node_mount *mount, struct mount_record *record);
+int mount_handles_check_restored(struct node_mount *mount);
+void mount_handles_count_restored(struct node_mount *mount);
+
+#endif

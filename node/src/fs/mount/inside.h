@@ -1,0 +1,249 @@
+/* What a mount is, for the files of this folder. What they do for each other is said in narrower headers:
+ *
+ *   life.h        how mounts begin and end
+ *   session.h     the session with the kernel; cache.h: what it may cache
+ *   shown.h       what a view shows, and how the kernel is told
+ *   opened.h      open files and directories; passthrough.h: those that the kernel reads itself
+ *   edit.h        changes to the view; draft.h: to a file's bytes
+ *   follow.h      mounts that reload by themselves; grow.h: their open files
+ *   state.h       what outlives the node; handles.h, requests.h and intent.h: parts of that
+ *   operations.h  what the kernel asks */
+#ifndef NODE_MOUNT_INSIDE_H
+#define NODE_MOUNT_INSIDE_H
+
+#define FUSE_USE_VERSION 314
+
+#include "daemon/shell/node.h"
+#include "fs/mount/index.h"
+#include "fs/mount/inodes.h"
+#include "fs/mount/intent.h"
+#include "fs/mount/locks.h"
+#include "fs/mount/mount.h"
+#include "fs/mount/point.h"
+#include "fs/mount/writers.h"
+#include "platform/process/loop.h"
+#include "replica/view_reader.h"
+
+#include <fuse3/fuse_lowlevel.h>
+#include <linux/fuse.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#define MOUNT_THREADS_MAX 8          /* more than any disk or any view needs */
+#define MOUNT_DATA_MAX    (1u << 20) /* of one read or write: what the kernel sends at most */
+
+/* A sentence that names a file */
+#define MOUNT_REASON_MAX (REPLICA_PATH_MAX + 512)
+/* A path, a label, and a sentence about them */
+#define MOUNT_MESSAGE_MAX (MOUNT_REASON_MAX + 512)
+
+/* What the view and its volume are now. Any thread reads it; the last who does frees it. */
+#define MOUNT_READERS_IDLE MOUNT_THREADS_MAX
+struct mount_picture {
+    atomic_uint users;
+    struct replica_view_picture *of;
+    _Atomic(struct replica_view *) idle[MOUNT_READERS_IDLE]; /* readers between two uses */
+    uint64_t taken_ms;
+    uint64_t number; /* of this mount's pictures, from 1 on */
+};
+
+/* The state of cache.c. All but `term` is for the loop only. */
+struct mount_cache {
+    _Atomic uint64_t term;
+    unsigned changing;             /* callers between mount_cache_begin_change and mount_cache_end_change */
+    struct replica_buffer pending; /* numbers of inodes for the next invalidation … */
+    bool is_everything;            /* … or all of them */
+    struct replica_buffer
+        linked; /* Under inodes.lock: numbers of hard-linked files whose attributes are cached. */
+    bool is_running;
+    struct node_mounts_waiter *running_waiters, *pending_waiters;
+};
+
+/* The state of follow.c. Loop only. */
+struct mount_follow {
+    enum { FOLLOW_IDLE, FOLLOW_WARMING, FOLLOW_RELOADING } phase;
+    uint64_t request;              /* the token of the subscription; 0: there is none */
+    struct gossip_snapshot target; /* of the warming */
+    struct mount_warming *warming;
+    uint64_t began_ms, from_seq; /* when the reload began, and at which snapshot */
+    uint64_t next_ms;            /* No round starts before this time … */
+    uint64_t grow_ms;            /* … or before this one, if it would only let open files grow. */
+    uint64_t failed_ms, retry_ms;
+    bool is_held;      /* It waits for the view to be released. */
+    char problem[512]; /* why the last round failed, or "" */
+};
+
+/* A rename by an app, during its step (edited.c). The directories are held. */
+struct mount_renaming {
+    struct mount_inode *from, *to;
+    char name[REPLICA_NAME_MAX + 1], new_name[REPLICA_NAME_MAX + 1];
+};
+
+/* What barrier.c knows of a thread that answers the kernel. */
+struct mount_barrier_slot {
+    struct node_mount *mount;
+    _Atomic pid_t thread;
+    _Atomic uint64_t phase; /* odd while the thread may have a release in hand */
+};
+
+/* The state of state.c; under the lock of inodes. */
+struct mount_saved {
+    struct {
+        struct fuse_in_header header;
+        struct fuse_init_in body;
+    } init;               /* zero until the kernel has sent it */
+    int32_t refusal_code; /* refused.c; 0: there is nothing to report */
+    char refusal[MOUNT_MESSAGE_MAX];
+    size_t excess;   /* bytes by which the last rewrite exceeded its estimate */
+    bool has_failed; /* the last rewrite */
+    bool is_foreign; /* as restored (records.h) */
+};
+
+struct node_mounts {
+    struct node *node;
+    struct node_mount *first;
+    struct mount_wanted *wanted; /* wanted.c */
+    struct node_timer *tick, *follow_timer;
+    uint64_t follow_at_ms; /* when follow_timer expires */
+    size_t inodes_most;    /* of all mounts, since memory was last given back */
+    struct node_job trim;
+    struct mount_refusal *refusals; /* refused.c */
+    uint64_t ticket, stamped;       /* the newest ticket (intent.h), and the newest in a batch */
+    bool follows_crash;             /* The last node crashed (crash.h). */
+    atomic_bool is_retrying;        /* A request with a strike has its turn. */
+    bool is_trimming;
+    bool trims_again;   /* some were still on their way out */
+    bool has_run;       /* the loop */
+    bool leaving;       /* the node ends */
+    bool keeps;         /* … and leaves its mounts to the next node */
+    bool has_forgotten; /* what was mounted when the last node ended (remembered.c) */
+    bool is_stopped;    /* … and so do its threads: nothing more is begun */
+    size_t to_leave;
+    void (*left)(void *context);
+    void *left_context;
+};
+
+struct node_mount {
+    struct node_mounts *mounts;
+    struct node_mount *next;
+    struct node *node;
+    atomic_uint users; /* the list of mounts, and answers that come later: the last frees it */
+    char path[NODE_MOUNT_PATH_MAX + 1];
+    struct node_mount_options options; /* its path and sub point into this */
+    char sub[REPLICA_PATH_MAX + 1];
+    char volume_name[GOSSIP_VOLUME_NAME_MAX + 1]; /* when it was mounted */
+    bool is_lent;                                 /* the view is somebody else's */
+    struct node_file_origin origin;               /* the view, and the volume */
+
+    pthread_mutex_t lock; /* picture; taken before the lock of inodes */
+    struct mount_picture *picture;
+    struct mount_picture
+        *ahead; /* the same view after the first of `reloads`, while that is being prepared */
+    struct mount_reload *reloads; /* that wait for their turn to move the snapshot, oldest first; loop only */
+    uint64_t pictures;            /* taken so far; loop only */
+    struct mount_intent intent;   /* of the step in hand; loop only */
+    struct statvfs figures;       /* what df shows; also under the lock */
+    struct replica_buffer unclosed; /* backing ids that wait for the helper to return; also under the lock */
+    struct mount_inodes inodes;
+    struct mount_index handles, sources; /* handles.h; under the lock of inodes */
+    struct mount_index requests;         /* requests.h; likewise */
+    struct mount_saved saved;
+    struct mount_locks locks;
+    uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
+    _Atomic uint64_t snapshot; /* that the picture shows; set after the picture */
+    uint64_t undone;           /* replica_view_reader_undone, as of the picture; loop only */
+    bool is_edited;            /* by an app, in the step in hand; loop only */
+    struct mount_renaming renaming;
+    struct mount_follow follow;
+    struct mount_tail *tails;      /* grow.c; under the lock of inodes */
+    struct mount_growth *growth;   /* grow.c; loop only */
+    struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */
+
+    struct fuse_session *session;
+    struct mount_cache cache;
+    _Atomic uint64_t
+        last_request; /* the id of the newest request that was read, or of one shortly before it */
+    /* Calls of the node's own into the kernel that may wait for answers to programs: how many there are, and whether no more
+     * may come. Then … */
+    atomic_uint visits;
+    atomic_bool is_closed;
+    atomic_bool is_pausing; /* … because the next node takes the mount over */
+    atomic_bool refuses;    /* … all that the kernel asks is answered by an error, so that they return */
+    atomic_bool passes;     /* files may be read by the kernel itself (passthrough.h) */
+    _Atomic uint64_t init;  /* the INIT request, until it is answered */
+    atomic_bool is_initialized; /* INIT has been answered. */
+    atomic_bool is_opening;     /* A worker mounts it, so requests other than INIT wait. */
+    atomic_bool can_resend;     /* The kernel can send requests again (requests.h). */
+    atomic_bool has_holder;     /* Another process keeps the mount if the node ends (carry.c). */
+    atomic_bool threads_stop;
+    uint64_t resume_by_ms; /* the deadline of a restored mount that has to wait; loop only */
+    uint64_t resumed_ms;   /* when this node resumed the session; 0: it has begun it */
+    pthread_t threads[MOUNT_THREADS_MAX];
+    struct mount_barrier_slot slots[MOUNT_THREADS_MAX]; /* one for each of the threads */
+    atomic_uint threads_n;                              /* that are not joined */
+    atomic_uint running;                                /* of them, those that have not ended by themselves */
+    struct node_post ended;
+    struct mount_writers writers;
+
+    /* loop only: how it begins and ends (begin.c, end.c) */
+    enum {
+        MOUNT_OPENING, /* its view is opened, or it is being mounted */
+        MOUNT_LIVE,
+        MOUNT_LEAVING,  /* it is being unmounted */
+        MOUNT_DETACHED, /* it has no path any more, but files of it may be open */
+        MOUNT_GONE,     /* only late answers hold it */
+    } state;
+    uint64_t
+        request; /* while it is OPENING: what was asked of the peer for its view; 0: a worker mounts it */
+    bool is_given_up;          /* while a worker mounts it: nobody wants it any more */
+    bool has_ended;            /* the kernel has closed the session */
+    struct node_mount *former; /* at the same path, detached: it ends before this one begins */
+    struct mount_asker {
+        struct replica_id *ret_view;
+        node_mount_done_fn done; /* NULL: nobody */
+        void *context;
+    } asker, joined;   /* joined: asked for what the node is making by itself (is_again) */
+    bool is_again;     /* the node has made it by itself, as it was before the last end */
+    bool is_restored;  /* … from the last node's journal */
+    bool is_displaced; /* … but it has been moved, or only bind mounts or open files are left */
+    struct node_job job;
+    int code;
+    char message[MOUNT_MESSAGE_MAX];
+};
+
+/* For assertions: whether this is the loop's thread, or no loop runs. */
+static inline bool mounts_is_on_loop(const struct node_mount *mount)
+{
+    return node_loop_is_here(node_get_loop(mount->node));
+}
+
+/* Whose job it is: mount->job. */
+static inline struct node_mount *mounts_of_job(struct node_job *job)
+{
+    return (struct node_mount *)((char *)job - offsetof(struct node_mount, job));
+}
+
+/* mounts.c */
+/* Any thread. A request that is answered later keeps the mount. */
+void mounts_keep(struct node_mount *mount);
+void mounts_let_go(struct node_mount *mount);
+/* All below: loop only. */
+void mounts_show_as_own(struct node_mount_options *options);
+struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_mount_options *options);
+void mounts_unlist(struct node_mount *mount); /* it is gone, but for answers that come later */
+struct replica_views *mounts_views(const struct node_mounts *mounts);
+/* What df shows of it. */
+void mounts_count_space(struct node_mount *mount);
+/* With a path of its own here. detached: one that has been unmounted, but has files open. */
+struct node_mount *mounts_find(const struct node_mounts *mounts, const char *path, bool detached);
+/* NULL: none shows that view. */
+struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view);
+/* To whoever began or ended it. */
+void mounts_answer(struct node_mount *mount, int code);
+/* Into mount->message: what the peer said of a failure, or the code's text. */
+void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n);
+/* Neither changes nor a commit that is under way. */
+bool mounts_view_is_idle(const struct replica_view_info *info);
+
+#endif

@@ -1,0 +1,36 @@
+/* interrupt: ends a waiting request early when a signal asks its program to stop (FUSE_INTERRUPT).
+ *
+ * Once the node has read a request, the kernel waits for the reply even after SIGKILL. Whatever may wait for another
+ * node or for a sync therefore polls for an interrupt and replies EINTR. Polling happens on the loop. */
+#ifndef NODE_MOUNT_INTERRUPT_H
+#define NODE_MOUNT_INTERRUPT_H
+
+#include "fs/mount/inside.h"
+
+/* Starts zeroed, except for is_read. */
+struct mount_interrupt {
+    bool is_read;      /* The request may serve a page fault, where any error becomes SIGBUS. */
+    bool is_due;       /* mount_interrupt_poll has returned true. */
+    uint64_t since_ms; /* When the kernel's interrupt was first seen; 0: not yet. */
+};
+
+/* Returns true if the request, which has no reply yet, must end with EINTR. */
+bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req);
+
+/* A request whose work may finish after the program has stopped waiting for it, such as fsync. */
+struct mount_wait {
+    struct node_mount *mount;
+    fuse_req_t req; /* NULL: it was interrupted */
+    /* private */
+    void (*start)(struct mount_wait *wait);
+    struct mount_interrupt interrupt;
+    struct node_timer *timer;
+    struct node_post post;
+};
+
+/* Any thread. Keeps the mount and calls `start` on the loop. `wait` is borrowed until mount_wait_end. */
+void mount_wait_begin(struct mount_wait *wait, fuse_req_t req, void (*start)(struct mount_wait *wait));
+/* Loop only. Replies with `error` (0 or an errno) unless the request was interrupted, and releases the mount. */
+void mount_wait_end(struct mount_wait *wait, int error);
+
+#endif

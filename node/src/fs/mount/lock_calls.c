@@ -1,0 +1,214 @@
+/* The kernel's requests about locks. A request that must wait stays in a list, and is answered by the thread that frees its
+ * range. In a read-only mount all fcntl locks are shared ones, so the kernel keeps those itself, and no close is flushed. */
+#include "fs/mount/opened.h"
+#include "fs/mount/operations.h"
+#include "fs/mount/session.h"
+#include "fs/mount/state.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+
+#define CYCLE_MAX 10 /* waiters in a deadlock that is still detected, as in Linux */
+
+struct mount_lock_waiter {
+    struct mount_lock_waiter *next;
+    fuse_req_t req;
+    struct mount_lock wanted;
+};
+
+static uint64_t key_of(struct node_mount *mount, const struct mount_inode *inode)
+{
+    uint64_t key;
+    pthread_mutex_lock(&mount->inodes.lock);
+    key = inode->lock_key;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return key;
+}
+
+/* Waiters; the mutex is held */
+
+static void end_waiter(struct mount_lock_waiter **at, int error)
+{
+    struct mount_lock_waiter *gone = *at;
+    *at = gone->next;
+    fuse_reply_err(gone->req, error);
+    free(gone);
+}
+
+/* A granted lock may downgrade one that blocks an earlier waiter, so the search starts again. */
+static void grant_waiters(struct node_mount *mount, uint64_t key)
+{
+    struct mount_locks *locks = &mount->locks;
+    struct mount_lock_waiter **at = &locks->waiters;
+    while (*at != NULL) {
+        if ((*at)->wanted.key != key || mount_locks_conflict(locks, &(*at)->wanted) != NULL) {
+            at = &(*at)->next;
+            continue;
+        }
+        end_waiter(at, mount_state_change_locks(mount, RECORD_LOCK, &(*at)->wanted));
+        at = &locks->waiters;
+    }
+}
+
+static bool would_deadlock(struct mount_locks *locks, const struct mount_lock *wanted)
+{
+    const struct mount_lock *blocker = mount_locks_conflict(locks, wanted);
+    for (int i = 0; i < CYCLE_MAX && blocker != NULL && blocker->owner != wanted->owner; i++) {
+        const struct mount_lock_waiter *waiter = locks->waiters;
+        while (waiter != NULL && (waiter->wanted.is_flock || waiter->wanted.owner != blocker->owner))
+            waiter = waiter->next;
+        blocker = waiter == NULL ? NULL : mount_locks_conflict(locks, &waiter->wanted);
+    }
+    return blocker != NULL && blocker->owner == wanted->owner;
+}
+
+/* Returns 0 if the request is waiting now, else an errno. */
+static int add_waiter(struct mount_locks *locks, fuse_req_t req, const struct mount_lock *wanted)
+{
+    struct mount_lock_waiter **at = &locks->waiters;
+    if (fuse_req_interrupted(req))
+        return EINTR;
+    if (!wanted->is_flock && would_deadlock(locks, wanted))
+        return EDEADLK;
+    while (*at != NULL)
+        at = &(*at)->next;
+    *at = malloc(sizeof **at);
+    if (*at == NULL)
+        return ENOLCK;
+    **at = (struct mount_lock_waiter){.req = req, .wanted = *wanted};
+    return 0;
+}
+
+/* Any signal ends the wait. The kernel restarts the call if the signal's disposition says so. */
+static void interrupt_waiter(fuse_req_t req, void *context)
+{
+    struct mount_locks *locks = context;
+    struct mount_lock_waiter **at = &locks->waiters;
+    pthread_mutex_lock(&locks->mutex);
+    while (*at != NULL && (*at)->req != req)
+        at = &(*at)->next;
+    if (*at != NULL)
+        end_waiter(at, EINTR);
+    pthread_mutex_unlock(&locks->mutex);
+}
+
+void mount_lock_calls_abandon(struct node_mount *mount)
+{
+    while (mount->locks.waiters != NULL) {
+        struct mount_lock_waiter *gone = mount->locks.waiters;
+        mount->locks.waiters = gone->next;
+        fuse_reply_none(gone->req);
+        free(gone);
+    }
+}
+
+/* Requests */
+
+/* Takes the mutex. close(2) returns before the node has the release, but a lock that it has ended must not be in the way of the
+ * next call. */
+static void enter_table(struct node_mount *mount, const struct mount_lock *wanted)
+{
+    pthread_mutex_lock(&mount->locks.mutex);
+    if (wanted->type == F_UNLCK || !mount_locks_may_be_released(&mount->locks, wanted))
+        return;
+    pthread_mutex_unlock(&mount->locks.mutex);
+    mount_barrier_wait(mount);
+    pthread_mutex_lock(&mount->locks.mutex);
+}
+
+static void set_lock(fuse_req_t req, const struct mount_lock *wanted, bool waits)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    int error;
+    if (waits) /* Before the request is in the list: libfuse may call the function at once, and uses req afterwards. */
+        fuse_req_interrupt_func(req, interrupt_waiter, &mount->locks);
+    enter_table(mount, wanted);
+    error = mount_state_change_locks(mount, RECORD_LOCK, wanted);
+    waits = waits && error == EAGAIN;
+    if (waits)
+        error = add_waiter(&mount->locks, req, wanted);
+    grant_waiters(mount, wanted->key);
+    pthread_mutex_unlock(&mount->locks.mutex);
+    if (!waits || error != 0)
+        fuse_reply_err(req, error);
+}
+
+static struct mount_lock range_of(fuse_req_t req, fuse_ino_t number, const struct fuse_file_info *info,
+                                  const struct flock *lock)
+{
+    return (struct mount_lock){.key = key_of(fuse_req_userdata(req), mount_file_inode(req, number)),
+                               .owner = info->lock_owner,
+                               .handle = info->fh,
+                               .first = (uint64_t)lock->l_start,
+                               .last = lock->l_len == 0 ? INT64_MAX
+                                                        : (uint64_t)lock->l_start + (uint64_t)lock->l_len - 1,
+                               .type = lock->l_type,
+                               .pid = lock->l_pid};
+}
+
+void mount_lock_calls_on_setlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
+                               struct flock *lock, int waits)
+{
+    const struct mount_lock wanted = range_of(req, number, info, lock);
+    set_lock(req, &wanted, waits);
+}
+
+void mount_lock_calls_on_getlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
+                               struct flock *lock)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const struct mount_lock wanted = range_of(req, number, info, lock), *held;
+    struct flock found = {.l_type = F_UNLCK};
+    enter_table(mount, &wanted);
+    held = mount_locks_conflict(&mount->locks, &wanted);
+    if (held != NULL)
+        found = (struct flock){.l_type = (short)held->type,
+                               .l_start = (off_t)held->first,
+                               .l_len = held->last == INT64_MAX ? 0 : (off_t)(held->last - held->first + 1),
+                               .l_pid = held->pid};
+    pthread_mutex_unlock(&mount->locks.mutex);
+    fuse_reply_lock(req, &found);
+}
+
+void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info, int operation)
+{
+    const struct node_mount *mount = fuse_req_userdata(req);
+    const struct flock whole = {.l_type = operation & LOCK_EX   ? F_WRLCK
+                                          : operation & LOCK_SH ? F_RDLCK
+                                                                : F_UNLCK};
+    struct mount_lock wanted = range_of(req, number, info, &whole);
+    wanted.owner = wanted.handle;
+    wanted.is_flock = true;
+    wanted.may_be_released = mount->options.read_only;
+    set_lock(req, &wanted, !(operation & LOCK_NB));
+}
+
+void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    if (mount->locks.n > 0) {
+        const uint64_t key = key_of(mount, mount_file_inode(req, number));
+        pthread_mutex_lock(&mount->locks.mutex);
+        (void)mount_state_change_locks(
+            mount, RECORD_FLUSH,
+            &(struct mount_lock){.key = key, .owner = info->lock_owner, .handle = info->fh});
+        grant_waiters(mount, key);
+        pthread_mutex_unlock(&mount->locks.mutex);
+    }
+    /* After ENOSYS, kernels before 5.16, which ignore FOPEN_NOFLUSH, send no further flush either. */
+    fuse_reply_err(req, mount->options.read_only ? ENOSYS : 0);
+}
+
+void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode *inode, uint64_t handle)
+{
+    uint64_t key;
+    if (mount->locks.n == 0)
+        return;
+    key = key_of(mount, inode);
+    pthread_mutex_lock(&mount->locks.mutex);
+    (void)mount_state_change_locks(mount, RECORD_RELEASE, &(struct mount_lock){.key = key, .handle = handle});
+    grant_waiters(mount, key);
+    pthread_mutex_unlock(&mount->locks.mutex);
+}

@@ -1,0 +1,478 @@
+/* All mounts of a node: their memory, and what is done for each of them as the node goes on. */
+#include "fs/mount/cache.h"
+#include "fs/mount/crash.h"
+#include "fs/mount/follow.h"
+#include "fs/mount/grow.h"
+#include "fs/mount/handles.h"
+#include "fs/mount/life.h"
+#include "fs/mount/opened.h"
+#include "fs/mount/requests.h"
+#include "fs/mount/session.h"
+#include "fs/mount/shown.h"
+#include "fs/mount/state.h"
+
+#include "fs/files/files.h"
+#include "fs/mountd/client.h"
+#include "gossip/control.h"
+#include "platform/config/config.h"
+#include "platform/process/log.h"
+#include "replica/bookkeeping.h"
+#include "replica/error.h"
+#include "replica/volume.h"
+
+#include <assert.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* A picture is renewed when it is so old: it keeps the databases from cleaning up */
+#define PICTURE_MS  2000
+#define TICK_MS     1000
+#define RESUME_MS   50         /* between ticks while programs wait for a restored mount */
+#define BLOCK       4096       /* of statfs */
+#define INODES_MANY 5000       /* a megabyte or two */
+#define INODES_MORE (1u << 30) /* that a volume of version 2 can take, at least: there is no limit */
+
+/* A mount's memory */
+
+void mounts_keep(struct node_mount *mount)
+{
+    const unsigned users = atomic_fetch_add(&mount->users, 1);
+    assert(users > 0); /* else it is being freed */
+}
+
+void mounts_let_go(struct node_mount *mount)
+{
+    if (atomic_fetch_sub(&mount->users, 1) != 1)
+        return;
+    assert(atomic_load(&mount->threads_n) == 0); /* they would go on to answer the kernel from freed memory */
+    assert(mount->picture == NULL);
+    if (mount->options.fd >= 0 && (mount->session == NULL || fuse_session_fd(mount->session) < 0))
+        node_workers_close(node_get_app_workers(mount->node), &mount->options.fd,
+                           1); /* the session never had it */
+    if (mount->session != NULL)
+        fuse_session_destroy(mount->session);
+    mount_handles_free_all(mount);
+    mount_requests_free_all(mount);
+    mount_grow_close(mount);
+    replica_buffer_close(&mount->cache.pending);
+    replica_buffer_close(&mount->cache.linked);
+    replica_buffer_close(&mount->anchors);
+    replica_buffer_close(&mount->unclosed);
+    mount_inodes_close(&mount->inodes);
+    mount_locks_close(&mount->locks);
+    pthread_mutex_destroy(&mount->lock);
+    free(mount);
+}
+
+/* fusermount3 lets nobody but the node's own user in, and he could neither write what is another's nor take it over:
+ * the root of a new volume is root's. So all is shown as his. */
+void mounts_show_as_own(struct node_mount_options *options)
+{
+    if (options->fd >= 0 || geteuid() == 0)
+        return;
+    if (options->uid == NODE_MOUNT_OWNER_ANY)
+        options->uid = geteuid();
+    if (options->gid == NODE_MOUNT_OWNER_ANY)
+        options->gid = getegid();
+}
+
+struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_mount_options *options)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node_get_peer(mounts->node)), &options->volume);
+    struct node_mount *mount = calloc(1, sizeof *mount);
+    if (mount == NULL)
+        return NULL;
+    mount->mounts = mounts;
+    mount->node = mounts->node;
+    atomic_init(&mount->users, 1);
+    pthread_mutex_init(&mount->lock, NULL);
+    mount_locks_init(&mount->locks);
+    mount->options = *options;
+    mounts_show_as_own(&mount->options);
+    snprintf(mount->path, sizeof mount->path, "%s", options->path);
+    if (options->sub.size > 0)
+        memcpy(mount->sub, options->sub.text, options->sub.size);
+    mount->options.path = mount->path;
+    mount->options.sub = (struct replica_path){mount->sub, options->sub.size};
+    mount->origin.volume = options->volume;
+    if (volume != NULL)
+        memcpy(mount->volume_name, volume->name, sizeof mount->volume_name);
+    if (mount_inodes_init(&mount->inodes) == 0) {
+        mount->next = mounts->first;
+        mounts->first = mount;
+        return mount;
+    }
+    mount->options.fd = -1; /* still the caller's, who closes it */
+    mounts_let_go(mount);
+    return NULL;
+}
+
+void mounts_unlist(struct node_mount *mount)
+{
+    struct node_mount **at = &mount->mounts->first;
+    assert(mounts_is_on_loop(mount));
+    assert(mount->state != MOUNT_GONE);
+    while (*at != mount)
+        at = &(*at)->next;
+    *at = mount->next;
+    mount->state = MOUNT_GONE;
+    mount_follow_stop(mount);
+    mount_picture_withdraw(mount);
+    mounts_let_go(mount);
+}
+
+/* Finding */
+
+struct node_mount *mounts_find(const struct node_mounts *mounts, const char *path, bool detached)
+{
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        if (!mount->is_lent && (mount->state == MOUNT_DETACHED) == detached && strcmp(mount->path, path) == 0)
+            return mount;
+    return NULL;
+}
+
+struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view)
+{
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        if (replica_id_equal(&mount->origin.view, view))
+            return mount;
+    return NULL;
+}
+
+struct replica_views *mounts_views(const struct node_mounts *mounts)
+{
+    return gossip_peer_views(node_get_peer(mounts->node));
+}
+
+bool mounts_view_is_idle(const struct replica_view_info *info)
+{
+    return info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE;
+}
+
+bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info)
+{
+    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+        if (mount->state != MOUNT_LIVE || index-- > 0)
+            continue;
+        *ret_info = (struct node_mount_info){.path = mount->path,
+                                             .view = mount->origin.view,
+                                             .volume = mount->origin.volume,
+                                             .read_only = mount->options.read_only,
+                                             .verifies = mount->options.verifies,
+                                             .manual = mount->options.manual};
+        mount_follow_describe(mount, ret_info);
+        return true;
+    }
+    return false;
+}
+
+const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view)
+{
+    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        if (mount->state != MOUNT_DETACHED && replica_id_equal(&mount->origin.view, view))
+            return mount->path;
+    return NULL;
+}
+
+/* Answers to whoever asked */
+
+/* The asker is forgotten before he is called: nobody is answered twice, and he may ask for something new. */
+static void answer_one(struct node_mount *mount, struct mount_asker *asker, int code)
+{
+    const struct mount_asker asked = *asker;
+    *asker = (struct mount_asker){0};
+    if (asked.done == NULL)
+        return;
+    if (code == 0 && asked.ret_view != NULL)
+        *asked.ret_view = mount->origin.view;
+    asked.done(asked.context, code, mount->message);
+}
+
+void mounts_answer(struct node_mount *mount, int code)
+{
+    const bool is_asked = mount->asker.done != NULL || mount->joined.done != NULL;
+    assert(mounts_is_on_loop(mount));
+    answer_one(mount, &mount->joined, code);
+    answer_one(mount, &mount->asker, code);
+    if (is_asked)
+        mount->message[0] = '\0';
+}
+
+void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n)
+{
+    size_t at = (size_t)snprintf(mount->message, sizeof mount->message, "%s: ", mount->path);
+    assert(at < sizeof mount->message);
+    node_request_reason(code, result, n, mount->message + at, sizeof mount->message - at);
+}
+
+/* Every second */
+
+static void ignore(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    (void)context;
+    (void)code;
+    (void)result;
+    (void)n;
+    (void) final;
+}
+
+/* What an earlier life left, or a mount that has ended. One at a time: the rest at the next tick. */
+static void close_idle_view(const struct node_mounts *mounts)
+{
+    struct replica_views *views = mounts_views(mounts);
+    uint32_t uid, gid;
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE, .view = info->options.id};
+        if (mount_begin_read_label(info->options.label, &uid, &gid) == NULL || !mounts_view_is_idle(info) ||
+            mounts_find_view(mounts, &info->options.id) != NULL)
+            continue;
+        node_request(mounts->node, &request, ignore, NULL);
+        return;
+    }
+}
+
+static bool has_bucket(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct gossip_volume *entry = gossip_control_volume(gossip_peer_control(peer), volume);
+    return entry != NULL && entry->bucket.address[0] != '\0';
+}
+
+void mounts_count_space(struct node_mount *mount)
+{
+    const struct gossip_peer *peer = node_get_peer(mount->node);
+    const struct replica_volume *volume = gossip_peer_volume(peer, &mount->origin.volume);
+    struct node_capacity capacity = node_space_measure(mount->node);
+    struct replica_totals totals = {0};
+    struct statvfs figures = {.f_bsize = BLOCK, .f_frsize = BLOCK, .f_namemax = REPLICA_NAME_MAX};
+    if (volume != NULL)
+        totals = replica_volume_state(volume)->totals;
+    if (volume != NULL && has_bucket(peer, &mount->origin.volume))
+        totals.inodes = replica_bookkeeping_inodes_without(volume);
+    /* A voter evicts the data of a volume with a bucket as a cache does. */
+    if (has_bucket(peer, &mount->origin.volume) && capacity.limit > capacity.uncommitted + capacity.writable)
+        capacity.writable = capacity.limit - capacity.uncommitted;
+    figures.f_bfree = figures.f_bavail = capacity.writable / BLOCK;
+    figures.f_blocks = (totals.bytes + BLOCK - 1) / BLOCK + figures.f_bfree;
+    figures.f_ffree = !mount->options.no_links ? INODES_MORE
+                      : totals.inodes < GOSSIP_VERSION1_INODES_MAX
+                          ? GOSSIP_VERSION1_INODES_MAX - totals.inodes
+                          : 0;
+    figures.f_favail = figures.f_ffree;
+    figures.f_files = totals.inodes + figures.f_ffree;
+    pthread_mutex_lock(&mount->lock);
+    mount->figures = figures;
+    pthread_mutex_unlock(&mount->lock);
+}
+
+static void run_trim(struct node_job *job)
+{
+    (void)job;
+    malloc_trim(0);
+}
+
+static void trimmed(struct node_job *job)
+{
+    struct node_mounts *mounts = (struct node_mounts *)((char *)job - offsetof(struct node_mounts, trim));
+    mounts->is_trimming = false;
+}
+
+/* Who walks through a volume has a mount know each file, until the kernel forgets them. libc gives memory of so many
+ * small things back only if told to: while they go, and once more when they are gone. */
+static void give_memory_back(struct node_mounts *mounts)
+{
+    size_t n = 0; /* inodes of all mounts */
+    bool many_went;
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+        pthread_mutex_lock(&mount->inodes.lock);
+        n += mount->inodes.n;
+        pthread_mutex_unlock(&mount->inodes.lock);
+    }
+    many_went = mounts->inodes_most >= INODES_MANY && n < mounts->inodes_most / 2;
+    if (mounts->is_trimming || (!many_went && !mounts->trims_again)) {
+        mounts->inodes_most = n > mounts->inodes_most ? n : mounts->inodes_most;
+        return;
+    }
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+        mount_inodes_tables_shrink(&mount->inodes);
+    mounts->inodes_most = n;
+    mounts->trims_again = many_went;
+    mounts->is_trimming = true;
+    mounts->trim = (struct node_job){.run = run_trim, .done = trimmed};
+    node_workers_submit(node_get_workers(mounts->node), &mounts->trim);
+}
+
+/* One that shows somebody else's view ends with it: what is there could neither be written nor become newer. */
+static void renew(struct node_mount *mount, uint64_t now_ms)
+{
+    int rv = 0;
+    if (mount->picture == NULL)
+        return;
+    if (now_ms - mount->picture->taken_ms >= PICTURE_MS)
+        rv = mount_picture_publish(mount);
+    if (rv == REPLICA_E_NOTFOUND && mount->is_lent && mount->state == MOUNT_LIVE)
+        mount_end_noticed(mount);
+    else
+        mounts_count_space(mount);
+}
+
+static void on_tick(void *context)
+{
+    struct node_mounts *mounts = context;
+    struct node_mount *next;
+    uint64_t now_ms = node_now_ms();
+    bool is_waiting = false;
+    mounts->has_run = true;
+    mount_carry_resume(mounts);
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = next) {
+        next = mount->next;
+        mount_follow_wake(mount);
+        is_waiting |= mount->state == MOUNT_LIVE && mount->picture == NULL;
+        mount_state_compact(mount);
+        renew(mount, now_ms);
+    }
+    if (!mounts->leaving) {
+        mount_wanted_look(mounts->wanted);
+        if (!mount_wanted_is_looking(mounts->wanted)) {
+            close_idle_view(mounts);
+            if (!mounts->has_forgotten)
+                mount_remembered_forget(mounts);
+            mounts->has_forgotten = true;
+        }
+    }
+    give_memory_back(mounts);
+    node_loop_timer_set(mounts->tick, now_ms + (is_waiting ? RESUME_MS : TICK_MS));
+}
+
+/* What happens to a view */
+
+/* The kernel is not prepared for a reload that began before the view was mounted, or for changes that a commit undoes. */
+static void publish_step(struct node_mount *mount)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const bool is_prepared = mount_reload_is_prepared(mount);
+    const bool is_unprepared =
+        view != NULL && mount->state != MOUNT_OPENING &&
+        ((!is_prepared && replica_view_info(view)->options.snapshot != mount->snapshot) ||
+         replica_view_reader_undone(view) != mount->undone);
+    if (is_unprepared)
+        mount_cache_begin_change(mount);
+    if (mount_picture_publish(mount) == 0 && !mount->is_edited && (is_prepared || is_unprepared))
+        mount_stale_find(mount, false);
+    if (is_unprepared)
+        mount_cache_end_change(mount, NULL);
+}
+
+void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log)
+{
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+        const bool has_changed = mount->picture != NULL && log != NULL &&
+                                 (mount->intent.record.kind != MOUNT_INTENT_NONE ||
+                                  (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
+        if (has_changed)
+            publish_step(mount);
+        if (has_changed && mount->follow.is_held)
+            mount_follow_wake(mount);
+        mount_intent_resolve(mount, false);
+        if (mount->is_edited)
+            mount_edited_tell(mount, has_changed ? log : NULL);
+        if (has_changed)
+            mount_state_commit(mount);
+    }
+}
+
+void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
+                          size_t n)
+{
+    struct node_mount *mount = mounts_find_view(mounts, view);
+    struct replica_pack_reader reader;
+    struct replica_path path;
+    size_t items, paths_n = 0;
+    bool more = true;
+    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING)
+        return;
+    replica_pack_reader_init(&reader, answer, n);
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    for (int i = 0; i < 3; i++) /* before, after, mode */
+        replica_pack_skip(&reader);
+    replica_pack_read_array(&reader, SIZE_MAX, &paths_n);
+    for (size_t i = 0;
+         i < paths_n && replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++)
+        mount_inodes_names_reloaded(&mount->inodes, &path);
+    if (replica_pack_read_bool(&reader, &more) != 0 || more)
+        mount_inodes_names_reloaded(&mount->inodes, NULL);
+}
+
+void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
+                         const struct replica_blob *blob)
+{
+    const struct replica_blob before = {.kind = REPLICA_BLOB_DRAFT, .draft = draft};
+    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+        if (!replica_id_equal(&mount->origin.view, view))
+            continue;
+        mount_inodes_settled(&mount->inodes, mount_attributes_hash_blob(&mount->origin.volume, &before),
+                             mount_attributes_hash_blob(&mount->origin.volume, blob));
+        mount_handles_settled(mount, draft, blob);
+        mount_state_commit(mount);
+    }
+}
+
+/* All of them */
+
+int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mounts **ret_mounts)
+{
+    const struct node_config *config = node_get_config(node);
+    struct node_mounts *mounts = calloc(1, sizeof *mounts);
+    int rv;
+    if (mounts == NULL)
+        return REPLICA_E_NOMEM;
+    mountd_client_open(config->data, config->mountd, config->mount_timeout_s);
+    mounts->node = node;
+    mounts->follows_crash = mount_crash_watch(config->data);
+    mounts->follow_at_ms = UINT64_MAX;
+    rv = mount_intent_read_ticket(log, &mounts->ticket);
+    mounts->stamped = mounts->ticket;
+    if (rv == 0)
+        rv = mount_wanted_new(mounts, &mounts->wanted);
+    if (rv == 0)
+        rv = node_loop_timer_new(node_get_loop(node), on_tick, mounts, &mounts->tick);
+    if (rv == 0)
+        rv = node_loop_timer_new(node_get_loop(node), mount_follow_run, mounts, &mounts->follow_timer);
+    if (rv != 0) {
+        node_loop_timer_destroy(&mounts->tick);
+        mount_wanted_destroy(&mounts->wanted);
+        free(mounts);
+        return rv;
+    }
+    node_loop_timer_set(mounts->tick, node_now_ms());
+    mount_carry_restore(mounts);
+    *ret_mounts = mounts;
+    return 0;
+}
+
+void node_mounts_destroy(struct node_mounts **mounts)
+{
+    struct node_mounts *gone = *mounts;
+    if (gone == NULL)
+        return;
+    mount_carry_guard_end();
+    while (gone->first != NULL) {
+        struct node_mount *mount = gone->first;
+        const bool is_served =
+            atomic_load(&mount->threads_n) > 0; /* a worker mounted it while the node ended */
+        mount_session_end(mount);
+        if (is_served && mount->options.fd < 0)
+            mount_point_clear_dead(mount->path);
+        mounts_unlist(mount);
+    }
+    mount_refused_close(gone);
+    mount_wanted_destroy(&gone->wanted);
+    node_loop_timer_destroy(&gone->tick);
+    node_loop_timer_destroy(&gone->follow_timer);
+    free(gone);
+    *mounts = NULL;
+}

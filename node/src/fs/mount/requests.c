@@ -1,0 +1,254 @@
+#include "fs/mount/requests.h"
+#include "fs/mount/state.h"
+
+#include "replica/error.h"
+
+#include <stdlib.h>
+
+#define HAS_RESEND (1u << 7) /* FUSE_HAS_RESEND, in flags2 */
+#define ID_STEP    2         /* between the ids of consecutive requests */
+/* A thread may die after it has read a request and before it has noted the id. That id is this close to the newest one,
+ * unless the thread was preempted for a very long time. */
+#define SWEEP_RADIUS ((uint64_t)16384 * ID_STEP)
+
+struct request {
+    struct mount_index_entry entry;
+    bool is_applied, is_restored;
+    bool survives_crash; /* The journal has its bytes from the start. */
+    uint64_t strikes;
+    struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
+};
+
+bool mount_requests_can_resend(const struct fuse_init_in *init)
+{
+    return init->flags & FUSE_INIT_EXT && init->flags2 & HAS_RESEND;
+}
+
+/* The table; the lock is held */
+
+static struct request *find_or_add(struct node_mount *mount, uint64_t id)
+{
+    struct request *request = mount_index_find(&mount->requests, id);
+    if (request == NULL && (request = calloc(1, sizeof *request)) != NULL)
+        mount_index_add(&mount->requests, &request->entry, id);
+    return request;
+}
+
+static void append_request(struct node_mount *mount, const struct request *request, size_t bytes_n)
+{
+    const struct record_request record = {.id = request->entry.key, .is_applied = request->is_applied};
+    const struct record_strikes strikes = {.id = record.id, .strikes = request->strikes};
+    mount_journal_append(&mount->inodes.journal, RECORD_REQUEST, &record, sizeof record, request->bytes.data,
+                         bytes_n);
+    if (request->strikes > 0)
+        mount_journal_append(&mount->inodes.journal, RECORD_STRIKES, &strikes, sizeof strikes, NULL, 0);
+}
+
+static void remove_request(void *context, void *object)
+{
+    struct node_mount *mount = context;
+    struct request *request = object;
+    if (request == NULL)
+        return;
+    mount_journal_append(&mount->inodes.journal, RECORD_REPLY, &request->entry.key, sizeof request->entry.key,
+                         NULL, 0);
+    mount_index_remove(&mount->requests, &request->entry);
+    replica_buffer_close(&request->bytes);
+    free(request);
+}
+
+/* Serving */
+
+/* `release` is NULL for other requests. A restored release is not saved again, in case it caused the crash. */
+static void note_request(struct node_mount *mount, uint64_t id, bool is_applied,
+                         const struct fuse_in_header *release)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = find_or_add(mount, id);
+    if (request != NULL) {
+        request->is_applied |= is_applied;
+        request->survives_crash = release != NULL && !request->is_restored &&
+                                  replica_buffer_append(&request->bytes, release, release->len) == 0;
+        request->is_restored = false;
+        append_request(mount, request, request->survives_crash ? request->bytes.size : 0);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *header)
+{
+    const bool is_release = header->opcode == FUSE_RELEASE || header->opcode == FUSE_RELEASEDIR;
+    note_request(mount, mount_requests_id(header->unique), false, is_release ? header : NULL);
+    mount_state_commit(mount);
+}
+
+void mount_requests_set_applied(struct node_mount *mount, uint64_t id)
+{
+    note_request(mount, id, true, NULL);
+}
+
+/* Without memory for the copy, the next node fails the request. */
+void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *header)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = mount_index_find(&mount->requests, mount_requests_id(header->unique));
+    if (request != NULL && !request->survives_crash)
+        (void)replica_buffer_append(&request->bytes, header, header->len);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_requests_end(struct node_mount *mount, uint64_t id)
+{
+    if (mount->requests.n == 0)
+        return;
+    pthread_mutex_lock(&mount->inodes.lock);
+    remove_request(mount, mount_index_find(&mount->requests, id));
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+bool mount_requests_is_applied(struct node_mount *mount, uint64_t id)
+{
+    const struct request *request;
+    bool is_applied;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = mount_index_find(&mount->requests, id);
+    is_applied = request != NULL && request->is_applied;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_applied;
+}
+
+void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = strikes > 0 ? find_or_add(mount, id) : mount_index_find(&mount->requests, id);
+    if (request != NULL) {
+        request->strikes = strikes;
+        append_request(mount, request, 0);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_state_commit(mount);
+}
+
+uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id)
+{
+    const struct request *request;
+    uint64_t strikes;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = mount_index_find(&mount->requests, id);
+    strikes = request == NULL ? 0 : request->strikes;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return strikes;
+}
+
+static void remove_if_restored(void *mount, void *object)
+{
+    if (((struct request *)object)->is_restored)
+        remove_request(mount, object);
+}
+
+void mount_requests_expire(struct node_mount *mount)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    mount_index_each(&mount->requests, remove_if_restored, mount);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_requests_free_all(struct node_mount *mount)
+{
+    mount_index_each(&mount->requests, remove_request, mount);
+}
+
+/* From one node to the next */
+
+/* Returns the id and the bytes of a restored request, which belong to the caller then. */
+static void take_restored(void *taken, void *object)
+{
+    struct request *request = object;
+    if (replica_buffer_append(taken, request, sizeof *request) == 0)
+        replica_buffer_init(&request->bytes);
+}
+
+void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_mount *mount, uint64_t id),
+                            void (*replay)(struct node_mount *mount, const struct fuse_buf *request))
+{
+    const uint64_t newest = mount->last_request - mount->last_request % ID_STEP;
+    struct replica_buffer taken;
+    for (uint64_t id = newest > SWEEP_RADIUS ? newest - SWEEP_RADIUS : ID_STEP; id < newest + SWEEP_RADIUS;
+         id += ID_STEP)
+        if (mount_index_find(&mount->requests, id) == NULL)
+            fail(mount, id);
+    replica_buffer_init(&taken);
+    mount_index_each(&mount->requests, take_restored, &taken); /* A replay changes the table. */
+    for (size_t i = 0; i < taken.size / sizeof(struct request); i++) {
+        struct request *request = (struct request *)(void *)taken.data + i;
+        if (request->bytes.size > 0)
+            replay(mount, &(struct fuse_buf){.mem = request->bytes.data, .size = request->bytes.size});
+        else
+            fail(mount, request->entry.key);
+        replica_buffer_close(&request->bytes);
+    }
+    replica_buffer_close(&taken);
+}
+
+/* A restored request keeps its bytes until it is replayed. */
+static void save_request(void *mount, void *object)
+{
+    const struct request *request = object;
+    append_request(mount, request, request->is_restored || request->survives_crash ? request->bytes.size : 0);
+}
+
+static void save_for_replay(void *mount, void *object)
+{
+    append_request(mount, object, ((struct request *)object)->bytes.size);
+}
+
+void mount_requests_write_all(struct node_mount *mount, bool is_final)
+{
+    const uint64_t newest = mount->last_request;
+    mount_journal_append(&mount->inodes.journal, RECORD_REPLY, &newest, sizeof newest, NULL,
+                         0); /* for the sweep */
+    mount_index_each(&mount->requests, is_final ? save_for_replay : save_request, mount);
+}
+
+static bool is_whole_request(struct mount_record bytes, uint64_t id)
+{
+    struct fuse_in_header header;
+    return mount_journal_shift(&bytes, &header, sizeof header) && header.len == sizeof header + bytes.size &&
+           header.unique == id;
+}
+
+static int restore_strikes(struct node_mount *mount, struct mount_record *from)
+{
+    struct record_strikes record;
+    struct request *request;
+    if (!mount_journal_shift(from, &record, sizeof record) ||
+        (request = mount_index_find(&mount->requests, record.id)) == NULL)
+        return REPLICA_E_CORRUPT;
+    request->strikes = record.strikes;
+    return 0;
+}
+
+int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
+{
+    struct record_request record = {0};
+    struct request *request;
+    if (from->kind == RECORD_STRIKES)
+        return restore_strikes(mount, from);
+    if (!mount_journal_shift(from, &record, from->kind == RECORD_REPLY ? sizeof record.id : sizeof record) ||
+        record.id != mount_requests_id(record.id) || (from->size > 0 && !is_whole_request(*from, record.id)))
+        return REPLICA_E_CORRUPT;
+    if (mount->last_request < record.id)
+        mount->last_request = record.id;
+    remove_request(mount, mount_index_find(&mount->requests, record.id));
+    if (from->kind == RECORD_REPLY)
+        return 0;
+    request = find_or_add(mount, record.id);
+    if (request == NULL)
+        return REPLICA_E_NOMEM;
+    request->is_applied = record.is_applied != 0;
+    request->is_restored = true;
+    return from->size == 0 ? 0 : replica_buffer_append(&request->bytes, from->body, from->size);
+}

@@ -1,0 +1,593 @@
+/* The session with the kernel: how it begins, the threads that answer, and how it ends. */
+#include "fs/mount/session.h"
+#include "fs/mount/cache.h"
+#include "fs/mount/crash.h"
+#include "fs/mount/life.h"
+#include "fs/mount/notifier.h"
+#include "fs/mount/opened.h"
+#include "fs/mount/operations.h"
+#include "fs/mount/passthrough.h"
+#include "fs/mount/requests.h"
+#include "fs/mount/state.h"
+
+#include "fs/mountd/client.h"
+#include "fs/mountd/kernel.h"
+#include "platform/config/config.h"
+#include "platform/process/log.h"
+#include "platform/process/resources.h"
+#include "platform/process/thread.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+/* Background requests (read-ahead, writeback, release) that the kernel may have outstanding. A read that waits for
+ * another node occupies a slot, and while none is free, reads of cached files wait too. For a node without
+ * CAP_SYS_ADMIN the kernel lowers both limits to fuse.max_user_bgreq and fuse.max_user_congthresh, by default 334
+ * per GiB of RAM (process_init_limits in fs/fuse/inode.c). */
+#define BACKGROUND_MAX 2048
+/* Above this number the kernel skips read-ahead that no program waits for yet. */
+#define CONGESTION_THRESHOLD (BACKGROUND_MAX / 4 * 3)
+
+/* How long the node's own calls into the kernel are waited for: before a mount is left to the next node, while its programs
+ * are answered; and at its end, while they are refused. */
+#define VISITS_MS 5000
+#define WAKE_US   100 /* between signals to a thread that is to stop */
+/* The notifier outwaits the holder by this time, because the holder may be the one to unblock it. */
+#define NOTIFIER_MARGIN_S 60
+
+#define HAS_EXPIRE_ONLY (1u << (35 - 32)) /* FUSE_HAS_EXPIRE_ONLY in flags2 */
+
+/* What libfuse says, and what this file knows better */
+
+static _Thread_local char said[MOUNTD_REASON_MAX];
+
+static void listen_to_libfuse(enum fuse_log_level level, const char *format, va_list arguments)
+{
+    char text[sizeof said];
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    text[strcspn(text, "\n")] = '\0';
+    memcpy(said, text, sizeof said);
+    if (level <= FUSE_LOG_WARNING)
+        node_log(NODE_LOG_DEBUG, "fuse", "text=\"%s\"", text);
+}
+
+static int complain(struct node_mount *mount, int code)
+{
+    const char *advice = "`remora checkout` creates a read-only copy without a mount";
+    struct stat status = {0};
+    if (stat(mount->path, &status) != 0 && errno == ENOENT) {
+        snprintf(mount->message, sizeof mount->message, "%s: No such file or directory", mount->path);
+        return REPLICA_E_NOTFOUND;
+    }
+    if (status.st_mode != 0 && !S_ISDIR(status.st_mode)) {
+        snprintf(mount->message, sizeof mount->message, "%s: Not a directory", mount->path);
+        return REPLICA_E_NOTDIR;
+    }
+    if (mountd_client_has_helper())
+        snprintf(mount->message, sizeof mount->message, "%s: %s", mount->path, said);
+    else if (access("/dev/fuse", F_OK) != 0)
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: this machine or container has no /dev/fuse (docker run --device /dev/fuse); %s",
+                 mount->path, advice);
+    else if (access("/dev/fuse", R_OK | W_OK) != 0)
+        snprintf(mount->message, sizeof mount->message, "%s: user %u may not open /dev/fuse; %s", mount->path,
+                 (unsigned)geteuid(), advice);
+    else if (geteuid() == 0)
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: mounting is not permitted here (%s); a container needs --cap-add SYS_ADMIN for it; %s",
+                 mount->path, said, advice);
+    else
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: could not be mounted without root (%s); it needs fusermount3, of the package fuse3; %s",
+                 mount->path, said, advice);
+    return code;
+}
+
+/* What libfuse 3.14 does not know: parallel lookups in a directory; and FUSE_HANDLE_KILLPRIV_V2, by which the file
+ * system takes away set-user-id and set-group-id bits when a file is written. Without it the kernel asks for an
+ * extended attribute before each write. */
+
+_Thread_local bool mount_takes_privileges;
+_Thread_local uint64_t mount_request;
+
+static bool takes_privileges(const struct fuse_in_header *header)
+{
+    const void *body = header + 1;
+    if (header->opcode == FUSE_WRITE)
+        return ((const struct fuse_write_in *)body)->write_flags & FUSE_WRITE_KILL_SUIDGID;
+    return header->opcode == FUSE_SETATTR &&
+           ((const struct fuse_setattr_in *)body)->valid & FATTR_KILL_SUIDGID;
+}
+
+/* A process with SIGKILL pending cannot fault pages in. If that stops the copy of a request, the kernel fails the request
+ * with EIO instead of keeping it (fuse_dev_do_read in fs/fuse/dev.c). Each thread therefore touches its buffer first. */
+static ssize_t read_request(int fd, void *data, size_t n, void *userdata)
+{
+    static _Thread_local const void *resident;
+    (void)userdata;
+    if (data != resident)
+        resident = memset(data, 0, n);
+    return read(fd, data, n);
+}
+
+static bool needs_reply(const struct fuse_in_header *header)
+{
+    return header->opcode != FUSE_FORGET && header->opcode != FUSE_BATCH_FORGET &&
+           header->opcode != FUSE_INTERRUPT;
+}
+
+static void note_init(struct node_mount *mount, const struct fuse_buf *request)
+{
+    mount_state_set_init(mount, request->mem, request->size);
+    mount->init = mount->saved.init.header.unique;
+    mount->can_resend = mount_requests_can_resend(&mount->saved.init.body);
+    passthrough_offered(mount, &mount->saved.init.body);
+}
+
+/* Until a mount is LIVE, the loop neither invalidates its cache nor unmounts it, so programs must not use it yet. The
+ * wait is limited in case the request comes from the worker that mounts it. */
+static void wait_until_live(const struct node_mount *mount)
+{
+    for (unsigned i = 0; i < VISITS_MS && mount->is_opening && !mount->threads_stop; i++)
+        usleep(1000);
+}
+
+static void dispatch_request(struct node_mount *mount, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+    const bool is_tracked = !mount->can_resend && needs_reply(header) && header->opcode != FUSE_INIT;
+    mount_request = mount_requests_id(header->unique);
+    mount_takes_privileges = takes_privileges(header);
+    if (header->opcode == FUSE_INIT)
+        note_init(mount, request);
+    else
+        atomic_store_explicit(&mount->last_request, mount_request, memory_order_relaxed);
+    if (is_tracked)
+        mount_requests_begin(mount, header);
+    if (header->opcode != FUSE_INIT)
+        wait_until_live(mount);
+    fuse_session_process_buf(mount->session, request);
+    if (is_tracked)
+        mount_requests_keep(mount, header);
+    if (header->opcode == FUSE_INIT)
+        mount->is_initialized = true;
+}
+
+static void amend_init(struct node_mount *mount, const struct iovec *body)
+{
+    struct fuse_init_out *answer = body->iov_base;
+    mount->init = 0;
+    if (body->iov_len >= sizeof *answer)
+        passthrough_accept(mount, answer);
+    if (body->iov_len >= offsetof(struct fuse_init_out, max_background))
+        answer->flags |= FUSE_PARALLEL_DIROPS | FUSE_HANDLE_KILLPRIV_V2;
+}
+
+static ssize_t write_answer(int fd, struct iovec *parts, int n, void *userdata)
+{
+    struct node_mount *mount = userdata;
+    const uint64_t unique = ((const struct fuse_out_header *)parts[0].iov_base)->unique;
+    ssize_t written;
+    int error;
+    if (unique == 0) /* a notification */
+        return writev(fd, parts, n);
+    if (unique == mount->init && n > 1)
+        amend_init(mount, &parts[1]);
+    mount_state_commit(mount);
+    written = writev(fd, parts, n);
+    error = errno;
+    mount_requests_end(mount, mount_requests_id(unique));
+    errno = error;
+    return written;
+}
+
+static void want(struct fuse_conn_info *connection, unsigned capability, bool wanted)
+{
+    connection->want &= ~capability;
+    if (wanted)
+        connection->want |= connection->capable & capability;
+}
+
+static void op_init(void *userdata, struct fuse_conn_info *connection)
+{
+    const struct node_mount *mount = userdata;
+    connection->max_write = MOUNT_DATA_MAX;
+    connection->max_readahead = MOUNT_DATA_MAX;
+    connection->max_background = BACKGROUND_MAX;
+    connection->congestion_threshold = CONGESTION_THRESHOLD;
+    want(connection, FUSE_CAP_AUTO_INVAL_DATA, false); /* it drops a file's pages after each write */
+    want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA, true);
+    want(connection, FUSE_CAP_CACHE_SYMLINKS, true);
+    want(connection, FUSE_CAP_READDIRPLUS, true);
+    want(connection, FUSE_CAP_READDIRPLUS_AUTO, true);
+    want(connection, FUSE_CAP_ASYNC_READ, true);
+    /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old bytes. */
+    want(connection, FUSE_CAP_ASYNC_DIO, false);
+    want(connection, FUSE_CAP_ATOMIC_O_TRUNC, false); /* opening with O_TRUNC truncates first */
+    want(connection, FUSE_CAP_POSIX_LOCKS, !mount->options.read_only); /* lock_calls.c */
+    want(connection, FUSE_CAP_FLOCK_LOCKS, true);
+    want(connection, FUSE_CAP_HANDLE_KILLPRIV, false);
+    want(connection, FUSE_CAP_POSIX_ACL, true);
+    want(connection, FUSE_CAP_DONT_MASK, true); /* a directory's list stands in for the umask */
+}
+
+static const struct fuse_lowlevel_ops OPERATIONS = {
+    .init = op_init,
+    .lookup = mount_lookup_on_lookup,
+    .forget = mount_lookup_on_forget,
+    .forget_multi = mount_lookup_on_forget_multi,
+    .getattr = mount_lookup_on_getattr,
+    .readlink = mount_lookup_on_readlink,
+    .getxattr = mount_xattr_on_getxattr,
+    .listxattr = mount_xattr_on_listxattr,
+    .statfs = mount_lookup_on_statfs,
+    .opendir = mount_directory_on_opendir,
+    .readdir = mount_directory_on_readdir,
+    .readdirplus = mount_directory_on_readdirplus,
+    .releasedir = mount_file_on_release,
+    .open = mount_file_on_open,
+    .read = mount_file_on_read,
+    .release = mount_file_on_release,
+    .lseek = mount_file_on_lseek,
+    .flush = mount_lock_calls_on_flush,
+    .flock = mount_lock_calls_on_flock,
+    .getlk = mount_lock_calls_on_getlk,
+    .setlk = mount_lock_calls_on_setlk,
+    .write = mount_write_on_write,
+    .fallocate = mount_write_on_fallocate,
+    .fsync = mount_write_on_fsync,
+    .fsyncdir = mount_write_on_fsyncdir,
+    .mkdir = mount_names_on_mkdir,
+    .symlink = mount_names_on_symlink,
+    .mknod = mount_names_on_mknod,
+    .create = mount_names_on_create,
+    .unlink = mount_names_on_unlink,
+    .rmdir = mount_names_on_rmdir,
+    .rename = mount_names_on_rename,
+    .link = mount_names_on_link,
+    .setattr = mount_change_on_setattr,
+    .setxattr = mount_xattr_on_setxattr,
+    .removexattr = mount_xattr_on_removexattr,
+};
+
+/* Threads */
+
+static void on_ended(void *context)
+{
+    struct node_mount *mount = context;
+    if (mount->state != MOUNT_GONE)
+        mount_end_noticed(mount);
+    mounts_let_go(mount);
+}
+
+_Thread_local char *mount_buffer;
+
+/* One less of what `running` counts. The last one tells the loop that the kernel has let go of the mount. */
+static void end_one(struct node_mount *mount)
+{
+    const unsigned running = atomic_fetch_sub(&mount->running, 1);
+    assert(running > 0);
+    if (running == 1)
+        node_loop_post(node_get_loop(mount->node), &mount->ended);
+}
+
+/* Returns false if no request has that id. */
+static bool reply_error(struct node_mount *mount, uint64_t unique, int error)
+{
+    const struct fuse_out_header answer = {.len = sizeof answer, .error = -error, .unique = unique};
+    return write(fuse_session_fd(mount->session), &answer, sizeof answer) >= 0;
+}
+
+static void admit_request(struct node_mount *mount, const struct fuse_buf *request)
+{
+    const struct fuse_in_header *header = request->mem;
+    const bool is_resent = header->unique != mount_requests_id(header->unique) && needs_reply(header);
+    if (!is_resent || !mount->mounts->follows_crash)
+        dispatch_request(mount, request);
+    else if (!mount_crash_retry(mount, request, dispatch_request))
+        (void)reply_error(mount, header->unique, EIO);
+}
+
+/* Returns false if the connection has ended. */
+static bool serve_request(struct mount_barrier_slot *slot, struct fuse_buf *request)
+{
+    struct node_mount *mount = slot->mount;
+    const struct fuse_in_header *header;
+    int size;
+    mount_barrier_mark(slot, true);
+    size = fuse_session_receive_buf(mount->session, request);
+    header = request->mem;
+    mount_barrier_mark(slot, size > 0 && header->opcode == FUSE_RELEASE);
+    if (size > 0 && !atomic_load(&mount->refuses))
+        admit_request(mount, request);
+    else if (size > 0 && needs_reply(header))
+        (void)reply_error(mount, header->unique, ENOTCONN);
+    mount_barrier_mark(slot, false);
+    return size > 0 || size == -EINTR;
+}
+
+static void *answer(void *context)
+{
+    struct mount_barrier_slot *slot = context;
+    struct node_mount *mount = slot->mount;
+    struct fuse_buf request = {0};
+    bool is_serving = (mount_buffer = malloc(MOUNT_DATA_MAX)) != NULL;
+    mount_barrier_join(slot);
+    while (is_serving && !mount->threads_stop)
+        is_serving = serve_request(slot, &request) && !fuse_session_exited(mount->session);
+    free(request.mem);
+    free(mount_buffer);
+    if (!mount->threads_stop)
+        end_one(mount);
+    return NULL;
+}
+
+static int start_threads(struct node_mount *mount)
+{
+    const unsigned wanted = (unsigned)node_resources_clamp(node_resources_cpus(), 2, MOUNT_THREADS_MAX);
+    unsigned n = 0;
+    assert(atomic_load(&mount->threads_n) == 0);
+    mount->ended = (struct node_post){.call = on_ended, .context = mount};
+    atomic_store(&mount->running, 1); /* for this one: none of them is the last before all are there */
+    while (n < wanted) {
+        atomic_fetch_add(&mount->running, 1);
+        mount->slots[n].mount = mount;
+        if (node_thread_start("mount", answer, &mount->slots[n], &mount->threads[n]) != 0) {
+            atomic_fetch_sub(&mount->running, 1);
+            break;
+        }
+        n++;
+    }
+    if (n == 0)
+        return REPLICA_E_NOMEM;
+    mounts_keep(mount); /* until it is told that they have ended, or they were made to */
+    atomic_store(&mount->threads_n, n);
+    end_one(mount);
+    return 0;
+}
+
+/* Beginning and end */
+
+static int make_session(struct node_mount *mount)
+{
+    char options[GOSSIP_VOLUME_NAME_MAX + 128], program[] = "remora", flag[] = "-o";
+    char *arguments[] = {program, flag, options, NULL};
+    struct fuse_args args = FUSE_ARGS_INIT(3, arguments);
+    snprintf(options, sizeof options, "fsname=remora:%s,subtype=remora,default_permissions%s%s",
+             mount->volume_name, mount->options.read_only ? ",ro" : "", geteuid() == 0 ? ",allow_other" : "");
+    fuse_set_log_func(listen_to_libfuse);
+    mount->session = fuse_session_new(&args, &OPERATIONS, sizeof OPERATIONS, mount);
+    fuse_opt_free_args(&args);
+    return mount->session == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+/* fd -1: libfuse mounts the path. */
+static bool connect_session(struct node_mount *mount, int fd)
+{
+    static const struct fuse_custom_io IO = {.read = read_request, .writev = write_answer};
+    char given[32];
+    snprintf(given, sizeof given, "/dev/fd/%d", fd);
+    return fuse_session_mount(mount->session, fd >= 0 ? given : mount->path) == 0 &&
+           fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session)) == 0;
+}
+
+/* A descriptor that is mounted already is given to libfuse by its number. That is so for root, too: libfuse would keep
+ * the path of each mount for ever, unless it unmounted it itself. */
+static int attach(struct node_mount *mount)
+{
+    int fd = mount->options.fd, rv = 0;
+    if (fd < 0 && mountd_client_has_helper())
+        rv = mountd_client_mount(mount->path, mount->volume_name, mount->options.read_only, &fd, said);
+    if (rv != 0)
+        return complain(mount, rv);
+    if (fd < 0 && geteuid() == 0 &&
+        mount_point_attach(mount->path, mount->volume_name, mount->options.read_only, &fd) != 0) {
+        snprintf(said, sizeof said, "%s", strerror(errno));
+        return complain(mount, REPLICA_E_DENIED);
+    }
+    return connect_session(mount, fd) ? 0 : complain(mount, REPLICA_E_DENIED);
+}
+
+/* The answer to INIT lowers the read-ahead, so it comes first. The device is found without a request (carry.c). */
+static void tune(struct node_mount *mount)
+{
+    struct statx status;
+    if (mount->options.fd >= 0)
+        return;
+    for (unsigned i = 0; i < VISITS_MS && !mount->is_initialized && mount->running > 0; i++)
+        usleep(1000);
+    /* Without root or a helper, the kernel's 128 KiB have to do. */
+    if (statx(AT_FDCWD, mount->path, AT_STATX_DONT_SYNC, 0, &status) == 0 &&
+        mountd_kernel_tune(makedev(status.stx_dev_major, status.stx_dev_minor)) != 0)
+        (void)mountd_client_tune(mount->path);
+}
+
+int mount_session_begin(struct node_mount *mount)
+{
+    int rv;
+    assert(mount->session == NULL);
+    said[0] = '\0';
+    rv = make_session(mount);
+    if (rv == 0)
+        rv = attach(mount);
+    if (rv == 0)
+        mount_carry_hold(mount);
+    if (rv == 0)
+        rv = start_threads(mount);
+    if (rv != 0) {
+        if (mount->options.fd < 0 && mount->session != NULL && fuse_session_fd(mount->session) >= 0)
+            (void)mount_point_detach(mount->path, true);
+        mount_session_end(mount);
+        return rv;
+    }
+    tune(mount);
+    return 0;
+}
+
+/* The node may end while a worker ends the session: whoever comes first does it. Cancelling a thread instead
+ * could lose the request that it has just read. */
+static void stop_threads(struct node_mount *mount)
+{
+    const unsigned n = atomic_exchange(&mount->threads_n, 0);
+    atomic_store(&mount->threads_stop, true);
+    for (unsigned i = 0; i < n; i++)
+        while (pthread_tryjoin_np(mount->threads[i], NULL) == EBUSY) {
+            mount_barrier_wake(mount->threads[i]);
+            usleep(WAKE_US);
+        }
+    if (n > 0)
+        mount_lock_calls_abandon(mount);
+    if (n > 0 && atomic_load(&mount->running) > 0)
+        mounts_let_go(mount);
+}
+
+/* The node's own calls into the kernel. Each keeps the session's descriptor in use, so that closing it would not end them;
+ * and the node's end waits for the workers that make them. So they have to return while there are threads that answer. */
+
+bool mount_session_enter(struct node_mount *mount)
+{
+    atomic_fetch_add(&mount->visits, 1);
+    if (!atomic_load(&mount->is_closed))
+        return true;
+    mount_session_leave(mount);
+    return false;
+}
+
+void mount_session_leave(struct node_mount *mount)
+{
+    const unsigned visits = atomic_fetch_sub(&mount->visits, 1);
+    assert(visits > 0);
+}
+
+/* True: none is left. */
+static bool close_to_visits(struct node_mount *mount, unsigned patience_ms)
+{
+    atomic_store(&mount->is_closed, true);
+    for (unsigned i = 0; i < patience_ms && atomic_load(&mount->visits) > 0; i++)
+        usleep(1000);
+    return atomic_load(&mount->visits) == 0;
+}
+
+/* What the loop was to answer comes again, and is refused with the rest. */
+static void end_visits(struct node_mount *mount)
+{
+    if (close_to_visits(mount, 0) || atomic_load(&mount->threads_n) == 0)
+        return;
+    atomic_store(&mount->refuses, true);
+    (void)mountd_kernel_resend(fuse_session_fd(mount->session));
+    if (!close_to_visits(mount, VISITS_MS))
+        node_log(NODE_LOG_WARNING, "unmount", "path=\"%s\" text=\"the kernel still waits for an answer\"",
+                 mount->path);
+}
+
+int mount_session_pause(struct node_mount *mount)
+{
+    bool is_free;
+    atomic_store(&mount->is_pausing,
+                 true); /* A notification may wait for an edit that only the next node answers. */
+    is_free = close_to_visits(mount, VISITS_MS);
+    atomic_store(&mount->is_pausing, false);
+    if (!is_free)
+        return REPLICA_E_IO;
+    stop_threads(mount);
+    return 0;
+}
+
+int mount_session_adopt(struct node_mount *mount, int fd)
+{
+    atomic_store(&mount->is_closed, true);
+    if (make_session(mount) != 0)
+        return REPLICA_E_NOMEM;
+    if (!connect_session(mount, fd))
+        abort(); /* The descriptor is valid, so libfuse lacks a few bytes; the holder still has the mount. */
+    return 0;
+}
+
+static void fail_request(struct node_mount *mount, uint64_t id)
+{
+    (void)reply_error(mount, id, EIO);
+}
+
+static int recover_requests(struct node_mount *mount)
+{
+    if (mount->can_resend)
+        return mountd_kernel_resend(fuse_session_fd(mount->session)) == 0 ? 0 : REPLICA_E_IO;
+    mount_buffer = malloc(MOUNT_DATA_MAX);
+    if (mount_buffer == NULL)
+        return REPLICA_E_NOMEM;
+    mount_requests_recover(mount, fail_request, dispatch_request);
+    free(mount_buffer);
+    mount_buffer = NULL;
+    return 0;
+}
+
+/* libfuse needs to see INIT. The kernel ignores the answer, unless the last node died before it could give one. */
+int mount_session_resume(struct node_mount *mount)
+{
+    int rv;
+    dispatch_request(mount, &(struct fuse_buf){.mem = &mount->saved.init, .size = sizeof mount->saved.init});
+    rv = recover_requests(mount);
+    if (rv == 0)
+        rv = start_threads(mount);
+    atomic_store(&mount->is_closed, rv != 0);
+    return rv;
+}
+
+/* The descriptor's number stays taken until the session is freed: late answers go to /dev/null. */
+void mount_session_end(struct node_mount *mount)
+{
+    int nowhere;
+    if (mount->session == NULL)
+        return;
+    end_visits(mount);
+    stop_threads(mount);
+    fuse_session_exit(mount->session);
+    mount_carry_drop(mount);
+    nowhere = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (nowhere >= 0 && fuse_session_fd(mount->session) >= 0)
+        dup3(nowhere, fuse_session_fd(mount->session), O_CLOEXEC);
+    if (nowhere >= 0)
+        close(nowhere);
+}
+
+bool mount_session_expire(struct node_mount *mount, uint64_t number)
+{
+    return fuse_lowlevel_notify_inval_inode(mount->session, number, -1 /* no pages */, 0) != -ENOENT;
+}
+
+bool mount_session_can_expire_names(const struct node_mount *mount)
+{
+    const struct fuse_init_in *init = &mount->saved.init.body;
+    return (init->flags & FUSE_INIT_EXT) != 0 && (init->flags2 & HAS_EXPIRE_ONLY) != 0;
+}
+
+static enum mount_notifier_session state_of(void *context)
+{
+    struct node_mount *mount = context;
+    if (atomic_load(&mount->is_pausing))
+        return MOUNT_NOTIFIER_PAUSED;
+    return atomic_load(&mount->refuses) || atomic_load(&mount->threads_n) == 0 ? MOUNT_NOTIFIER_ENDED
+                                                                               : MOUNT_NOTIFIER_SERVED;
+}
+
+void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices)
+{
+    if (notices->size > 0 && mount_session_enter(mount)) {
+        const struct mount_notifier_header header = {
+            .last_request = mount->last_request,
+            .grace_s = (uint64_t)node_get_config(mount->node)->mount_timeout_s + NOTIFIER_MARGIN_S};
+        mount_notifier_send(fuse_session_fd(mount->session), header, notices, state_of, mount);
+        mount_session_leave(mount);
+    }
+    replica_buffer_clear(notices);
+}

@@ -1,0 +1,251 @@
+/* In place of all else here, where libfuse3 was missing when Remora was built. */
+#include "fs/mount/mount.h"
+#include "fs/mount/writers.h"
+
+#include "daemon/shell/node.h"
+#include "platform/process/log.h"
+#include "replica/error.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define MESSAGE                                                                                              \
+    "this node was built without mounts (libfuse3 was missing); `remora checkout` creates a read-only copy " \
+    "without a mount"
+
+int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mounts **ret_mounts)
+{
+    (void)log;
+    if (node_get_config(node)->mounts_n > 0)
+        node_log(NODE_LOG_ERROR, "mount", "text=\"%s\"", MESSAGE);
+    *ret_mounts = NULL;
+    return 0;
+}
+
+void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), void *context)
+{
+    (void)mounts;
+    left(context);
+}
+
+void node_mounts_keep(struct node_mounts *mounts)
+{
+    (void)mounts;
+}
+
+void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *context), void *context)
+{
+    (void)mounts;
+    done(context);
+}
+
+bool node_mounts_are_pending(const struct node_mounts *mounts)
+{
+    (void)mounts;
+    return false;
+}
+
+void node_mounts_stamp(struct node_mounts *mounts, struct replica_kv_batch *log)
+{
+    (void)mounts;
+    (void)log;
+}
+
+void node_mounts_list_drafts(struct node_mounts *mounts, struct replica_buffer *drafts)
+{
+    (void)mounts;
+    (void)drafts;
+}
+
+void node_mounts_stop(struct node_mounts *mounts)
+{
+    (void)mounts;
+}
+
+void node_mounts_destroy(struct node_mounts **mounts)
+{
+    (void)mounts;
+}
+
+void node_mounts_add(struct node_mounts *mounts, const struct node_mount_options *options,
+                     struct replica_id *ret_view, node_mount_done_fn done, void *context)
+{
+    (void)mounts;
+    (void)ret_view;
+    if (options->fd >= 0)
+        close(options->fd);
+    done(context, REPLICA_E_REFUSED, MESSAGE);
+}
+
+bool node_mounts_give_up(struct node_mounts *mounts, const void *context)
+{
+    (void)mounts;
+    (void)context;
+    return false;
+}
+
+void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
+                        uint32_t timeout_ms, node_mount_done_fn done, void *context)
+{
+    (void)mounts;
+    (void)timeout_ms;
+    (void)path;
+    (void)view;
+    done(context, REPLICA_E_REFUSED, MESSAGE);
+}
+
+bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info)
+{
+    (void)mounts;
+    (void)index;
+    (void)ret_info;
+    return false;
+}
+
+const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view)
+{
+    (void)mounts;
+    (void)view;
+    return NULL;
+}
+
+void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log)
+{
+    (void)mounts;
+    (void)log;
+}
+
+void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
+                          size_t n)
+{
+    (void)mounts;
+    (void)view;
+    (void)answer;
+    (void)n;
+}
+
+void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
+                         const struct replica_blob *blob)
+{
+    (void)mounts;
+    (void)view;
+    (void)draft;
+    (void)blob;
+}
+
+bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view)
+{
+    (void)mounts;
+    (void)view;
+    return false;
+}
+
+uint32_t node_mounts_take_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t fallback)
+{
+    (void)mounts, (void)view;
+    return fallback;
+}
+
+void node_mounts_note_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t uid)
+{
+    (void)mounts, (void)view, (void)uid;
+}
+
+void node_mounts_note_published(struct node_mounts *mounts, const struct replica_id *view)
+{
+    (void)mounts, (void)view;
+}
+
+bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view, void (*done)(void *context),
+                       void *context)
+{
+    (void)mounts;
+    (void)view;
+    (void)done;
+    (void)context;
+    return false;
+}
+
+bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request)
+{
+    (void)mounts;
+    (void)request;
+    return false;
+}
+
+bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
+                      struct node_mounts_waiter *waiter)
+{
+    (void)mounts;
+    (void)view;
+    (void)waiter;
+    return false;
+}
+
+void node_mounts_wait_cancel(struct node_mounts_waiter *waiter)
+{
+    (void)waiter;
+}
+
+void node_mounts_edited(struct node_mounts *mounts, const struct replica_id *view)
+{
+    (void)mounts;
+    (void)view;
+}
+
+void node_mounts_renamed(struct node_mounts *mounts, const struct replica_id *view, struct replica_path from,
+                         struct replica_path to)
+{
+    (void)mounts;
+    (void)view;
+    (void)from;
+    (void)to;
+}
+
+void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path,
+                         uint64_t number)
+{
+    (void)mounts;
+    (void)view;
+    (void)path;
+    (void)number;
+}
+
+uint64_t node_mounts_share_inode(const struct node_mounts_share *share)
+{
+    (void)share;
+    return 0;
+}
+
+int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *view, char *ret_message,
+                        size_t size)
+{
+    (void)mounts;
+    (void)view;
+    snprintf(ret_message, size, "%s", "");
+    return 0;
+}
+
+int node_mounts_share_open(const struct node_mounts *mounts, const struct replica_id *view,
+                           struct replica_path path, struct node_mounts_share **ret_share,
+                           struct node_file **ret_file)
+{
+    (void)mounts;
+    (void)view;
+    (void)path;
+    (void)ret_share;
+    (void)ret_file;
+    return 0;
+}
+
+struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *share)
+{
+    (void)share;
+    return NULL;
+}
+
+void node_mounts_share_close(struct node_mounts_share **share)
+{
+    (void)share;
+}

@@ -1,0 +1,136 @@
+/* Writing to open files, and making it durable. */
+#include "fs/mount/draft.h"
+#include "fs/mount/edit.h"
+#include "fs/mount/opened.h"
+#include "fs/mount/operations.h"
+#include "fs/mount/session.h"
+#include "fs/mount/shown.h"
+
+#include "replica/error.h"
+
+#include <errno.h>
+#include <linux/falloc.h>
+#include <stdlib.h>
+
+static int write_data(struct mount_change *change)
+{
+    return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
+}
+
+static void written(struct mount_change *change, int code)
+{
+    if (code == 0)
+        fuse_reply_write(change->req, (size_t)change->n);
+    else
+        fuse_reply_err(change->req, mount_attributes_errno(code));
+}
+
+void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, size_t n, off_t offset,
+                          struct fuse_file_info *info)
+{
+    struct mount_inode *inode = mount_file_inode(req, number);
+    const struct mount_change change = {.mount = fuse_req_userdata(req),
+                                        .req = req,
+                                        .inode = inode,
+                                        .act = write_data,
+                                        .done = written,
+                                        .keep = UINT64_MAX,
+                                        .data = data,
+                                        .is_writeback = info->writepage,
+                                        .n = n,
+                                        .offset = (uint64_t)offset,
+                                        .takes_privileges =
+                                            mount_takes_privileges &&
+                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
+    mount_defer_on_write(change.inode, info);
+    mount_draft_change(&change);
+}
+
+/* fallocate(2) */
+
+static int allocate(struct mount_change *change)
+{
+    struct node_file *file = change->file;
+    bool keep_size = change->mode & FALLOC_FL_KEEP_SIZE;
+    int rv = 0;
+    if (change->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+        rv = node_file_punch(file, change->offset, change->n);
+    if (rv == 0 && !(change->mode & FALLOC_FL_PUNCH_HOLE))
+        rv = node_file_allocate(file, change->offset, change->n, keep_size);
+    return rv;
+}
+
+static void answer(struct mount_change *change, int code)
+{
+    fuse_reply_err(change->req, mount_attributes_errno(code));
+}
+
+void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t offset, off_t n,
+                              struct fuse_file_info *info)
+{
+    struct mount_inode *inode = mount_file_inode(req, number);
+    const struct mount_change change = {.mount = fuse_req_userdata(req),
+                                        .req = req,
+                                        .inode = inode,
+                                        .act = allocate,
+                                        .done = answer,
+                                        .keep = UINT64_MAX,
+                                        .mode = mode,
+                                        .n = (uint64_t)n,
+                                        .offset = (uint64_t)offset,
+                                        /* the kernel does not say who may keep them */
+                                        .takes_privileges =
+                                            fuse_req_ctx(req)->uid != 0 &&
+                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
+    if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+        fuse_reply_err(req, EOPNOTSUPP);
+    else {
+        mount_defer_on_write(change.inode, info);
+        mount_draft_change(&change);
+    }
+}
+
+/* fsync(2) */
+
+struct syncing {
+    struct mount_wait wait;
+    struct node_file_syncing syncing;
+};
+
+static void synced(struct node_file_syncing *done, int code)
+{
+    struct syncing *syncing = done->context;
+    mount_wait_end(&syncing->wait, mount_attributes_errno(code));
+    free(syncing);
+}
+
+static void start_sync(struct mount_wait *wait)
+{
+    struct syncing *syncing = (struct syncing *)wait;
+    struct node_file *file = syncing->syncing.file;
+    node_file_sync(&syncing->syncing);
+    node_files_release(&file);
+}
+
+void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
+{
+    struct node_file *file = mount_file_inode(req, number)->file;
+    struct syncing *syncing = file == NULL ? NULL : malloc(sizeof *syncing);
+    (void)data_only;
+    (void)info;
+    if (syncing == NULL) {
+        fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
+        return;
+    }
+    node_files_keep(file); /* until start_sync: the mount may be left to the next node before */
+    syncing->syncing = (struct node_file_syncing){.file = file, .done = synced, .context = syncing};
+    mount_wait_begin(&syncing->wait, req, start_sync);
+}
+
+/* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. */
+void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
+{
+    (void)data_only;
+    (void)info;
+    mount_flush_directory(req, number == MOUNT_ROOT);
+}

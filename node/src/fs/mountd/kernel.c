@@ -1,0 +1,93 @@
+#include "fs/mountd/kernel.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define FUSE_DEVICE   makedev(10, 229)
+#define READ_AHEAD_KB 1024 /* measured best for files that are read through the node */
+
+/* Debian 12's kernel headers lack these. */
+struct backing_map {
+    int32_t fd;
+    uint32_t flags;
+    uint64_t padding;
+};
+#define NOTIFY_RESEND 7
+#define BACKING_OPEN  _IOW(FUSE_DEV_IOC_MAGIC, 1, struct backing_map)
+#define BACKING_CLOSE _IOW(FUSE_DEV_IOC_MAGIC, 2, uint32_t)
+
+bool mountd_kernel_is_fuse(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && S_ISCHR(status.st_mode) && status.st_rdev == FUSE_DEVICE;
+}
+
+bool mountd_kernel_is_same_file(int one, int other)
+{
+    struct stat a, b;
+    return fstat(one, &a) == 0 && fstat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+int mountd_kernel_open(int directory, const char *path, int flags, uint64_t resolve)
+{
+    struct open_how how = {.flags = (unsigned)flags | O_CLOEXEC, .resolve = resolve | RESOLVE_NO_SYMLINKS};
+    return (int)syscall(SYS_openat2, directory, path, &how, sizeof how);
+}
+
+int mountd_kernel_mount(const char *path, const char *volume, bool read_only, uid_t owner)
+{
+    char options[128], source[128];
+    const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+    int error;
+    if (fd < 0)
+        return -1;
+    snprintf(options, sizeof options,
+             "fd=%d,rootmode=40000,user_id=%u,group_id=0,default_permissions,allow_other", fd,
+             (unsigned)owner);
+    snprintf(source, sizeof source, "remora:%.100s", volume);
+    if (mount(source, path, MOUNTD_KERNEL_TYPE, MS_NOSUID | MS_NODEV | (read_only ? MS_RDONLY : 0),
+              options) == 0)
+        return fd;
+    error = errno;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+int mountd_kernel_tune(dev_t device)
+{
+    char name[64];
+    FILE *file;
+    snprintf(name, sizeof name, "/sys/class/bdi/%u:%u/read_ahead_kb", major(device), minor(device));
+    file = fopen(name, "we");
+    if (file == NULL)
+        return -1;
+    fprintf(file, "%d\n", READ_AHEAD_KB);
+    return fclose(file);
+}
+
+int mountd_kernel_resend(int fuse)
+{
+    const struct fuse_out_header notice = {.len = sizeof notice, .error = NOTIFY_RESEND};
+    return write(fuse, &notice, sizeof notice) < 0 ? -1 : 0;
+}
+
+int32_t mountd_kernel_register(int fuse, int file)
+{
+    struct backing_map map = {.fd = file};
+    return ioctl(fuse, BACKING_OPEN, &map);
+}
+
+int mountd_kernel_unregister(int fuse, int32_t backing)
+{
+    return ioctl(fuse, BACKING_CLOSE, &backing);
+}

@@ -1,0 +1,131 @@
+/* A user may mount on a directory that the user owns, and unmount what was mounted for the user.
+ *
+ * The node may run in another mount namespace, so it sends a descriptor of the parent directory with the path. The target is
+ * opened once, and both the checks and the system call use that descriptor: a rename or a symbolic link cannot redirect them. */
+#include "fs/mountd/kernel.h"
+#include "fs/mountd/server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+struct target {
+    int fd;
+    char path[32]; /* leads to fd */
+    struct statx status;
+    uid_t user;
+};
+
+/* Opens the request's directory in this process's mount namespace, or returns -1. */
+static int open_target(const struct mountd_options *options, const struct mountd_message *request)
+{
+    const char *path = request->packet.text, *name = basename(path);
+    char above[sizeof request->packet.text];
+    int parent, fd = -1;
+    if (path[0] != '/' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+        return -1;
+    snprintf(above, sizeof above, "%.*s", (int)(name - path), path);
+    parent = options->pods != NULL ? mountd_pods_open(options->pods, request->fds[0])
+                                   : mountd_kernel_open(AT_FDCWD, above, O_PATH | O_DIRECTORY, 0);
+    if (parent < 0)
+        return -1;
+    if (mountd_kernel_is_same_file(parent, request->fds[0]))
+        fd = mountd_kernel_open(parent, name, O_PATH | O_DIRECTORY, 0);
+    close(parent);
+    return fd;
+}
+
+/* Returns why the user may not mount there, or NULL. */
+static const char *check_mount_point(const struct target *target)
+{
+    struct statfs system;
+    if (target->status.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+        return "something is mounted there already";
+    if (!(target->status.stx_mask & STATX_UID) || target->status.stx_uid != target->user)
+        return "the directory must belong to the node's user";
+    /* Users own directories in /proc and /sys/fs/cgroup, whose files privileged programs trust. */
+    if (fstatfs(target->fd, &system) != 0 || system.f_blocks == 0)
+        return "the directory is on a virtual file system";
+    return NULL;
+}
+
+static void mount_target(int socket, const struct target *target, const struct mountd_packet *request)
+{
+    struct mountd_message reply = {.packet.kind = MOUNTD_REPLY, .fds_n = 1};
+    const char *problem = check_mount_point(target);
+    if (problem != NULL) {
+        mountd_message_refuse(socket, EACCES, problem);
+        return;
+    }
+    reply.fds[0] = mountd_kernel_mount(target->path, request->volume, request->value != 0, target->user);
+    if (reply.fds[0] < 0) {
+        mountd_message_refuse(socket, errno, errno == ENOENT ? "it has no /dev/fuse" : strerror(errno));
+        return;
+    }
+    (void)mountd_message_send(socket, &reply);
+    mountd_message_close(&reply);
+}
+
+/* The kernel's table says whose mount it is, so the answer survives a restart of this process. A line of the table ends with
+ * " - TYPE SOURCE OPTIONS", and spaces within fields are escaped. */
+static bool is_own_mount(const struct target *target)
+{
+    FILE *table = fopen("/proc/self/mountinfo", "re");
+    char *line = NULL, owner[32];
+    size_t size = 0;
+    bool is_own = false;
+    if (table == NULL)
+        return false;
+    snprintf(owner, sizeof owner, ",user_id=%u,", (unsigned)target->user);
+    while (!is_own && getline(&line, &size, table) > 0)
+        is_own = strtoull(line, NULL, 10) == target->status.stx_mnt_id &&
+                 strstr(line, " - " MOUNTD_KERNEL_TYPE " ") != NULL &&
+                 strstr(strrchr(line, ' '), owner) != NULL;
+    free(line);
+    fclose(table);
+    return is_own && target->status.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
+static void change_mount(int socket, const struct target *target, uint32_t kind)
+{
+    const dev_t device = makedev(target->status.stx_dev_major, target->status.stx_dev_minor);
+    if (!is_own_mount(target))
+        mountd_message_refuse(socket, EACCES, "no volume is mounted there for the node's user");
+    else if ((kind == MOUNTD_TUNE ? mountd_kernel_tune(device) : umount2(target->path, MNT_DETACH)) != 0)
+        mountd_message_refuse(socket, errno, strerror(errno));
+    else
+        mountd_message_reply(socket, 0);
+}
+
+void mountd_target_serve(const struct mountd_options *options, int socket,
+                         const struct mountd_message *request)
+{
+    struct target target = {.fd = open_target(options, request), .user = mountd_message_peer(socket)};
+    if (target.fd < 0) {
+        mountd_message_refuse(socket, ENOENT,
+                              options->pods != NULL
+                                  ? "the directory must be directly in the pod's emptyDir remora-volumes, "
+                                    "and the pod must have an emptyDir remora-socket"
+                                  : "the path must lead to the same directory for the node and the helper, "
+                                    "without symbolic links");
+        return;
+    }
+    snprintf(target.path, sizeof target.path, "/proc/self/fd/%d", target.fd);
+    if (statx(target.fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_UID | STATX_MNT_ID, &target.status) !=
+        0)
+        mountd_message_refuse(socket, errno, strerror(errno));
+    else if (!(target.status.stx_mask & STATX_MNT_ID))
+        mountd_message_refuse(socket, ENOSYS, "it needs Linux 5.8 or later");
+    else if (request->packet.kind == MOUNTD_MOUNT)
+        mount_target(socket, &target, &request->packet);
+    else
+        change_mount(socket, &target, request->packet.kind);
+    close(target.fd);
+}

@@ -1,0 +1,418 @@
+/* What a setting's text means, and what is said of one that means nothing. */
+#include "gossip/bucket_address.h"
+#include "gossip/control.h"
+#include "gossip/endpoint.h"
+#include "platform/config/config_internal.h"
+#include "platform/config/mount_words.h"
+#include "platform/config/policy.h"
+#include "platform/config/public_url.h"
+#include "platform/http/url.h"
+#include "platform/process/home.h"
+#include "platform/process/http.h"
+#include "platform/process/quantity.h"
+#include "platform/process/text.h"
+#include "replica/error.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define SOCKET_PATH_LIMIT (sizeof((struct sockaddr_un *)0)->sun_path - 1)
+
+int node_config_value_replace(char **text, const char *value)
+{
+    char *copy = strdup(value);
+    if (copy == NULL)
+        return REPLICA_E_NOMEM;
+    free(*text);
+    *text = copy;
+    return 0;
+}
+
+void node_config_value_clear_join(struct node_config *config)
+{
+    for (size_t i = 0; i < config->join_n; i++)
+        free(config->join[i]);
+    config->join_n = 0;
+}
+
+void node_config_value_clear_mounts(struct node_config *config)
+{
+    for (size_t i = 0; i < config->mounts_n; i++)
+        free(config->mounts[i]);
+    config->mounts_n = 0;
+}
+
+/* What earlier versions made in a directory that is called "~" goes on being used. */
+static int find_path(const char *value, char ret_path[PATH_MAX])
+{
+    if (value[0] != '~' || access(value, F_OK) != 0)
+        return node_home_expand(value, ret_path);
+    return snprintf(ret_path, PATH_MAX, "%s", value) < PATH_MAX ? 0 : REPLICA_E_TOOBIG;
+}
+
+static int set_path(char **field, const char *name, const char *value, char **ret_message)
+{
+    char path[PATH_MAX];
+    if (value[0] == '\0')
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: a value is needed", name);
+    if (node_text_starts_with_quote(value) && access(value, F_OK) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: the quotes in %.200s do not enclose the whole path; "
+                             "close the quote at its end, or remove it",
+                             name, value);
+    if (find_path(value, path) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%.200s...\" is too long", name, value);
+    return node_config_value_replace(field, path);
+}
+
+static int set_socket(char **field, const char *name, const char *value, char **ret_message)
+{
+    char path[PATH_MAX];
+    if (find_path(value, path) != 0 || strlen(path) > SOCKET_PATH_LIMIT)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" has more than %zu bytes, the system's limit for the path of a "
+                             "socket; choose a shorter one",
+                             name, value, SOCKET_PATH_LIMIT);
+    return set_path(field, name, value, ret_message);
+}
+
+static int set_endpoint(char **field, const char *name, const char *value, char **ret_message)
+{
+    struct gossip_endpoint endpoint;
+    const bool takes_any_port = strcmp(name, "listen") == 0;
+    if (gossip_endpoint_parse(value, &endpoint) != 0 || (endpoint.port == 0 && !takes_any_port))
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not an address; write tcp://HOST:PORT (an IPv6 address in "
+                             "brackets, PORT at most 65534)",
+                             name, value);
+    return node_config_value_replace(field, value);
+}
+
+static bool label_is_valid(const char *text, size_t max)
+{
+    size_t n = strlen(text);
+    for (size_t i = 0; i < n; i++)
+        if (!isalnum((unsigned char)text[i]) && strchr("-_.", text[i]) == NULL)
+            return false;
+    return n >= 1 && n <= max;
+}
+
+static int set_label(char **field, const char *name, const char *value, size_t max, char **ret_message)
+{
+    if (!label_is_valid(value, max))
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a name; use 1 to %zu letters, digits, \"-\", \"_\" and \".\"",
+                             name, value, max);
+    return node_config_value_replace(field, value);
+}
+
+/* Cuts the next item that is not empty off a list, without its quotes. NULL after the last one. */
+static char *next_item(char **rest, const char *separators)
+{
+    char *item;
+    while ((item = strsep(rest, separators)) != NULL) {
+        item = node_text_unquote(node_text_trim(item));
+        if (item[0] != '\0')
+            break;
+    }
+    return item;
+}
+
+/* The whole list at once; a later setting replaces it. */
+static int set_join(struct node_config *config, const char *name, const char *value, char **ret_message)
+{
+    char *list = strdup(value), *rest = list, *one;
+    int code = list == NULL ? REPLICA_E_NOMEM : 0;
+    node_config_value_clear_join(config);
+    while (code == 0 && (one = next_item(&rest, ", ")) != NULL) {
+        if (config->join_n == GOSSIP_JOIN_MAX) {
+            code = node_complain(REPLICA_E_INVALID, ret_message,
+                                 "%s: more than %d addresses; a few stable nodes are enough", name,
+                                 GOSSIP_JOIN_MAX);
+            break;
+        }
+        config->join[config->join_n] = NULL;
+        code = set_endpoint(&config->join[config->join_n], name, one, ret_message);
+        if (code == 0)
+            config->join_n++;
+    }
+    if (code == 0 && config->join_n == 0)
+        code = node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: an address is needed; write tcp://HOST:PORT", name);
+    free(list);
+    return code;
+}
+
+static int add_mount(struct node_config *config, const char *name, const char *text, char **ret_message)
+{
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    struct mount_words *words = malloc(sizeof *words);
+    int code = words == NULL ? REPLICA_E_NOMEM : mount_words_parse(text, words, message);
+    if (code == REPLICA_E_INVALID)
+        node_complain(code, ret_message, "%s: %s", name, message);
+    if (code == 0 && words->directory[0] != '/')
+        code = node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is not an absolute path", name,
+                             words->directory);
+    if (code == 0 && config->mounts_n == NODE_CONFIG_MOUNTS_MAX)
+        code = node_complain(REPLICA_E_INVALID, ret_message, "%s: more than %d values", name,
+                             NODE_CONFIG_MOUNTS_MAX);
+    free(words);
+    if (code != 0)
+        return code;
+    config->mounts[config->mounts_n] = strdup(text);
+    return config->mounts[config->mounts_n] == NULL ? REPLICA_E_NOMEM : (config->mounts_n++, 0);
+}
+
+/* Adds to the mounts that other flags or the file have given; it replaces none. */
+static int add_mounts(struct node_config *config, const char *name, const char *value, char **ret_message)
+{
+    const size_t before = config->mounts_n;
+    char *list = strdup(value), *rest = list, *one;
+    int code = list == NULL ? REPLICA_E_NOMEM : 0;
+    while (code == 0 && (one = next_item(&rest, ",\n")) != NULL)
+        code = add_mount(config, name, one, ret_message);
+    if (code == 0 && config->mounts_n == before)
+        code = node_complain(REPLICA_E_INVALID, ret_message, "%s: a value is needed; write VOL:DIR", name);
+    free(list);
+    return code;
+}
+
+static int set_bytes(uint64_t *field, const char *name, const char *value, char **ret_message)
+{
+    if (node_quantity_parse_size(value, field) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a size; write a number%s, with K, M, G or T for powers of "
+                             "1024 (10G, 1.5T, 512MiB)",
+                             name, value, strchr(value, ',') != NULL ? " without a comma" : "");
+    return 0;
+}
+
+static int set_number(uint32_t *field, const struct setting *setting, const char *value, char **ret_message)
+{
+    char *end;
+    unsigned long number;
+    errno = 0;
+    number = strtoul(value, &end, 10);
+    if (setting->type == PERCENT && strcmp(end + strspn(end, " "), "%") == 0)
+        end += strlen(end);
+    if (!isdigit((unsigned char)value[0]) || *end != '\0' || errno != 0 || number < setting->min ||
+        number > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is not a number from %u to %u",
+                             setting->name, value, setting->min, setting->max);
+    *field = (uint32_t)number;
+    return 0;
+}
+
+static int set_duration(uint32_t *field, const struct setting *setting, const char *value, char **ret_message)
+{
+    const bool in_days = setting->type == DAYS;
+    const uint64_t unit_ms = in_days ? NODE_DAY_MS : NODE_SECOND_MS;
+    uint64_t ms;
+    if (node_quantity_parse_duration(value, unit_ms, &ms) != 0 || ms % unit_ms != 0 ||
+        ms / unit_ms < setting->min || ms / unit_ms > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a number from %u to %u; write whole %s", setting->name, value,
+                             setting->min, setting->max,
+                             in_days ? "days, with or without a unit (7, 30d, 2w)"
+                                     : "seconds, with or without a unit (90, 10m, 1.5h)");
+    *field = (uint32_t)(ms / unit_ms);
+    return 0;
+}
+
+static int set_milliseconds(uint32_t *field, const struct setting *setting, const char *value,
+                            char **ret_message)
+{
+    uint64_t ms;
+    if (node_quantity_parse_duration(value, NODE_SECOND_MS, &ms) != 0 || ms < setting->min ||
+        ms > setting->max)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a duration from %g to %g seconds; write it with or without a "
+                             "unit (90, 10m, 1.5h)",
+                             setting->name, value, setting->min / 1000.0, setting->max / 1000.0);
+    *field = (uint32_t)ms;
+    return 0;
+}
+
+static int set_bool(bool *field, const char *name, const char *value, char **ret_message)
+{
+    static const char *const YES[] = {"", "true", "yes", "on", "1"}, *const NO[] = {"false", "no", "off",
+                                                                                    "0"};
+    for (size_t i = 0; i < sizeof YES / sizeof YES[0]; i++)
+        if (strcasecmp(value, YES[i]) == 0) {
+            *field = true;
+            return 0;
+        }
+    for (size_t i = 0; i < sizeof NO / sizeof NO[0]; i++)
+        if (strcasecmp(value, NO[i]) == 0) {
+            *field = false;
+            return 0;
+        }
+    return node_complain(REPLICA_E_INVALID, ret_message, "%s: \"%s\" is neither true nor false", name, value);
+}
+
+static int set_level(int *field, const char *name, const char *value, char **ret_message)
+{
+    static const char *const LEVELS[] = {"debug", "info", "warning", "error"};
+    for (int i = 0; i < 4; i++)
+        if (strcasecmp(value, LEVELS[i]) == 0) {
+            *field = i;
+            return 0;
+        }
+    return node_complain(REPLICA_E_INVALID, ret_message,
+                         "%s: \"%s\" is not one of debug, info, warning, error", name, value);
+}
+
+static int set_allow(struct node_config *config, const char *name, const char *value, char **ret_message)
+{
+    struct node_policy *policy;
+    char *reason;
+    int code = node_policy_parse(value, &policy, &reason);
+    if (code == 0) {
+        node_policy_destroy(&policy);
+        return node_config_value_replace(&config->allow, value);
+    }
+    if (reason != NULL)
+        node_complain(REPLICA_E_INVALID, ret_message, "%s: %s", name, reason);
+    free(reason);
+    return code;
+}
+
+static int set_address(char **field, const char *name, const char *value, char **ret_message)
+{
+    if (!node_http_address_is_valid(value))
+        return node_complain(
+            REPLICA_E_INVALID, ret_message,
+            "%s: \"%s\" is not an address; write ADDRESS:PORT, both as numbers (127.0.0.1:7414, [::1]:7414)",
+            name, value);
+    return node_config_value_replace(field, value);
+}
+
+static int set_local_address(char **field, const char *name, const char *value, char **ret_message)
+{
+    char address[32];
+    snprintf(address, sizeof address, "127.0.0.1:%s", value);
+    return set_address(field, name, node_http_address_is_valid(address) ? address : value, ret_message);
+}
+
+/* The message omits the value, which may contain a password. */
+static int set_server_url(char **field, const char *name, const char *value, char **ret_message)
+{
+    struct http_url url;
+    if (http_url_parse(value, &url) != 0 || strpbrk(url.rest, "?#\"") != NULL)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: write an http:// or https:// URL without a user name or a query", name);
+    return node_config_value_replace(field, value);
+}
+
+static int set_volume(char **field, const char *name, const char *value, char **ret_message)
+{
+    if (!gossip_volume_name_valid(value, strlen(value)))
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" is not a volume name; use letters, digits, '-', '_' and '.'", name,
+                             value);
+    return node_config_value_replace(field, value);
+}
+
+static int set_public_url(char **field, const char *name, const char *value, char **ret_message)
+{
+    struct node_public_url url;
+    const char *problem = node_public_url_parse(value, &url);
+    if (problem != NULL)
+        return node_complain(REPLICA_E_INVALID, ret_message,
+                             "%s: \"%s\" cannot be used: %s; write a URL such as https://ops.example/remora/",
+                             name, value, problem);
+    return node_config_value_replace(field, value);
+}
+
+static int set_bucket(char **field, const char *name, const char *value, char **ret_message)
+{
+    char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
+    if (gossip_bucket_address_parse(value, strlen(value), address) != 0)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: the URL is not valid; %s", name,
+                             GOSSIP_BUCKET_ADDRESS_RULE);
+    return node_config_value_replace(field, address);
+}
+
+static int set_listen(struct node_config *config, const char *name, const char *value, char **ret_message)
+{
+    int code = set_endpoint(&config->listen, name, value, ret_message);
+    if (code == 0)
+        config->listen_given = true;
+    return code;
+}
+
+static int set_value(struct node_config *config, const struct setting *setting, const char *value,
+                     char **ret_message)
+{
+    void *field = (char *)config + setting->offset;
+    switch (setting->type) {
+    case ADDRESS:
+        return set_address(field, setting->name, value, ret_message);
+    case LOCAL_ADDRESS:
+        return set_local_address(field, setting->name, value, ret_message);
+    case SERVER_URL:
+        return set_server_url(field, setting->name, value, ret_message);
+    case VOLUME:
+        return set_volume(field, setting->name, value, ret_message);
+    case PUBLIC_URL:
+        return set_public_url(field, setting->name, value, ret_message);
+    case BUCKET:
+        return set_bucket(field, setting->name, value, ret_message);
+    case ALLOW:
+        return set_allow(config, setting->name, value, ret_message);
+    case FILE_PATH:
+        return set_path(field, setting->name, value, ret_message);
+    case SOCKET:
+        return set_socket(field, setting->name, value, ret_message);
+    case LISTEN:
+        return set_listen(config, setting->name, value, ret_message);
+    case ENDPOINT:
+        return set_endpoint(field, setting->name, value, ret_message);
+    case LABEL:
+        return set_label(field, setting->name, value, setting->max, ret_message);
+    case JOIN:
+        return set_join(config, setting->name, value, ret_message);
+    case MOUNT:
+        return add_mounts(config, setting->name, value, ret_message);
+    case BYTES:
+        return set_bytes(field, setting->name, value, ret_message);
+    case NUMBER:
+    case PERCENT:
+        return set_number(field, setting, value, ret_message);
+    case MILLISECONDS:
+        return set_milliseconds(field, setting, value, ret_message);
+    case SECONDS:
+    case DAYS:
+        return set_duration(field, setting, value, ret_message);
+    case BOOL:
+        return set_bool(field, setting->name, value, ret_message);
+    case LEVEL:
+        return set_level(field, setting->name, value, ret_message);
+    }
+    abort();
+}
+
+/* Quotes also reach flags and variables: no shell removes them from Kubernetes' args, or from Docker's --env-file. */
+int node_config_value_apply(struct node_config *config, const struct setting *setting, const char *value,
+                            char **ret_message)
+{
+    /* Earlier versions took quotes as part of the path. A store that they created there must not be abandoned. */
+    const bool is_literal = strcmp(setting->name, "data") == 0 && access(value, F_OK) == 0;
+    const bool has_path = setting->type == FILE_PATH || setting->type == SOCKET || setting->type == MOUNT;
+    char *copy = strdup(value);
+    int code;
+    if (copy == NULL)
+        return REPLICA_E_NOMEM;
+    if (!has_path)
+        node_text_replace_spaces(copy);
+    code = set_value(config, setting, is_literal ? copy : node_text_unquote(copy), ret_message);
+    free(copy);
+    return code;
+}

@@ -1,0 +1,150 @@
+#include "platform/config/mount_words.h"
+
+#include "platform/process/home.h"
+#include "replica/error.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]][:verify]"
+
+_Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
+
+static int refuse(char *message, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static int refuse(char *message, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(message, MOUNT_WORDS_MESSAGE_MAX, format, arguments);
+    va_end(arguments);
+    return REPLICA_E_INVALID;
+}
+
+/* If the word of n bytes is KEY=VALUE with this key (which ends in "="): its value. */
+static const char *value_of(const char *word, size_t n, const char *key, size_t *ret_n)
+{
+    size_t key_n = strlen(key);
+    if (n < key_n || memcmp(word, key, key_n) != 0)
+        return NULL;
+    *ret_n = n - key_n;
+    return word + key_n;
+}
+
+const char *mount_words_follow_name(enum node_mount_follow follow)
+{
+    return follow == NODE_MOUNT_FOLLOW_WARM ? "warm" : follow == NODE_MOUNT_FOLLOW_ON ? "on" : "off";
+}
+
+int mount_words_check_follow(const struct replica_view_version *version,
+                             char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    if (version->kind == REPLICA_VIEW_LATEST || version->kind == REPLICA_VIEW_TAG)
+        return 0;
+    return refuse(ret_message,
+                  "cannot follow @%s, because a %s is a fixed version; follow the volume or a tag",
+                  version->text, version->kind == REPLICA_VIEW_COMMIT ? "commit" : "time");
+}
+
+/* rest: what comes after "follow". */
+static int read_follow(const char *rest, size_t n, struct mount_words *words, char *message)
+{
+    if (n > 0 && (n != strlen("=warm") || memcmp(rest, "=warm", n) != 0))
+        return refuse(message, "\"follow%.*s\": expected follow or follow=warm", (int)n, rest);
+    words->follow = n == 0 ? NODE_MOUNT_FOLLOW_ON : NODE_MOUNT_FOLLOW_WARM;
+    return mount_words_check_follow(&words->version, message);
+}
+
+static int read_option(const char *word, size_t n, struct mount_words *words, char *message)
+{
+    size_t value_n, sub_n;
+    const char *value;
+    if (n == 2 && memcmp(word, "ro", n) == 0) {
+        words->read_only = true;
+        return 0;
+    }
+    if (n == 2 && memcmp(word, "rw", n) == 0) {
+        if (words->version.kind != REPLICA_VIEW_LATEST)
+            return refuse(message, "\"rw\": %s is a version, and versions are read-only", words->volume);
+        words->read_only = false;
+        return 0;
+    }
+    if (n == strlen("verify") && memcmp(word, "verify", n) == 0) {
+        words->verifies = true;
+        return 0;
+    }
+    value = value_of(word, n, "follow", &value_n);
+    if (value != NULL)
+        return read_follow(value, value_n, words, message);
+    value = value_of(word, n, "sub=", &value_n);
+    if (value != NULL) {
+        if (replica_path_canonicalize(value, value_n, words->sub, &sub_n) != 0)
+            return refuse(message, "\"%.*s\": not a path inside a volume", (int)n, word);
+        return 0;
+    }
+    value = value_of(word, n, "commit=", &value_n);
+    if (value == NULL && n > 0 &&
+        word[0] == '/') /* VOL:PATH:DIR, as `remora mount` has a path behind the volume */
+        return refuse(message, "\"%.*s\": expected " FORM ", where sub= names the directory in the volume",
+                      (int)n, word);
+    if (value == NULL)
+        return refuse(message,
+                      "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual, follow[=warm] and verify",
+                      (int)n, word);
+    words->says_commit = true;
+    words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
+    if (!words->automatic && (value_n != 6 || memcmp(value, "manual", value_n) != 0))
+        return refuse(message, "\"%.*s\": commit must be auto or manual", (int)n, word);
+    return 0;
+}
+
+/* Reads "VOL" or "remora://VOL[/SUB]" at the start of text. Returns the colon after it; NULL if it is neither. */
+static const char *read_volume(const char *text, struct mount_words *words)
+{
+    const bool is_url = strncmp(text, MOUNT_WORDS_SCHEME, strlen(MOUNT_WORDS_SCHEME)) == 0;
+    const char *volume = is_url ? text + strlen(MOUNT_WORDS_SCHEME) : text, *colon = strchr(volume, ':');
+    const size_t n = strcspn(volume, is_url ? "/:" : ":");
+    size_t sub_n;
+    if (colon == NULL || n == 0 || n >= sizeof words->volume ||
+        strcspn(volume, "@/:") >= sizeof words->name ||
+        replica_path_canonicalize(volume + n, (size_t)(colon - volume) - n, words->sub, &sub_n) != 0)
+        return NULL;
+    memcpy(words->volume, volume, n);
+    return colon;
+}
+
+int mount_words_parse(const char *text, struct mount_words *ret_words,
+                      char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    struct mount_words words = {0};
+    struct version_word word;
+    char directory[PATH_MAX];
+    size_t directory_n;
+    const char *at = read_volume(text, &words);
+    if (at == NULL)
+        return refuse(ret_message, "\"%.200s\": expected " FORM, text);
+    if (version_word_parse(words.volume, strlen(words.volume), &word, ret_message) != 0)
+        return REPLICA_E_INVALID;
+    memcpy(words.name, word.volume, sizeof words.name);
+    words.version = word.version;
+    words.read_only = word.version.kind != REPLICA_VIEW_LATEST;
+    at++;
+    directory_n = strcspn(at, ":");
+    if (directory_n == 0 || directory_n >= sizeof directory)
+        return refuse(ret_message, "\"%.200s\": the directory is missing; expected " FORM, text);
+    memcpy(directory, at, directory_n);
+    directory[directory_n] = '\0';
+    if (node_home_expand(directory, words.directory) != 0)
+        return refuse(ret_message, "\"%.200s\": the path of the directory is too long", text);
+    at += directory_n;
+    while (*at == ':') {
+        size_t n = strcspn(++at, ":");
+        int code = read_option(at, n, &words, ret_message);
+        if (code != 0)
+            return code;
+        at += n;
+    }
+    *ret_words = words;
+    return 0;
+}

@@ -1,0 +1,41 @@
+/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]
+ * [:follow[=warm]][:verify].
+ *
+ * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
+#ifndef NODE_MOUNT_WORDS_H
+#define NODE_MOUNT_WORDS_H
+
+#include "platform/config/version_word.h"
+
+#include <limits.h>
+#include <stdbool.h>
+
+#define MOUNT_WORDS_SCHEME      "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
+#define MOUNT_WORDS_MESSAGE_MAX 512
+
+/* Whether a mount reloads by itself: never, after each commit, or once the new files are local. */
+enum node_mount_follow { NODE_MOUNT_FOLLOW_OFF, NODE_MOUNT_FOLLOW_ON, NODE_MOUNT_FOLLOW_WARM };
+
+struct mount_words {
+    char volume[VERSION_WORD_MAX + 1];     /* "VOL" or "VOL@X" … */
+    char name[GOSSIP_VOLUME_NAME_MAX + 1]; /* … and its two parts */
+    struct replica_view_version version;
+    char directory[PATH_MAX];       /* as it was written, but for a "~" that the shell has left there */
+    char sub[REPLICA_PATH_MAX + 1]; /* canonical; "" is the whole volume */
+    bool read_only, verifies;
+    bool says_commit; /* commit= was given, and … */
+    bool automatic;   /* … is auto */
+    enum node_mount_follow follow;
+};
+
+/* Reads text. Returns 0, or REPLICA_E_INVALID with a sentence that names the word and what it should be. */
+int mount_words_parse(const char *text, struct mount_words *ret_words,
+                      char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+
+/* "off", "on" or "warm", as the API has it. */
+const char *mount_words_follow_name(enum node_mount_follow follow);
+/* Returns 0 if a mount of that version can follow, or REPLICA_E_INVALID with a message. */
+int mount_words_check_follow(const struct replica_view_version *version,
+                             char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+
+#endif

@@ -1,0 +1,135 @@
+#include "platform/http/lane.h"
+
+#include "platform/http/transfer.h"
+#include "platform/process/thread.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define BUSY_POLL_MS 100 /* the precision of timeouts */
+#define IDLE_POLL_MS (3600 * 1000)
+
+struct http_lane {
+    struct node_loop *loop;
+    const struct http_options *options;
+    CURLM *multi;
+    pthread_t thread;
+    struct http_request *running; /* the thread's own */
+    pthread_mutex_t mutex;        /* for what follows */
+    struct http_request *added, **added_tail;
+    bool stop;
+};
+
+/* False: the lane is to stop. */
+static bool start_added(struct http_lane *lane)
+{
+    struct http_request *added;
+    bool stop;
+    pthread_mutex_lock(&lane->mutex);
+    added = lane->added;
+    lane->added = NULL;
+    lane->added_tail = &lane->added;
+    stop = lane->stop;
+    pthread_mutex_unlock(&lane->mutex);
+    while (added != NULL) {
+        struct http_request *request = added;
+        added = request->internal.next_in_lane;
+        if (http_transfer_start(request, lane->options, lane->multi)) {
+            request->internal.next_in_lane = lane->running;
+            lane->running = request;
+        } else {
+            node_loop_post(lane->loop, &request->internal.post);
+        }
+    }
+    return !stop;
+}
+
+/* now_ms precedes the last round of transfers, so the time that one of them spent on a slow disk is not held against
+ * the servers of the others. */
+static void return_ended(struct http_lane *lane, uint64_t now_ms)
+{
+    const CURLMsg *message;
+    int left;
+    while ((message = http_libcurl.multi_info_read(lane->multi, &left)) != NULL)
+        if (message->msg == CURLMSG_DONE)
+            http_transfer_set_result(message->easy_handle, message->data.result);
+    for (struct http_request **at = &lane->running; *at != NULL;) {
+        struct http_request *request = *at;
+        if (http_transfer_end_if_due(request, lane->multi, now_ms)) {
+            *at = request->internal.next_in_lane;
+            node_loop_post(lane->loop, &request->internal.post);
+        } else {
+            at = &request->internal.next_in_lane;
+        }
+    }
+}
+
+static void *run_lane(void *context)
+{
+    struct http_lane *lane = context;
+    while (start_added(lane)) {
+        const uint64_t now_ms = node_now_ms();
+        int running_n;
+        http_libcurl.multi_perform(lane->multi, &running_n);
+        return_ended(lane, now_ms);
+        http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running != NULL ? BUSY_POLL_MS : IDLE_POLL_MS,
+                                NULL);
+    }
+    assert(lane->running == NULL);
+    /* Closing TLS connections writes to them, and this thread has SIGPIPE blocked. */
+    http_libcurl.multi_cleanup(lane->multi);
+    return NULL;
+}
+
+int http_lane_new(struct node_loop *loop, const struct http_options *options, struct http_lane **ret_lane)
+{
+    struct http_lane *lane = malloc(sizeof *lane);
+    if (lane == NULL)
+        return REPLICA_E_NOMEM;
+    *lane = (struct http_lane){.loop = loop,
+                               .options = options,
+                               .multi = http_libcurl.multi_init(),
+                               .mutex = PTHREAD_MUTEX_INITIALIZER,
+                               .added_tail = &lane->added};
+    /* By default the pool shrinks with the number of running transfers. */
+    if (lane->multi == NULL ||
+        http_libcurl.multi_setopt(lane->multi, CURLMOPT_MAXCONNECTS, (long)options->connections) !=
+            CURLM_OK ||
+        node_thread_start("http", run_lane, lane, &lane->thread) != 0) {
+        http_libcurl.multi_cleanup(lane->multi);
+        free(lane);
+        return REPLICA_E_NOMEM;
+    }
+    *ret_lane = lane;
+    return 0;
+}
+
+void http_lane_destroy(struct http_lane **lane)
+{
+    if (*lane == NULL)
+        return;
+    pthread_mutex_lock(&(*lane)->mutex);
+    (*lane)->stop = true;
+    http_lane_wake(*lane); /* under the lock, because the thread frees the handle once it sees `stop` */
+    pthread_mutex_unlock(&(*lane)->mutex);
+    pthread_join((*lane)->thread, NULL);
+    pthread_mutex_destroy(&(*lane)->mutex);
+    free(*lane);
+    *lane = NULL;
+}
+
+void http_lane_add(struct http_lane *lane, struct http_request *request)
+{
+    request->internal.next_in_lane = NULL;
+    pthread_mutex_lock(&lane->mutex);
+    *lane->added_tail = request;
+    lane->added_tail = &request->internal.next_in_lane;
+    pthread_mutex_unlock(&lane->mutex);
+    http_lane_wake(lane);
+}
+
+void http_lane_wake(struct http_lane *lane)
+{
+    http_libcurl.multi_wakeup(lane->multi);
+}

@@ -1,0 +1,54 @@
+/* answer: reads the Hub's responses, which are untrusted. Any thread. */
+#ifndef HUB_ANSWER_H
+#define HUB_ANSWER_H
+
+#include "platform/http/response.h"
+#include "platform/hub/repo.h"
+
+#define HUB_ANSWER_SIZE_MAX (32u << 20) /* A revision's information names every file. */
+
+struct hub_revision {
+    char commit[HUB_SHA1_HEX + 1];
+    bool is_public; /* Both `private` and `gated` are present and false. */
+};
+
+/* The body of the route "revision". Errors: MALFORMED. */
+int hub_answer_revision(const void *body, size_t n, struct hub_revision *ret_revision);
+
+struct hub_entry {
+    const char *path; /* Not validated, so that the caller can name it in an error: see hub_repo_is_path. */
+    bool is_directory;
+    uint64_t size;
+    char oid[HUB_SHA1_HEX + 1]; /* git's id; for a file in LFS that of its pointer */
+    /* The file's checksum (hub/digest.h) and ETag: the SHA-256 of a file in LFS, or else oid. It is empty if the Hub
+     * masks it, as it does for callers without access to a gated repository. */
+    char checksum[HUB_SHA256_HEX + 1];
+    bool is_lfs;
+    uint32_t pointer_size;
+};
+
+/* Calls visit for each entry of one page of the route "tree"; the entry is borrowed.
+ * Errors: MALFORMED, or the first error of visit. */
+int hub_answer_tree(const void *body, size_t n, int (*visit)(void *context, const struct hub_entry *entry),
+                    void *context);
+
+/* Replaces the query of url, a listing's page, with that of the next page. The link's host and path are ignored: mirrors
+ * pass on links to the Hub itself, and a token must not follow them. False: this page was the last. */
+bool hub_answer_next_page(const struct http_response *response, struct replica_buffer *url);
+
+enum hub_refusal {
+    HUB_REFUSAL_OTHER, /* The response says nothing about the repository, as with a server error. */
+    HUB_REFUSAL_REPO,  /* It does not exist, or is private. */
+    HUB_REFUSAL_GATED,
+    HUB_REFUSAL_REVISION,
+    HUB_REFUSAL_ENTRY,
+    HUB_REFUSAL_RATE,
+};
+
+/* Classifies a response that is not a success. */
+enum hub_refusal hub_answer_refusal(const struct http_response *response);
+/* The value of X-Error-Code, or NULL; and the reason with what to do about it. Static storage. */
+const char *hub_answer_refusal_code(enum hub_refusal refusal);
+const char *hub_answer_refusal_text(enum hub_refusal refusal);
+
+#endif

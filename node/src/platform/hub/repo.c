@@ -1,0 +1,90 @@
+#include "platform/hub/repo.h"
+
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+#include "replica/error.h"
+#include "replica/path.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+static const char *kind_of(const struct hub_repo *repo)
+{
+    return repo->is_dataset ? "datasets" : "models";
+}
+
+/* "--" separates the words of a folder's name, so no two repositories share a folder. */
+static bool is_word(const char *text, size_t n)
+{
+    if (n == 0 || n > HUB_WORD_MAX || text[0] == '-' || text[0] == '.')
+        return false;
+    for (size_t i = 0; i < n; i++)
+        if (!isalnum((unsigned char)text[i]) && text[i] != '-' && text[i] != '.' && text[i] != '_')
+            return false;
+    return memmem(text, n, "--", 2) == NULL && memmem(text, n, "..", 2) == NULL;
+}
+
+int hub_repo_init(struct hub_repo *repo, bool is_dataset, const char *name, size_t n)
+{
+    const char *slash = memchr(name, '/', n);
+    const size_t first_n = slash ? (size_t)(slash - name) : n;
+    const size_t second_n = slash ? n - first_n - 1 : 0;
+    if (!is_word(name, first_n) || (slash && !is_word(slash + 1, second_n)))
+        return REPLICA_E_INVALID;
+    *repo = (struct hub_repo){.is_dataset = is_dataset};
+    memcpy(repo->name, name, n);
+    snprintf(repo->folder, sizeof repo->folder, "%s--%.*s%s%.*s", kind_of(repo), (int)first_n, name,
+             slash ? "--" : "", (int)second_n, name + n - second_n);
+    return 0;
+}
+
+bool hub_repo_is_hex(const char *text, size_t digits)
+{
+    return strspn(text, "0123456789abcdef") == digits && text[digits] == '\0';
+}
+
+bool hub_repo_is_revision(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++)
+        if ((unsigned char)*at <= ' ' || strchr("\x7f~^:?*[\\", *at) != NULL) /* git-check-ref-format(1) */
+            return false;
+    return strlen(text) <= HUB_REVISION_MAX && hub_repo_is_path(text);
+}
+
+bool hub_repo_is_path(const char *text)
+{
+    const size_t n = strlen(text);
+    return n > 0 && n <= HUB_PATH_MAX && replica_path_is_canonical(text, n);
+}
+
+static void append_base(struct replica_buffer *out, const char *base)
+{
+    size_t n = strlen(base);
+    while (n > 0 && base[n - 1] == '/')
+        n--;
+    http_format_bytes(out, base, n);
+}
+
+void hub_repo_api_url(struct replica_buffer *out, const char *base, const struct hub_repo *repo,
+                      const char *route, const char *revision)
+{
+    append_base(out, base);
+    http_format(out, "/api/%s/%s/%s%s", kind_of(repo), repo->name, route, revision ? "/" : "");
+    if (revision)
+        http_url_encode(out, revision);
+}
+
+void hub_repo_tree_url(struct replica_buffer *out, const char *base, const struct hub_repo *repo,
+                       const char *commit)
+{
+    hub_repo_api_url(out, base, repo, "tree", commit);
+    http_format(out, "?recursive=true");
+}
+
+void hub_repo_file_url(struct replica_buffer *out, const char *base, const struct hub_repo *repo,
+                       const char *commit, const char *path)
+{
+    append_base(out, base);
+    http_format(out, "/%s%s/resolve/%s/", repo->is_dataset ? "datasets/" : "", repo->name, commit);
+    http_url_encode_path(out, path);
+}

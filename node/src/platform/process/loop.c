@@ -1,0 +1,380 @@
+/* The core thread's loop on epoll, with an eventfd for what other threads post. */
+#include "platform/process/loop.h"
+#include "platform/process/loop_borrow.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOOP_EVENTS_MAX 64 /* events in one round; then posts and timers get their turn */
+
+struct node_watch {
+    struct node_loop *loop;
+    int fd;
+    /* Destroyed, and freed after this round, whose events may still name it. */
+    bool dead;
+    void (*ready)(void *context, uint32_t events);
+    void *context;
+    struct node_watch *next_dead;
+};
+
+struct node_timer {
+    struct node_loop *loop;
+    uint64_t at_ms;
+    /* The round in which it last expired. It can only do so once in each: so a timer that is always due
+     * leaves time for all else. */
+    uint64_t round;
+    void (*expired)(void *context);
+    void *context;
+    struct node_timer *next;
+};
+
+/* The loop that this thread runs or has borrowed: it needs no waking to see what it posts itself. */
+static _Thread_local const struct node_loop *running;
+
+struct node_loop {
+    int epoll_fd;
+    int wake_fd;
+    atomic_bool stop;
+    atomic_bool runs;     /* some thread is in node_loop_run */
+    pthread_mutex_t turn; /* held by the thread that acts as the loop */
+    atomic_bool is_idle; /* Cleared before the loop waits for its turn, so that borrowers cannot starve it. */
+    uint64_t idle_until_ms;
+    uint64_t round;
+    struct node_timer *timers;
+    struct node_watch *dead;
+    pthread_mutex_t mutex; /* posts */
+    struct node_post *posts, **posts_tail;
+};
+
+uint64_t node_now_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+uint64_t node_now_ms(void)
+{
+    return node_now_us() / 1000;
+}
+
+uint64_t node_wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+int node_loop_new(struct node_loop **ret_loop)
+{
+    struct node_loop *loop = calloc(1, sizeof *loop);
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    if (loop == NULL)
+        return REPLICA_E_NOMEM;
+    loop->posts_tail = &loop->posts;
+    pthread_mutex_init(&loop->mutex, NULL);
+    pthread_mutex_init(&loop->turn, NULL);
+    loop->wake_fd = -1;
+    loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (loop->epoll_fd >= 0)
+        loop->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (loop->wake_fd < 0 || epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, loop->wake_fd, &event) != 0) {
+        node_loop_destroy(&loop);
+        return REPLICA_E_IO;
+    }
+    *ret_loop = loop;
+    return 0;
+}
+
+static void free_dead(struct node_loop *loop)
+{
+    while (loop->dead != NULL) {
+        struct node_watch *watch = loop->dead;
+        loop->dead = watch->next_dead;
+        free(watch);
+    }
+}
+
+void node_loop_destroy(struct node_loop **loop)
+{
+    if (*loop == NULL)
+        return;
+    assert(!atomic_load(&(*loop)->runs));
+    free_dead(*loop);
+    if ((*loop)->wake_fd >= 0)
+        close((*loop)->wake_fd);
+    if ((*loop)->epoll_fd >= 0)
+        close((*loop)->epoll_fd);
+    pthread_mutex_destroy(&(*loop)->mutex);
+    pthread_mutex_destroy(&(*loop)->turn);
+    free(*loop);
+    *loop = NULL;
+}
+
+static void wake(struct node_loop *loop)
+{
+    uint64_t one = 1;
+    ssize_t written = write(loop->wake_fd, &one, sizeof one);
+    assert(written == (ssize_t)sizeof one || errno == EAGAIN); /* EAGAIN: it is awake as can be */
+    (void)written;
+}
+
+void node_loop_stop(struct node_loop *loop)
+{
+    atomic_store(&loop->stop, true);
+    wake(loop);
+}
+
+bool node_loop_is_here(const struct node_loop *loop)
+{
+    return running == loop || !atomic_load(&loop->runs);
+}
+
+void node_loop_post(struct node_loop *loop, struct node_post *post)
+{
+    bool first;
+    assert(post->call != NULL);
+    post->next = NULL;
+    pthread_mutex_lock(&loop->mutex);
+    first = loop->posts == NULL;
+    *loop->posts_tail = post;
+    loop->posts_tail = &post->next;
+    pthread_mutex_unlock(&loop->mutex);
+    if (first && running != loop)
+        wake(loop);
+}
+
+static bool has_posts(struct node_loop *loop)
+{
+    bool any;
+    pthread_mutex_lock(&loop->mutex);
+    any = loop->posts != NULL;
+    pthread_mutex_unlock(&loop->mutex);
+    return any;
+}
+
+/* What was posted so far; what these post in turn waits for the next round. */
+static void run_posts(struct node_loop *loop)
+{
+    struct node_post *post;
+    pthread_mutex_lock(&loop->mutex);
+    post = loop->posts;
+    loop->posts = NULL;
+    loop->posts_tail = &loop->posts;
+    pthread_mutex_unlock(&loop->mutex);
+    while (post != NULL) {
+        struct node_post *next = post->next; /* read first: the call may free the post, or post it again */
+        post->call(post->context);
+        post = next;
+    }
+}
+
+static struct node_timer *next_due(const struct node_loop *loop, uint64_t now_ms)
+{
+    struct node_timer *due = NULL;
+    for (struct node_timer *timer = loop->timers; timer != NULL; timer = timer->next)
+        if (timer->at_ms <= now_ms && timer->round != loop->round &&
+            (due == NULL || timer->at_ms < due->at_ms))
+            due = timer;
+    return due;
+}
+
+static void run_timers(struct node_loop *loop)
+{
+    uint64_t now_ms = node_now_ms();
+    struct node_timer *timer;
+    loop->round++;
+    /* Searched for anew each time, because a callback may destroy any timer. */
+    while ((timer = next_due(loop, now_ms)) != NULL) {
+        timer->round = loop->round;
+        timer->at_ms = UINT64_MAX;
+        timer->expired(timer->context);
+    }
+}
+
+/* When the loop has work to do without an event. UINT64_MAX: never. */
+static uint64_t next_work_ms(struct node_loop *loop)
+{
+    uint64_t at_ms = UINT64_MAX;
+    if (has_posts(loop))
+        return 0;
+    for (const struct node_timer *timer = loop->timers; timer != NULL; timer = timer->next)
+        if (timer->at_ms < at_ms)
+            at_ms = timer->at_ms;
+    return at_ms;
+}
+
+static int wait_ms(uint64_t at_ms)
+{
+    uint64_t now_ms;
+    if (at_ms == UINT64_MAX)
+        return -1;
+    now_ms = node_now_ms();
+    if (at_ms <= now_ms)
+        return 0;
+    return at_ms - now_ms > INT_MAX ? INT_MAX : (int)(at_ms - now_ms);
+}
+
+/* The loop can be borrowed only during this call. Returns the number of events, or -1. */
+static int wait_for_events(struct node_loop *loop, struct epoll_event ret_events[LOOP_EVENTS_MAX])
+{
+    int n, timeout_ms;
+    loop->idle_until_ms = next_work_ms(loop);
+    timeout_ms = wait_ms(loop->idle_until_ms);
+    atomic_store(&loop->is_idle, true);
+    pthread_mutex_unlock(&loop->turn);
+    n = epoll_wait(loop->epoll_fd, ret_events, LOOP_EVENTS_MAX, timeout_ms);
+    if (n < 0 && errno == EINTR)
+        n = 0;
+    atomic_store(&loop->is_idle, false);
+    pthread_mutex_lock(&loop->turn);
+    return n;
+}
+
+bool node_loop_borrow(struct node_loop *loop)
+{
+    if (running != NULL || pthread_mutex_trylock(&loop->turn) != 0)
+        return false;
+    if (!atomic_load(&loop->is_idle) || atomic_load(&loop->stop) || has_posts(loop)) {
+        pthread_mutex_unlock(&loop->turn);
+        return false;
+    }
+    running = loop;
+    return true;
+}
+
+void node_loop_return(struct node_loop *loop)
+{
+    assert(running == loop);
+    if (next_work_ms(loop) < loop->idle_until_ms)
+        wake(loop);
+    running = NULL;
+    pthread_mutex_unlock(&loop->turn);
+}
+
+static void dispatch(struct node_loop *loop, const struct epoll_event *events, int n)
+{
+    for (int i = 0; i < n; i++) {
+        struct node_watch *watch = events[i].data.ptr;
+        if (watch == NULL) {
+            uint64_t count;
+            if (read(loop->wake_fd, &count, sizeof count) < 0)
+                assert(errno == EAGAIN);
+        } else if (!watch->dead) {
+            watch->ready(watch->context, events[i].events);
+        }
+    }
+    free_dead(loop);
+}
+
+int node_loop_run(struct node_loop *loop)
+{
+    struct epoll_event events[LOOP_EVENTS_MAX];
+    int rv = 0;
+    assert(!atomic_load(&loop->runs)); /* neither from within a callback, nor on two threads */
+    atomic_store(&loop->runs, true);
+    pthread_mutex_lock(&loop->turn);
+    running = loop;
+    while (!atomic_load(&loop->stop)) {
+        const int n = wait_for_events(loop, events);
+        if (n < 0) {
+            rv = REPLICA_E_IO;
+            break;
+        }
+        dispatch(loop, events, n);
+        run_posts(loop);
+        run_timers(loop);
+    }
+    if (rv == 0) {
+        run_posts(loop);
+        atomic_store(&loop->stop, false); /* it runs again, to collect what threads post while they end */
+    }
+    running = NULL;
+    pthread_mutex_unlock(&loop->turn);
+    atomic_store(&loop->runs, false);
+    return rv;
+}
+
+int node_loop_watch(struct node_loop *loop, int fd, uint32_t events,
+                    void (*ready)(void *context, uint32_t events), void *context,
+                    struct node_watch **ret_watch)
+{
+    struct node_watch *watch = calloc(1, sizeof *watch);
+    struct epoll_event event = {.events = events, .data.ptr = watch};
+    assert(node_loop_is_here(loop));
+    if (watch == NULL)
+        return REPLICA_E_NOMEM;
+    *watch = (struct node_watch){.loop = loop, .fd = fd, .ready = ready, .context = context};
+    if (epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
+        free(watch);
+        return errno == ENOMEM || errno == ENOSPC ? REPLICA_E_NOMEM : REPLICA_E_IO;
+    }
+    *ret_watch = watch;
+    return 0;
+}
+
+int node_loop_watch_change(struct node_watch *watch, uint32_t events)
+{
+    struct epoll_event event = {.events = events, .data.ptr = watch};
+    return epoll_ctl(watch->loop->epoll_fd, EPOLL_CTL_MOD, watch->fd, &event) == 0 ? 0 : REPLICA_E_IO;
+}
+
+void node_loop_watch_destroy(struct node_watch **watch)
+{
+    struct node_watch *gone = *watch;
+    if (gone == NULL)
+        return;
+    assert(node_loop_is_here(gone->loop));
+    epoll_ctl(gone->loop->epoll_fd, EPOLL_CTL_DEL, gone->fd, NULL);
+    gone->dead = true;
+    gone->next_dead = gone->loop->dead;
+    gone->loop->dead = gone;
+    *watch = NULL;
+}
+
+int node_loop_timer_new(struct node_loop *loop, void (*expired)(void *context), void *context,
+                        struct node_timer **ret_timer)
+{
+    struct node_timer *timer = calloc(1, sizeof *timer);
+    assert(node_loop_is_here(loop));
+    if (timer == NULL)
+        return REPLICA_E_NOMEM;
+    *timer = (struct node_timer){.loop = loop,
+                                 .at_ms = UINT64_MAX,
+                                 .round = loop->round,
+                                 .expired = expired,
+                                 .context = context,
+                                 .next = loop->timers};
+    loop->timers = timer;
+    *ret_timer = timer;
+    return 0;
+}
+
+void node_loop_timer_set(struct node_timer *timer, uint64_t at_ms)
+{
+    assert(node_loop_is_here(timer->loop));
+    timer->at_ms = at_ms;
+}
+
+void node_loop_timer_destroy(struct node_timer **timer)
+{
+    struct node_timer **at;
+    if (*timer == NULL)
+        return;
+    assert(node_loop_is_here((*timer)->loop));
+    for (at = &(*timer)->loop->timers; *at != *timer; at = &(*at)->next)
+        ;
+    *at = (*timer)->next;
+    free(*timer);
+    *timer = NULL;
+}

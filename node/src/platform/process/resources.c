@@ -1,0 +1,158 @@
+/* The formats are described in proc_pid_mountinfo(5), cgroups(7) and the kernel's admin-guide/cgroup-v2.rst. */
+#include "platform/process/resources.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <sched.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CPUS_MAX  8192 /* the largest NR_CPUS that Linux can be built with */
+#define UNLIMITED UINT64_MAX
+#define MIB       (UINT64_C(1) << 20)
+
+static FILE *open_in(const char *directory, const char *name)
+{
+    char path[PATH_MAX];
+    return snprintf(path, sizeof path, "%s/%s", directory, name) < (int)sizeof path ? fopen(path, "re")
+                                                                                    : NULL;
+}
+
+/* Reads the first or second number of a file. "max", -1 and a missing file all mean that there is no limit. */
+static uint64_t read_limit(const char *directory, const char *name, unsigned field)
+{
+    FILE *file = open_in(directory, name);
+    int64_t values[2] = {0, 0};
+    if (file == NULL)
+        return UNLIMITED;
+    if (fscanf(file, "%" SCNd64 " %" SCNd64, &values[0], &values[1]) <= (int)field)
+        values[field] = 0;
+    fclose(file);
+    return values[field] > 0 ? (uint64_t)values[field] : UNLIMITED;
+}
+
+static void lower(uint64_t *limit, uint64_t value)
+{
+    if (value < *limit)
+        *limit = value;
+}
+
+static uint64_t quota_cpus(uint64_t quota_us, uint64_t period_us)
+{
+    return quota_us == UNLIMITED || period_us == UNLIMITED ? UNLIMITED
+                                                           : (quota_us + period_us - 1) / period_us;
+}
+
+/* A cgroup has only the files of its own version and controllers. */
+static void read_cgroup(const char *directory, struct node_cgroup_limits *limits)
+{
+    lower(&limits->cpus,
+          quota_cpus(read_limit(directory, "cpu.max", 0), read_limit(directory, "cpu.max", 1)));
+    lower(&limits->cpus, quota_cpus(read_limit(directory, "cpu.cfs_quota_us", 0),
+                                    read_limit(directory, "cpu.cfs_period_us", 0)));
+    lower(&limits->memory, read_limit(directory, "memory.max", 0));
+    lower(&limits->memory, read_limit(directory, "memory.limit_in_bytes", 0));
+}
+
+/* Reads the cgroup `path` and its ancestors, as far as a mount of the hierarchy's `root` at `point` shows them. */
+static void read_ancestors(const char *point, const char *root, const char *path,
+                           struct node_cgroup_limits *limits)
+{
+    const size_t root_n = strcmp(root, "/") == 0 ? 0 : strlen(root);
+    char directory[PATH_MAX], *slash;
+    if (strncmp(path, root, root_n) != 0 || (path[root_n] != '/' && path[root_n] != '\0') ||
+        snprintf(directory, sizeof directory, "%s%s", point, path + root_n) >= (int)sizeof directory)
+        return;
+    do {
+        read_cgroup(directory, limits);
+        slash = strrchr(directory + strlen(point), '/');
+        if (slash != NULL)
+            *slash = '\0';
+    } while (slash != NULL);
+}
+
+/* Whether the rest of a mountinfo line, from its separator on, describes the hierarchy of these controllers. The
+ * hierarchy of version 2 lists no controllers. */
+static bool is_hierarchy(const char *rest, const char *controllers)
+{
+    const size_t n = strlen(controllers);
+    if (n == 0)
+        return strncmp(rest, " - cgroup2 ", strlen(" - cgroup2 ")) == 0;
+    if (strncmp(rest, " - cgroup ", strlen(" - cgroup ")) != 0)
+        return false;
+    for (const char *at = rest; (at = strstr(at + 1, controllers)) != NULL;)
+        if (at[-1] == ',' && (at[n] == ',' || at[n] == '\n'))
+            return true;
+    return false;
+}
+
+static void read_mounts(const char *proc, const char *controllers, const char *path,
+                        struct node_cgroup_limits *limits)
+{
+    FILE *file = open_in(proc, "mountinfo");
+    char *line = NULL, root[1024], point[1024];
+    size_t size = 0;
+    if (file == NULL)
+        return;
+    while (getline(&line, &size, file) > 0) {
+        const char *rest = strstr(line, " - ");
+        if (rest != NULL && is_hierarchy(rest, controllers) &&
+            sscanf(line, "%*s %*s %*s %1023s %1023s", root, point) == 2)
+            read_ancestors(point, root, path, limits);
+    }
+    free(line);
+    fclose(file);
+}
+
+struct node_cgroup_limits node_resources_cgroup(const char *proc)
+{
+    struct node_cgroup_limits limits = {.cpus = UNLIMITED, .memory = UNLIMITED};
+    FILE *file = open_in(proc, "cgroup");
+    char *line = NULL;
+    size_t size = 0;
+    if (file == NULL)
+        return limits;
+    while (getline(&line, &size, file) > 0) { /* id:controllers:path */
+        char *rest = line, *controllers;
+        strsep(&rest, ":");
+        controllers = strsep(&rest, ":");
+        if (rest != NULL && (*controllers == '\0' || strstr(controllers, "cpu") != NULL ||
+                             strstr(controllers, "memory") != NULL))
+            read_mounts(proc, controllers, strsep(&rest, "\n"), &limits);
+    }
+    free(line);
+    fclose(file);
+    return limits;
+}
+
+unsigned node_resources_cpus(void)
+{
+    cpu_set_t sets[CPUS_MAX / CPU_SETSIZE];
+    const long n = sched_getaffinity(0, sizeof sets, sets) == 0 ? CPU_COUNT_S(sizeof sets, sets)
+                                                                : sysconf(_SC_NPROCESSORS_ONLN);
+    return (unsigned)node_resources_clamp(n > 0 ? (uint64_t)n : 1, 1,
+                                          node_resources_cgroup("/proc/self").cpus);
+}
+
+uint64_t node_resources_memory(void)
+{
+    const long pages = sysconf(_SC_PHYS_PAGES);
+    uint64_t bytes = node_resources_cgroup("/proc/self").memory;
+    if (pages > 0)
+        lower(&bytes, (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE));
+    return bytes;
+}
+
+/* Each part gets about a sixteenth of the memory; a connection in each direction takes 2.5 MiB. The upper bounds serve 16
+ * peers with 16 connections each, and are beyond what the data channel can use. The lower bounds keep one transfer at
+ * full speed. */
+struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)
+{
+    const uint64_t share = memory / 16, for_cpus = node_resources_clamp(4 * (uint64_t)cpus, 64, 256);
+    return (struct node_budget){.connections = node_resources_clamp(share / (2 * MIB), 16, for_cpus),
+                                .queued_bytes = node_resources_clamp(share, 16 * MIB, 256 * MIB),
+                                .arriving_bytes = node_resources_clamp(share, 32 * MIB, 96 * MIB)};
+}

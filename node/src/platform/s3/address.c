@@ -1,0 +1,88 @@
+#include "platform/s3/address.h"
+
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#define LABEL_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
+#define LABEL_MAX        63
+
+int s3_address_parse(const char *text, struct s3_bucket *ret_bucket, const char **ret_key,
+                     struct s3_error *ret_error)
+{
+    const char *key;
+    size_t n;
+    /* These errors do not quote the text: it may be a presigned URL, or have a password in it. */
+    if (strncasecmp(text, "s3://", 5) != 0)
+        return s3_error_set(ret_error, S3_E_INVALID,
+                            "a bucket's URL has the form s3://BUCKET/PREFIX; the server's address goes into "
+                            "AWS_ENDPOINT_URL");
+    text += 5;
+    n = strspn(text, LABEL_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._");
+    if (!isalnum((unsigned char)text[0]) || n > S3_BUCKET_MAX || (text[n] != '\0' && text[n] != '/'))
+        return s3_error_set(
+            ret_error, S3_E_INVALID,
+            "s3:// must be followed by a bucket name of letters, digits, \".\", \"-\" and \"_\"; "
+            "the server's address goes into AWS_ENDPOINT_URL");
+    key = text + n + (text[n] == '/');
+    if (strlen(key) > S3_KEY_MAX)
+        return s3_error_set(ret_error, S3_E_INVALID, "the key or prefix is longer than %d bytes", S3_KEY_MAX);
+    *ret_bucket = (struct s3_bucket){0};
+    memcpy(ret_bucket->name, text, n);
+    *ret_key = key;
+    return 0;
+}
+
+const char *s3_address_region(const struct s3_settings *settings, const struct s3_bucket *bucket)
+{
+    return bucket->region[0] != '\0' ? bucket->region : settings->region;
+}
+
+bool s3_address_is_virtual(const struct s3_settings *settings, const struct s3_bucket *bucket)
+{
+    const size_t n = strlen(bucket->name);
+    struct http_url url;
+    /* The name must be one DNS label: a wildcard certificate does not cover a name with dots. */
+    if (settings->style == S3_STYLE_PATH || n > LABEL_MAX || strspn(bucket->name, LABEL_CHARACTERS) != n)
+        return false;
+    if (settings->endpoint[0] == '\0')
+        return true;
+    return settings->style == S3_STYLE_VIRTUAL && http_url_parse(settings->endpoint, &url) == 0 &&
+           !http_url_has_ip_address(&url) && strlen(url.host) + n + 1 < HTTP_HOST_MAX;
+}
+
+void s3_address_aws(const char *service, const char *region, struct replica_buffer *out)
+{
+    http_format(out, "https://%s.%s.amazonaws.com%s", service, region,
+                strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+}
+
+void s3_address_endpoint(const struct s3_settings *settings, const struct s3_bucket *bucket,
+                         struct replica_buffer *out)
+{
+    if (settings->endpoint[0] != '\0')
+        http_format(out, "%s", settings->endpoint);
+    else
+        s3_address_aws("s3", s3_address_region(settings, bucket), out);
+}
+
+void s3_address_url(const struct s3_settings *settings, const struct s3_bucket *bucket, const char *key,
+                    struct replica_buffer *out)
+{
+    struct replica_buffer buffer = {0};
+    const char *endpoint, *host;
+    s3_address_endpoint(settings, bucket, &buffer);
+    endpoint = http_format_text(&buffer);
+    host = strstr(endpoint, "//");
+    if (host == NULL)
+        out->failed = true;
+    else if (s3_address_is_virtual(settings, bucket))
+        http_format(out, "%.*s//%s.%s/", (int)(host - endpoint), endpoint, bucket->name, host + 2);
+    else
+        http_format(out, "%s/%s%s", endpoint, bucket->name, key != NULL ? "/" : "");
+    if (key != NULL)
+        http_url_encode_path(out, key);
+    replica_buffer_close(&buffer);
+}

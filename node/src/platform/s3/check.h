@@ -1,0 +1,63 @@
+/* check: tries under a prefix what Remora needs of a bucket, with two small objects that it deletes again. For the
+ * loop's thread.
+ *
+ * The probes run in the order of the enum. After a missing permission the check continues, so that it names all of
+ * them. After any other failure it only cleans up. */
+#ifndef S3_CHECK_H
+#define S3_CHECK_H
+
+#include "platform/s3/client.h"
+
+#define S3_CHECK_OBJECTS_N   2
+#define S3_CHECK_OBJECT_SIZE 4096
+
+enum s3_probe {
+    S3_PROBE_LIST,
+    S3_PROBE_PUT,
+    S3_PROBE_GET,
+    S3_PROBE_PRESIGNED_PUT,
+    S3_PROBE_PRESIGNED_GET,
+    S3_PROBE_DELETE,
+    S3_PROBES_N
+};
+
+struct s3_check {
+    /* The caller sets these, and zeroes the rest. All are borrowed until done. */
+    struct s3_client *client;
+    struct s3_bucket *bucket;
+    void (*done)(struct s3_check *check);
+    void *context;
+
+    struct s3_probe_result {
+        bool has_run;
+        struct s3_error error;
+    } probes[S3_PROBES_N];
+    struct s3_check_object {
+        char key[S3_KEY_MAX + 1];
+        bool may_exist; /* when done: it may have been left behind */
+    } objects[S3_CHECK_OBJECTS_N];
+
+    /* Private. */
+    char prefix[S3_KEY_MAX + 1];
+    size_t step;
+    bool is_cleaning_up;
+    uint8_t written[S3_CHECK_OBJECT_SIZE], read[S3_CHECK_OBJECT_SIZE];
+    struct s3_digest digest;
+    struct replica_buffer url;
+    struct s3_request request;
+};
+
+/* prefix is a directory, with or without its trailing "/", or empty. done is called only if this succeeds.
+ * Causes: INVALID (the prefix is too long), LOCAL. */
+int s3_check_start(struct s3_check *check, const char *prefix, struct s3_error *ret_error);
+/* Cancels the running probe, and goes on to clean up. During the cleanup, it cancels that. */
+void s3_check_cancel(struct s3_check *check);
+
+/* The error that best explains the outcome (borrowed); NULL if every probe has passed. */
+const struct s3_error *s3_check_verdict(const struct s3_check *check);
+/* "list", "presigned_put" and so on. */
+const char *s3_check_probe_name(enum s3_probe probe);
+/* The IAM action that the probe needs. */
+const char *s3_check_probe_permission(enum s3_probe probe);
+
+#endif

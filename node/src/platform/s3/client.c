@@ -1,0 +1,287 @@
+/* The stages of a request; client.h draws them. */
+#include "platform/s3/client.h"
+
+#include "platform/http/format.h"
+#include "platform/process/resources.h"
+#include "platform/s3/diagnose.h"
+#include "platform/s3/provider.h"
+#include "platform/s3/request.h"
+#include "platform/s3/result.h"
+
+#include <assert.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#define HASHERS_MAX 8 /* MD5 limits each to some hundred MB/s */
+
+struct s3_client {
+    struct node_loop *loop;
+    struct s3_settings settings;
+    struct http_client *http;
+    struct s3_provider *provider;
+    struct node_workers *hashers;
+    TAILQ_HEAD(, s3_request) waiting;
+    size_t requests_n; /* not done yet */
+    struct s3_counters counters;
+};
+
+static void authorize_request(struct s3_request *request);
+
+static bool is_presigning(const struct s3_request *request)
+{
+    return request->operation == S3_PRESIGN_GET || request->operation == S3_PRESIGN_PUT;
+}
+
+static bool needs_credentials(const struct s3_request *request)
+{
+    return is_presigning(request) ||
+           (request->url == NULL && !request->internal.client->settings.is_anonymous);
+}
+
+static void report_done(void *context)
+{
+    struct s3_request *request = context;
+    struct s3_client *client = request->internal.client;
+    if (atomic_load(&request->internal.is_cancelled))
+        s3_error_set(&request->error, S3_E_CANCELLED, "the request was cancelled");
+    s3_request_release(request);
+    request->internal.stage = S3_IDLE;
+    client->requests_n--;
+    client->counters.operations[request->operation]++;
+    if (request->error.cause != S3_OK) {
+        client->counters.errors[request->error.cause]++;
+        s3_client_close_request(request);
+    }
+    request->done(request);
+}
+
+static void complete_request(struct s3_request *request)
+{
+    request->internal.stage = S3_FINISHING;
+    request->internal.post = (struct node_post){.call = report_done, .context = request};
+    node_loop_post(request->internal.client->loop, &request->internal.post);
+}
+
+/* Sending */
+
+static bool prepare_attempt(struct http_request *http)
+{
+    struct s3_request *request = http->context;
+    struct s3_client *client = request->internal.client;
+    const struct s3_credentials *credentials = NULL;
+    if (request->before_attempt != NULL)
+        request->before_attempt(request);
+    if (needs_credentials(request)) {
+        (void)s3_provider_is_ready(client->provider); /* a long queue also keeps them renewed */
+        credentials = s3_provider_credentials(client->provider);
+        request->internal.generation = s3_provider_generation(client->provider);
+    }
+    return s3_request_build(request, &client->settings, credentials) == 0;
+}
+
+static bool inspect_response(struct http_request *http)
+{
+    return s3_result_read(http->context);
+}
+
+/* Changes what the server has objected to, if that is possible. Each remedy is tried once. */
+static bool apply_remedy(struct s3_request *request)
+{
+    struct s3_internal *internal = &request->internal;
+    const enum s3_cause cause = request->error.cause;
+    const unsigned status = internal->http.response.status;
+    if (request->url != NULL)
+        return false;
+    if (cause == S3_E_WRONG_REGION && internal->answer.region[0] != '\0' && !internal->changed_region) {
+        strcpy(request->bucket->region, internal->answer.region);
+        return internal->changed_region = true;
+    }
+    if (request->operation == S3_HEAD && request->part == 0 &&
+        (status == 400 || status == 403 || status == 404) && !internal->is_head_by_get)
+        return internal->is_head_by_get = true;
+    /* The source may have newer ones: a rotated file, or a session that ended before its stated time. */
+    if ((cause == S3_E_EXPIRED || cause == S3_E_WRONG_CREDENTIALS) && needs_credentials(request) &&
+        !internal->changed_credentials) {
+        s3_provider_reject(internal->client->provider, internal->generation);
+        return internal->changed_credentials = true;
+    }
+    return false;
+}
+
+static void add_traffic(struct http_counters *sum, const struct http_counters *more)
+{
+    sum->requests += more->requests;
+    sum->retries += more->retries;
+    sum->errors += more->errors;
+    sum->connections += more->connections;
+    sum->bytes_sent += more->bytes_sent;
+    sum->bytes_received += more->bytes_received;
+}
+
+static void sending_done(struct http_request *http)
+{
+    struct s3_request *request = http->context;
+    add_traffic(&request->traffic, &http->traffic);
+    if (http->failure == HTTP_OK && request->error.cause != S3_OK && apply_remedy(request)) {
+        authorize_request(request);
+        return;
+    }
+    if (http->failure != HTTP_OK || request->error.cause != S3_OK)
+        s3_diagnose_explain(request,
+                            needs_credentials(request) ? s3_client_origin(request->internal.client) : NULL);
+    report_done(request);
+}
+
+static void send_request(struct s3_request *request)
+{
+    struct s3_client *client = request->internal.client;
+    struct http_request *http = &request->internal.http;
+    if (is_presigning(request)) {
+        if (s3_request_presign(request, &client->settings, s3_provider_credentials(client->provider)) != 0)
+            s3_error_no_memory(&request->error);
+        complete_request(request);
+        return;
+    }
+    http_response_close(&http->response);
+    *http = (struct http_request){
+        .prepare = prepare_attempt, .inspect = inspect_response, .done = sending_done, .context = request};
+    request->internal.stage = S3_SENDING;
+    http_client_submit(client->http, http);
+}
+
+/* Waiting for credentials */
+
+static void authorize_request(struct s3_request *request)
+{
+    struct s3_client *client = request->internal.client;
+    if (!needs_credentials(request) || s3_provider_is_ready(client->provider)) {
+        send_request(request);
+    } else {
+        request->internal.stage = S3_WAITING;
+        TAILQ_INSERT_TAIL(&client->waiting, request, internal.link);
+    }
+}
+
+static void credentials_fetched(void *context, const struct s3_error *error)
+{
+    struct s3_client *client = context;
+    while (!TAILQ_EMPTY(&client->waiting)) {
+        struct s3_request *request = TAILQ_FIRST(&client->waiting);
+        TAILQ_REMOVE(&client->waiting, request, internal.link);
+        if (error == NULL) {
+            send_request(request);
+        } else {
+            request->error = *error;
+            complete_request(request);
+        }
+    }
+}
+
+/* Hashing */
+
+static struct s3_request *request_of_job(struct node_job *job)
+{
+    return (struct s3_request *)((char *)job - offsetof(struct s3_request, internal.job));
+}
+
+static void run_hashing(struct node_job *job)
+{
+    struct s3_request *request = request_of_job(job);
+    const struct http_data body = s3_request_body(request);
+    (void)s3_digest_compute(&body, &request->internal.is_cancelled, &request->internal.digest,
+                            &request->error);
+}
+
+static void hashing_done(struct node_job *job)
+{
+    struct s3_request *request = request_of_job(job);
+    if (request->error.cause != S3_OK || atomic_load(&request->internal.is_cancelled))
+        report_done(request);
+    else
+        authorize_request(request);
+}
+
+void s3_client_submit(struct s3_client *client, struct s3_request *request)
+{
+    assert(node_loop_is_here(client->loop));
+    assert(request->internal.stage == S3_IDLE);
+    request->internal =
+        (struct s3_internal){.client = client, .job = {.run = run_hashing, .done = hashing_done}};
+    request->result = (struct s3_result){0};
+    request->traffic = (struct http_counters){0};
+    s3_error_set(&request->error, S3_OK, "%s", "");
+    client->requests_n++;
+    if (s3_request_init(request) != 0) {
+        complete_request(request);
+    } else if (s3_request_body(request).kind != HTTP_DATA_NONE && request->digest == NULL) {
+        request->internal.stage = S3_HASHING;
+        node_workers_submit(client->hashers, &request->internal.job);
+    } else {
+        authorize_request(request);
+    }
+}
+
+void s3_client_cancel(struct s3_request *request)
+{
+    if (request->internal.stage == S3_IDLE)
+        return;
+    atomic_store(&request->internal.is_cancelled, true);
+    if (request->internal.stage == S3_SENDING) {
+        http_client_cancel(&request->internal.http);
+    } else if (request->internal.stage == S3_WAITING) {
+        TAILQ_REMOVE(&request->internal.client->waiting, request, internal.link);
+        complete_request(request);
+    }
+}
+
+void s3_client_close_request(struct s3_request *request)
+{
+    assert(request->internal.stage == S3_IDLE);
+    s3_page_close(&request->result.page);
+    http_format_wipe(&request->result.url);
+}
+
+void s3_client_counters(const struct s3_client *client, struct s3_counters *ret_counters)
+{
+    *ret_counters = client->counters;
+    ret_counters->http = *http_client_counters(client->http);
+}
+
+const struct s3_origin *s3_client_origin(const struct s3_client *client)
+{
+    return s3_provider_origin(client->provider);
+}
+
+int s3_client_new(struct node_loop *loop, const struct s3_settings *settings, struct s3_client **ret_client,
+                  struct s3_error *ret_error)
+{
+    const unsigned cpus = node_resources_cpus();
+    struct s3_client *client = calloc(1, sizeof *client);
+    char message[HTTP_MESSAGE_MAX] = "cannot start the S3 client: out of memory or threads";
+    if (client == NULL)
+        return s3_error_no_memory(ret_error);
+    client->loop = loop;
+    client->settings = *settings;
+    client->settings.http.ca_file = settings->ca_file[0] != '\0' ? client->settings.ca_file : NULL;
+    TAILQ_INIT(&client->waiting);
+    if (http_client_new(loop, &client->settings.http, &client->http, message) != 0 ||
+        s3_provider_new(loop, &client->settings, credentials_fetched, client, &client->provider) != 0 ||
+        node_workers_new(loop, "s3-hasher", cpus < HASHERS_MAX ? cpus : HASHERS_MAX, &client->hashers) != 0) {
+        s3_client_destroy(&client);
+        return s3_error_set(ret_error, S3_E_LOCAL, "%s", message);
+    }
+    *ret_client = client;
+    return 0;
+}
+
+void s3_client_destroy(struct s3_client **client)
+{
+    if (*client == NULL)
+        return;
+    assert((*client)->requests_n == 0);
+    node_workers_destroy(&(*client)->hashers);
+    s3_provider_destroy(&(*client)->provider);
+    http_client_destroy(&(*client)->http);
+    free(*client);
+    *client = NULL;
+}

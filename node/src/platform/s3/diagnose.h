@@ -1,0 +1,16 @@
+/* diagnose: names the cause of a failure, from the differing ways in which servers report it, and says what to do.
+ * No I/O; any thread. */
+#ifndef S3_DIAGNOSE_H
+#define S3_DIAGNOSE_H
+
+#include "platform/s3/client.h"
+
+/* The cause of a response that reports a failure. region: in which the request was signed, or "". */
+enum s3_cause s3_diagnose_cause(const struct http_response *response, const struct s3_answer *answer,
+                                const char *region);
+/* Completes request->error after its HTTP request has ended. origin: of the credentials, or NULL if it was unsigned. */
+void s3_diagnose_explain(struct s3_request *request, const struct s3_origin *origin);
+/* The IAM action that an operation needs, such as "s3:GetObject". */
+const char *s3_diagnose_permission(enum s3_operation operation);
+
+#endif

@@ -1,0 +1,14 @@
+/* fetch: gets credentials from the source that the chain has chosen. Any thread that may block. */
+#ifndef S3_FETCH_H
+#define S3_FETCH_H
+
+#include "platform/s3/chain.h"
+#include "platform/s3/credentials.h"
+
+/* Token files are read on every call, because they are rotated. Another thread ends the call early by setting *stop.
+ * Causes: NO_CREDENTIALS; UNAVAILABLE or TLS if STS or the container endpoint cannot be reached. */
+int s3_fetch_credentials(const struct s3_source *source, const struct s3_settings *settings,
+                         const atomic_bool *stop, struct s3_credentials *credentials,
+                         struct s3_error *ret_error);
+
+#endif

@@ -1,0 +1,119 @@
+#include "platform/s3/page.h"
+
+#include "platform/http/url.h"
+#include "platform/s3/timestamp.h"
+#include "platform/s3/xml.h"
+#include "replica/error.h"
+
+#include <stdlib.h>
+
+#define ROOT "ListBucketResult"
+
+struct page_reader {
+    struct s3_page page;
+    size_t capacity;
+    struct s3_entry entry; /* the one being read */
+    bool has_size, is_encoded, is_truncated;
+};
+
+static int replace_text(char **field, const char *text)
+{
+    free(*field);
+    *field = strdup(text);
+    return *field == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+static int add_entry(struct page_reader *reader, bool is_prefix)
+{
+    struct s3_page *page = &reader->page;
+    if (reader->entry.key == NULL || reader->entry.key[0] == '\0' || reader->has_size == is_prefix ||
+        page->entries_n == S3_PAGE_MAX)
+        return REPLICA_E_MALFORMED;
+    if (replica_grow(&page->entries, page->entries_n, &reader->capacity, sizeof page->entries[0]) != 0)
+        return REPLICA_E_NOMEM;
+    reader->entry.is_prefix = is_prefix;
+    page->entries[page->entries_n++] = reader->entry;
+    reader->entry = (struct s3_entry){0};
+    reader->has_size = false;
+    return 0;
+}
+
+static int read_object_field(struct page_reader *reader, const char *name, const char *text)
+{
+    const size_t n = strlen(text);
+    if (strcmp(name, "Key") == 0)
+        return replace_text(&reader->entry.key, text);
+    if (strcmp(name, "LastModified") == 0)
+        return s3_timestamp_parse(text, &reader->entry.modified_ms);
+    if (strcmp(name, "Size") == 0) {
+        if (n == 0 || n > 18 /* digits that cannot overflow */ || strspn(text, "0123456789") != n)
+            return REPLICA_E_MALFORMED;
+        reader->entry.size = strtoull(text, NULL, 10);
+        reader->has_size = true;
+    } else if (strcmp(name, "ETag") == 0) {
+        if (n > S3_ETAG_MAX)
+            return REPLICA_E_MALFORMED;
+        memcpy(reader->entry.etag, text, n + 1);
+    }
+    return 0;
+}
+
+static int read_page_element(void *context, const char *path, const char *text)
+{
+    struct page_reader *reader = context;
+    if (strcmp(path, ROOT) == 0)
+        return 0;
+    if (strncmp(path, ROOT "/", sizeof ROOT) != 0)
+        return REPLICA_E_MALFORMED;
+    path += sizeof ROOT;
+    if (strncmp(path, "Contents/", sizeof "Contents") == 0)
+        return read_object_field(reader, path + sizeof "Contents", text);
+    if (strcmp(path, "CommonPrefixes/Prefix") == 0)
+        return replace_text(&reader->entry.key, text);
+    if (strcmp(path, "Contents") == 0 || strcmp(path, "CommonPrefixes") == 0)
+        return add_entry(reader, strcmp(path, "Contents") != 0);
+    if (strcmp(path, "NextContinuationToken") == 0)
+        return replace_text(&reader->page.next_token, text);
+    if (strcmp(path, "IsTruncated") == 0)
+        reader->is_truncated = strcmp(text, "false") != 0;
+    else if (strcmp(path, "EncodingType") == 0)
+        reader->is_encoded = strcmp(text, "url") == 0;
+    return 0;
+}
+
+/* Keys are decoded last, because EncodingType may follow them, and a server that ignores it does not send it. */
+static int complete_page(struct page_reader *reader)
+{
+    struct s3_page *page = &reader->page;
+    for (size_t i = 0; reader->is_encoded && i < page->entries_n; i++)
+        if (http_url_decode(page->entries[i].key) != 0)
+            return REPLICA_E_MALFORMED;
+    if (reader->is_truncated)
+        return page->next_token != NULL && page->next_token[0] != '\0' ? 0 : REPLICA_E_MALFORMED;
+    free(page->next_token);
+    page->next_token = NULL;
+    return 0;
+}
+
+int s3_page_parse(const void *data, size_t n, struct s3_page *ret_page)
+{
+    struct page_reader reader = {.is_truncated = true}; /* a listing is complete only if it says so */
+    int rv = s3_xml_parse(data, n, read_page_element, &reader);
+    free(reader.entry.key);
+    if (rv == 0)
+        rv = complete_page(&reader);
+    if (rv == 0)
+        *ret_page = reader.page;
+    else
+        s3_page_close(&reader.page);
+    return rv;
+}
+
+void s3_page_close(struct s3_page *page)
+{
+    for (size_t i = 0; i < page->entries_n; i++)
+        free(page->entries[i].key);
+    free(page->entries);
+    free(page->next_token);
+    *page = (struct s3_page){0};
+}

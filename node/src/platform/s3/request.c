@@ -1,0 +1,315 @@
+#include "platform/s3/request.h"
+
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+#include "platform/s3/xml.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+
+#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define XML_SIZE_MAX (8 * 1024 * 1024) /* a full page of the longest keys, encoded, takes 4 MB */
+#define BASE64_SIZE  sodium_base64_ENCODED_LEN(32, sodium_base64_VARIANT_ORIGINAL)
+
+static const char *const METHODS[S3_OPERATIONS_N] = {
+    [S3_GET] = "GET",
+    [S3_PUT] = "PUT",
+    [S3_HEAD] = "HEAD",
+    [S3_DELETE] = "DELETE",
+    [S3_DELETE_BATCH] = "POST",
+    [S3_COPY] = "PUT",
+    [S3_LIST] = "GET",
+    [S3_PRESIGN_GET] = "GET",
+    [S3_PRESIGN_PUT] = "PUT",
+    [S3_UPLOAD_CREATE] = "POST",
+    [S3_UPLOAD_PART] = "PUT",
+    [S3_UPLOAD_COMPLETE] = "POST",
+    [S3_UPLOAD_ABORT] = "DELETE",
+};
+
+/* An empty key would turn a request for an object into one for the bucket. */
+static int check_key(struct s3_request *request, const char *key)
+{
+    if (key[0] == '\0' || strlen(key) > S3_KEY_MAX)
+        return s3_error_set(&request->error, S3_E_INVALID, "an object key must have 1 to %d bytes",
+                            S3_KEY_MAX);
+    return 0;
+}
+
+static int build_batch(struct s3_request *request)
+{
+    struct replica_buffer *batch = &request->internal.xml;
+    assert(request->keys_n > 0 && request->keys_n <= S3_BATCH_MAX);
+    http_format(batch, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Quiet>true</Quiet>");
+    for (size_t i = 0; i < request->keys_n; i++) {
+        if (check_key(request, request->keys[i]) != 0)
+            return REPLICA_E_INVALID;
+        http_format(batch, "<Object><Key>");
+        if (s3_xml_escape(batch, request->keys[i]) != 0)
+            return s3_error_set(&request->error, S3_E_INVALID,
+                                "a key with a control character cannot be deleted in a batch");
+        http_format(batch, "</Key></Object>");
+    }
+    http_format(batch, "</Delete>");
+    return batch->failed ? s3_error_no_memory(&request->error) : 0;
+}
+
+static int build_completion(struct s3_request *request)
+{
+    struct replica_buffer *xml = &request->internal.xml;
+    http_format(xml, "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+    for (size_t i = 0; i < request->etags_n; i++) {
+        http_format(xml, "<Part><PartNumber>%zu</PartNumber><ETag>", i + 1);
+        if (s3_xml_escape(xml, request->etags[i]) != 0)
+            return s3_error_set(&request->error, S3_E_INVALID,
+                                "the server sent an ETag with a control character");
+        http_format(xml, "</ETag></Part>");
+    }
+    http_format(xml, "</CompleteMultipartUpload>");
+    return xml->failed ? s3_error_no_memory(&request->error) : 0;
+}
+
+int s3_request_init(struct s3_request *request)
+{
+    const enum s3_operation operation = request->operation;
+    assert((operation != S3_GET && operation != S3_PUT) || request->data.kind != HTTP_DATA_NONE);
+    assert(request->url == NULL || operation == S3_GET || operation == S3_PUT);
+    assert(operation != S3_PRESIGN_PUT || request->digest != NULL);
+    if (request->digest != NULL)
+        request->internal.digest = *request->digest;
+    if (request->url != NULL || operation == S3_LIST)
+        return 0;
+    if (operation == S3_DELETE_BATCH)
+        return build_batch(request);
+    if (operation == S3_UPLOAD_COMPLETE)
+        return build_completion(request);
+    if (operation == S3_COPY && check_key(request, request->source_key) != 0)
+        return REPLICA_E_INVALID;
+    return check_key(request, request->key);
+}
+
+void s3_request_release(struct s3_request *request)
+{
+    replica_buffer_close(&request->internal.xml);
+    replica_buffer_close(&request->internal.url);
+    http_format_wipe(&request->internal.header_values);
+    http_response_close(&request->internal.http.response);
+}
+
+struct http_data s3_request_body(const struct s3_request *request)
+{
+    const struct replica_buffer *xml = &request->internal.xml;
+    if (xml->size > 0)
+        return (struct http_data){.kind = HTTP_DATA_MEMORY, .memory = xml->data, .size = xml->size};
+    return request->operation == S3_PUT || request->operation == S3_UPLOAD_PART ? request->data
+                                                                                : (struct http_data){0};
+}
+
+/* The URL */
+
+static void add_parameter(struct replica_buffer *url, const char *name, const char *value)
+{
+    if (value == NULL || value[0] == '\0')
+        return;
+    http_format(url, "%c%s=", strchr(http_format_text(url), '?') == NULL ? '?' : '&', name);
+    http_url_encode(url, value);
+}
+
+/* In alphabetical order, which the signature requires. */
+static void add_list_query(const struct s3_request *request, struct replica_buffer *url)
+{
+    char page_size[16] = "";
+    assert(request->page_size <= S3_PAGE_MAX);
+    if (request->page_size != 0)
+        snprintf(page_size, sizeof page_size, "%u", request->page_size);
+    add_parameter(url, "continuation-token", request->token);
+    add_parameter(url, "delimiter", request->delimiter);
+    add_parameter(url, "encoding-type", "url"); /* XML cannot express every key */
+    add_parameter(url, "list-type", "2");
+    add_parameter(url, "max-keys", page_size);
+    add_parameter(url, "prefix", request->key);
+    add_parameter(url, "start-after", request->start_after);
+}
+
+static int build_url(struct s3_request *request, const struct s3_settings *settings)
+{
+    struct replica_buffer *url = &request->internal.url;
+    const bool is_for_bucket = request->operation == S3_LIST || request->operation == S3_DELETE_BATCH;
+    strcpy(request->internal.region, s3_address_region(settings, request->bucket));
+    replica_buffer_clear(url);
+    s3_address_url(settings, request->bucket, is_for_bucket ? NULL : request->key, url);
+    if (request->operation == S3_LIST)
+        add_list_query(request, url);
+    else if (request->operation == S3_DELETE_BATCH)
+        http_format(url, "?delete=");
+    else if (request->operation == S3_UPLOAD_CREATE)
+        http_format(url, "?uploads=");
+    else if (request->operation == S3_UPLOAD_PART || (request->operation == S3_HEAD && request->part > 0))
+        http_format(url, "?partNumber=%u", request->part);
+    add_parameter(url, "uploadId", request->upload_id);
+    return url->failed ? REPLICA_E_NOMEM : 0;
+}
+
+/* Headers. Their values are copied into one buffer, because the credentials may be renewed during an attempt. */
+
+static void put_header(struct s3_internal *internal, const char *name, const char *value)
+{
+    const char *at;
+    assert(internal->http.headers_n < S3_SIGV4_HEADERS_MAX);
+    if (replica_buffer_append(&internal->header_values, value, strlen(value) + 1) != 0)
+        return;
+    internal->headers[internal->http.headers_n++].name = name;
+    at = (const char *)internal->header_values.data; /* the buffer may have moved */
+    for (size_t i = 0; i < internal->http.headers_n; i++, at += strlen(at) + 1)
+        internal->headers[i].value = at;
+}
+
+static void put_checksum(struct s3_internal *internal, const char *name, const uint8_t *bytes, size_t n)
+{
+    char text[BASE64_SIZE];
+    put_header(internal, name,
+               sodium_bin2base64(text, sizeof text, bytes, n, sodium_base64_VARIANT_ORIGINAL));
+}
+
+/* A presigned URL does not sign the body. These headers bind it, as far as the server verifies them. */
+static void put_presigned_checksums(struct s3_internal *internal)
+{
+    if (s3_digest_has_md5(&internal->digest))
+        put_checksum(internal, "content-md5", internal->digest.md5, sizeof internal->digest.md5);
+    put_checksum(internal, "x-amz-checksum-sha256", internal->digest.sha256, sizeof internal->digest.sha256);
+}
+
+/* AWS refuses x-amz- headers that are not signed, but MinIO obeys them. The holder of a URL could turn its upload into a copy of any
+ * object that the signer may read, or have a tar archive unpacked over any objects. These signed values rule both out. */
+#define COPY_GUARD "x-amz-copy-source-if-match"
+static void put_presigned_guards(struct s3_internal *internal)
+{
+    put_header(internal, COPY_GUARD, "\"never\"");
+    put_header(internal, "x-amz-meta-snowball-auto-extract", "false");
+}
+
+static void put_copy_source(struct s3_request *request)
+{
+    struct replica_buffer source = {0};
+    http_url_encode(&source, request->source_bucket != NULL ? request->source_bucket : request->bucket->name);
+    http_format(&source, "/");
+    http_url_encode_path(&source, request->source_key);
+    put_header(&request->internal, "x-amz-copy-source", http_format_text(&source));
+    request->internal.header_values.failed |= source.failed;
+    replica_buffer_close(&source);
+}
+
+static struct s3_sigv4_request describe_for_signing(const struct s3_request *request, const char *method,
+                                                    const char *time)
+{
+    const struct s3_internal *internal = &request->internal;
+    return (struct s3_sigv4_request){method,
+                                     http_format_text(&internal->url),
+                                     internal->headers,
+                                     internal->http.headers_n,
+                                     internal->region,
+                                     time};
+}
+
+static void put_signature(struct s3_request *request, const struct s3_credentials *credentials)
+{
+    struct s3_internal *internal = &request->internal;
+    char time[S3_SIGV4_TIME_SIZE], hash[] = EMPTY_SHA256;
+    struct replica_buffer authorization = {0};
+    struct s3_sigv4_request signing;
+    if (s3_request_body(request).kind != HTTP_DATA_NONE)
+        sodium_bin2hex(hash, sizeof hash, internal->digest.sha256, sizeof internal->digest.sha256);
+    s3_sigv4_time(node_wall_ms(), time);
+    put_header(internal, "x-amz-content-sha256", hash);
+    put_header(internal, "x-amz-date", time);
+    if (credentials->token[0] != '\0')
+        put_header(internal, "x-amz-security-token", credentials->token);
+    signing = describe_for_signing(request, internal->http.method, time);
+    if (s3_sigv4_authorize(&signing, hash, credentials, &authorization) != 0)
+        internal->header_values.failed = true;
+    put_header(internal, "authorization", http_format_text(&authorization));
+    http_format_wipe(&authorization);
+}
+
+static void put_operation_headers(struct s3_request *request)
+{
+    struct s3_internal *internal = &request->internal;
+    if (request->if_match != NULL)
+        put_header(internal, "if-match", request->if_match);
+    if (request->content != NULL)
+        put_header(internal, S3_CONTENT_HEADER, request->content);
+    if (request->operation == S3_PUT && request->url != NULL &&
+        strstr(request->url, "%3B" COPY_GUARD) != NULL)
+        put_presigned_guards(internal);
+    if (request->operation == S3_COPY)
+        put_copy_source(request);
+    else if (request->operation == S3_PUT && request->url != NULL)
+        put_presigned_checksums(internal);
+    else if (s3_request_body(request).kind != HTTP_DATA_NONE)
+        put_checksum(internal, "content-md5", internal->digest.md5, sizeof internal->digest.md5);
+}
+
+static void set_bodies(struct s3_request *request)
+{
+    struct s3_internal *internal = &request->internal;
+    struct http_request *http = &internal->http;
+    http->method = internal->is_head_by_get ? "GET" : METHODS[request->operation];
+    http->source = s3_request_body(request);
+    http->body_max = XML_SIZE_MAX;
+    http->is_slow = request->operation == S3_COPY || internal->xml.size > 0;
+    if (request->operation == S3_COPY || request->operation == S3_UPLOAD_CREATE) {
+        http->source.kind = HTTP_DATA_MEMORY; /* for "Content-Length: 0" */
+    } else if (request->operation == S3_GET) {
+        http->sink = request->data;
+        http->is_ranged = request->is_ranged;
+        http->range_offset = request->offset;
+    } else if (internal->is_head_by_get) {
+        http->sink = (struct http_data){.kind = HTTP_DATA_MEMORY, .memory = &internal->first_byte, .size = 1};
+        http->is_ranged = true;
+    }
+}
+
+int s3_request_build(struct s3_request *request, const struct s3_settings *settings,
+                     const struct s3_credentials *credentials)
+{
+    struct s3_internal *internal = &request->internal;
+    if (request->url == NULL && build_url(request, settings) != 0)
+        return REPLICA_E_NOMEM;
+    internal->http.url = request->url != NULL ? request->url : http_format_text(&internal->url);
+    internal->http.headers = internal->headers;
+    internal->http.headers_n = 0;
+    http_format_wipe(&internal->header_values);
+    set_bodies(request);
+    put_operation_headers(request);
+    if (credentials != NULL)
+        put_signature(request, credentials);
+    return internal->header_values.failed ? REPLICA_E_NOMEM : 0;
+}
+
+int s3_request_presign(struct s3_request *request, const struct s3_settings *settings,
+                       const struct s3_credentials *credentials)
+{
+    struct s3_internal *internal = &request->internal;
+    const uint64_t now_ms = node_wall_ms() / 1000 * 1000;
+    char time[S3_SIGV4_TIME_SIZE], size[24];
+    struct s3_sigv4_request signing;
+    assert(request->valid_s > 0 && request->valid_s <= S3_PRESIGN_S_MAX);
+    if (request->operation == S3_PRESIGN_PUT) {
+        snprintf(size, sizeof size, "%" PRIu64, request->data.size);
+        put_header(internal, "content-length", size);
+        put_presigned_checksums(internal);
+        if (settings->endpoint[0] != '\0' && strstr(settings->endpoint, ".amazonaws.com") == NULL)
+            put_presigned_guards(internal);
+    }
+    if (internal->header_values.failed || build_url(request, settings) != 0)
+        return REPLICA_E_NOMEM;
+    request->result.expires_ms = now_ms + (uint64_t)request->valid_s * 1000;
+    if (credentials->expires_ms != 0 && credentials->expires_ms < request->result.expires_ms)
+        request->result.expires_ms = credentials->expires_ms;
+    s3_sigv4_time(now_ms, time);
+    signing = describe_for_signing(request, METHODS[request->operation], time);
+    return s3_sigv4_presign(&signing, request->valid_s, credentials, &request->result.url);
+}

@@ -1,0 +1,21 @@
+/* request: turns an operation into a signed HTTP request. No I/O. Private to this folder; for the loop's thread. */
+#ifndef S3_REQUEST_H
+#define S3_REQUEST_H
+
+#include "platform/s3/client.h"
+
+/* Validates the caller's fields, and builds the body of a batch. Causes, in request->error: INVALID, LOCAL. */
+int s3_request_init(struct s3_request *request);
+/* Frees what was built for sending. */
+void s3_request_release(struct s3_request *request);
+/* The body that is uploaded; of kind HTTP_DATA_NONE if there is none. */
+struct http_data s3_request_body(const struct s3_request *request);
+
+/* Fills in request->internal.http for the next attempt. credentials: NULL to leave it unsigned. Errors: NOMEM. */
+int s3_request_build(struct s3_request *request, const struct s3_settings *settings,
+                     const struct s3_credentials *credentials);
+/* Fills in the result of a PRESIGN operation. Errors: NOMEM. */
+int s3_request_presign(struct s3_request *request, const struct s3_settings *settings,
+                       const struct s3_credentials *credentials);
+
+#endif

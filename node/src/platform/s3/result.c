@@ -1,0 +1,140 @@
+#include "platform/s3/result.h"
+
+#include "platform/s3/diagnose.h"
+#include "replica/error.h"
+
+#include <sodium.h>
+
+static void copy_etag(struct s3_result *result, const char *etag)
+{
+    if (etag != NULL && strlen(etag) <= S3_ETAG_MAX)
+        strcpy(result->etag, etag);
+}
+
+static bool has_opaque_etag(const struct http_response *response)
+{
+    const char *encryption = http_response_header(response, "x-amz-server-side-encryption");
+    const char *storage = http_response_header(response, "x-amz-storage-class");
+    return (encryption != NULL && strcmp(encryption, "AES256") != 0) ||
+           (storage != NULL && strcmp(storage, "EXPRESS_ONEZONE") == 0);
+}
+
+static void read_object_headers(struct s3_request *request)
+{
+    const struct http_response *response = &request->internal.http.response;
+    struct s3_result *result = &request->result;
+    const char *content = http_response_header(response, S3_CONTENT_HEADER);
+    struct http_range range;
+    if (content != NULL && strlen(content) <= S3_CONTENT_MAX)
+        strcpy(result->content, content);
+    copy_etag(result, http_response_header(response, "ETag"));
+    (void)http_response_time(response, "Last-Modified", &result->modified_ms);
+    result->size = request->operation == S3_GET ? response->size : 0;
+    if (request->part > 0)
+        (void)http_response_number(response, "Content-Length", &result->size);
+    result->has_opaque_etag = has_opaque_etag(response);
+    result->object_size = UINT64_MAX;
+    if (response->status == 206 && http_response_range(response, &range))
+        result->object_size = range.total;
+    else if (request->internal.http.sink.kind != HTTP_DATA_NONE)
+        result->object_size = response->size;
+    else
+        (void)http_response_number(response, "Content-Length", &result->object_size);
+}
+
+static bool confirms_sha256(const struct s3_internal *internal)
+{
+    const char *confirmed = http_response_header(&internal->http.response, "x-amz-checksum-sha256");
+    char sent[sodium_base64_ENCODED_LEN(sizeof internal->digest.sha256, sodium_base64_VARIANT_ORIGINAL)];
+    sodium_bin2base64(sent, sizeof sent, internal->digest.sha256, sizeof internal->digest.sha256,
+                      sodium_base64_VARIANT_ORIGINAL);
+    return confirmed != NULL && strcmp(confirmed, sent) == 0;
+}
+
+static enum s3_cause read_page(struct s3_request *request)
+{
+    const struct replica_buffer *body = &request->internal.http.response.body;
+    const struct s3_page *page = &request->result.page;
+    const int rv = s3_page_parse(body->data, body->size, &request->result.page);
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? S3_E_LOCAL : S3_E_PROTOCOL;
+    /* A server that ignores the token would keep the caller listing for ever. */
+    return page->next_token != NULL && request->token != NULL && strcmp(page->next_token, request->token) == 0
+               ? S3_E_PROTOCOL
+               : S3_OK;
+}
+
+static enum s3_cause read_success(struct s3_request *request)
+{
+    const struct s3_answer *answer = &request->internal.answer;
+    switch (request->operation) {
+    case S3_GET:
+    case S3_HEAD:
+        read_object_headers(request);
+        return request->operation == S3_HEAD || http_response_has_known_end(&request->internal.http.response)
+                   ? S3_OK
+                   : S3_E_PROTOCOL;
+    case S3_UPLOAD_PART:
+    case S3_PUT: /* without an ETag, the 200 came from something that stores no objects */
+        copy_etag(&request->result, http_response_header(&request->internal.http.response, "ETag"));
+        request->result.has_sha256 = confirms_sha256(&request->internal);
+        return request->result.etag[0] != '\0' ? S3_OK : S3_E_PROTOCOL;
+    case S3_COPY:
+        copy_etag(&request->result, answer->etag);
+        return answer->kind == S3_ANSWER_COPY ? S3_OK : S3_E_PROTOCOL;
+    case S3_DELETE_BATCH:
+        return answer->kind == S3_ANSWER_DELETE ? S3_OK : S3_E_PROTOCOL;
+    case S3_UPLOAD_CREATE:
+        strcpy(request->result.upload_id, answer->upload_id);
+        return answer->upload_id[0] != '\0' ? S3_OK : S3_E_PROTOCOL;
+    case S3_UPLOAD_COMPLETE:
+        return answer->kind == S3_ANSWER_COMPLETE ? S3_OK : S3_E_PROTOCOL;
+    case S3_LIST:
+        return read_page(request);
+    default:
+        return S3_OK;
+    }
+}
+
+static enum s3_cause read_failure(struct s3_request *request)
+{
+    const struct http_response *response = &request->internal.http.response;
+    const char *region = http_response_header(response, "x-amz-bucket-region");
+    struct s3_answer *answer = &request->internal.answer;
+    enum s3_cause cause;
+    if (region != NULL && s3_settings_is_region(region))
+        strcpy(answer->region, region);
+    if (response->status == 416) { /* the range starts at or beyond the end */
+        request->result.object_size = request->internal.http.range_offset == 0 ? 0 : UINT64_MAX;
+        copy_etag(&request->result, http_response_header(response, "ETag"));
+        return request->internal.http.is_ranged ? S3_OK : S3_E_PROTOCOL;
+    }
+    cause = s3_diagnose_cause(response, answer, request->internal.region);
+    if (cause == S3_E_NO_OBJECT && request->operation == S3_DELETE && answer->code[0] != '\0')
+        return S3_OK;
+    /* Only reading an object can fail for lack of that object. */
+    if (cause == S3_E_NO_OBJECT && request->operation != S3_GET && request->operation != S3_HEAD &&
+        request->operation != S3_COPY)
+        return S3_E_NO_BUCKET;
+    return cause;
+}
+
+bool s3_result_read(struct s3_request *request)
+{
+    const struct http_response *response = &request->internal.http.response;
+    struct s3_answer *answer = &request->internal.answer;
+    enum s3_cause cause;
+    s3_page_close(&request->result.page);
+    request->result = (struct s3_result){0};
+    s3_answer_parse(response->body.data, response->body.size, answer);
+    /* A server that has already sent its 200 reports a failure in the body. */
+    if (http_response_is_success(response) && answer->kind != S3_ANSWER_ERROR && answer->errors_n == 0)
+        cause = read_success(request);
+    else
+        cause = read_failure(request);
+    request->error.cause = cause;
+    return cause == S3_E_UNAVAILABLE || cause == S3_E_CORRUPT ||
+           (cause == S3_E_PROTOCOL &&
+            (request->operation == S3_COPY || request->operation == S3_UPLOAD_COMPLETE) &&
+            response->status == 200);
+}

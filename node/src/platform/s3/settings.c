@@ -1,0 +1,118 @@
+#include "platform/s3/settings.h"
+
+#include "platform/http/url.h"
+#include "platform/process/home.h"
+#include "platform/s3/profile.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define COUNT_MAX 100
+
+bool s3_settings_is_region(const char *text)
+{
+    const size_t n = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
+    return n > 0 && n <= S3_REGION_MAX && text[n] == '\0';
+}
+
+int s3_settings_copy_endpoint(const char *text, const char *what, char ret_endpoint[S3_ENDPOINT_MAX + 1],
+                              struct s3_error *ret_error)
+{
+    struct http_url url;
+    size_t n = strlen(text);
+    if (n > S3_ENDPOINT_MAX || http_url_parse(text, &url) != 0 || strpbrk(text, "?#") != NULL)
+        return s3_error_set(ret_error, S3_E_INVALID,
+                            "%s must have the form http://HOST[:PORT] or https://HOST[:PORT], without a "
+                            "password, a query or spaces",
+                            what);
+    while (text[n - 1] == '/')
+        n--;
+    memcpy(ret_endpoint, text, n);
+    ret_endpoint[n] = '\0';
+    return 0;
+}
+
+int s3_settings_parse_count(const char *text, const char *what, unsigned *ret_count,
+                            struct s3_error *ret_error)
+{
+    char *end;
+    const long count = strtol(text, &end, 10);
+    if (*end != '\0' || count < 1 || count > COUNT_MAX)
+        return s3_error_set(ret_error, S3_E_INVALID, "%s must be a whole number from 1 to %d, not \"%s\"",
+                            what, COUNT_MAX, text);
+    *ret_count = (unsigned)count;
+    return 0;
+}
+
+static int read_region(const struct s3_profile *profile, struct s3_settings *settings, struct s3_error *error)
+{
+    const char *region = s3_profile_variable("AWS_REGION");
+    region = region != NULL ? region : s3_profile_setting(profile, "AWS_DEFAULT_REGION", "region");
+    if (region != NULL && !s3_settings_is_region(region))
+        return s3_error_set(error, S3_E_INVALID,
+                            "the region (AWS_REGION or region) must be a name like eu-west-1, not \"%s\"",
+                            region);
+    strcpy(settings->region, region != NULL ? region : "us-east-1");
+    return 0;
+}
+
+static int read_style(const struct s3_profile *profile, struct s3_settings *settings, struct s3_error *error)
+{
+    const char *style = s3_profile_variable("AWS_S3_ADDRESSING_STYLE");
+    style = style != NULL ? style : s3_profile_in_file(profile, S3_CONFIG_FILE, "s3", "addressing_style");
+    if (style == NULL || strcmp(style, "auto") == 0)
+        return 0;
+    if (strcmp(style, "path") != 0 && strcmp(style, "virtual") != 0)
+        return s3_error_set(
+            error, S3_E_INVALID,
+            "AWS_S3_ADDRESSING_STYLE or addressing_style must be auto, path or virtual, not \"%s\"", style);
+    settings->style = strcmp(style, "path") == 0 ? S3_STYLE_PATH : S3_STYLE_VIRTUAL;
+    return 0;
+}
+
+static int read_ca_file(const struct s3_profile *profile, struct s3_settings *settings,
+                        struct s3_error *error)
+{
+    const char *path = s3_profile_setting(profile, "AWS_CA_BUNDLE", "ca_bundle");
+    int failure;
+    if (path == NULL)
+        return 0;
+    failure = node_home_expand(path, settings->ca_file) != 0 ? ENAMETOOLONG
+              : access(settings->ca_file, R_OK) != 0         ? errno
+                                                             : 0;
+    if (failure != 0)
+        return s3_error_set(error, S3_E_INVALID, "cannot read %s (AWS_CA_BUNDLE or ca_bundle): %s", path,
+                            strerror(failure));
+    return 0;
+}
+
+static int read_settings(const struct s3_profile *profile, struct s3_settings *settings,
+                         struct s3_error *error)
+{
+    const char *endpoint = s3_profile_endpoint(profile, "AWS_ENDPOINT_URL_S3", "s3");
+    const char *attempts = s3_profile_setting(profile, "AWS_MAX_ATTEMPTS", "max_attempts");
+    int rv = read_region(profile, settings, error);
+    if (rv == 0 && endpoint != NULL)
+        rv = s3_settings_copy_endpoint(endpoint, "the endpoint (AWS_ENDPOINT_URL or endpoint_url)",
+                                       settings->endpoint, error);
+    if (rv == 0 && attempts != NULL)
+        rv = s3_settings_parse_count(attempts, "AWS_MAX_ATTEMPTS or max_attempts", &settings->http.attempts,
+                                     error);
+    if (rv == 0)
+        rv = read_style(profile, settings, error);
+    return rv != 0 ? rv : read_ca_file(profile, settings, error);
+}
+
+int s3_settings_load(struct s3_settings *ret_settings, struct s3_error *ret_error)
+{
+    struct s3_settings settings = {0};
+    struct s3_profile profile;
+    int rv = s3_profile_load(&profile, ret_error);
+    if (rv == 0)
+        rv = read_settings(&profile, &settings, ret_error);
+    s3_profile_close(&profile);
+    if (rv == 0)
+        *ret_settings = settings;
+    return rv;
+}

@@ -1,0 +1,39 @@
+/* settings: where the server is and how to reach it. docs/s3.md lists the variables and keys. Any thread that may
+ * block. */
+#ifndef S3_SETTINGS_H
+#define S3_SETTINGS_H
+
+#include "platform/http/client.h"
+#include "platform/s3/error.h"
+
+#include <limits.h>
+
+#define S3_REGION_MAX   63 /* it becomes a DNS label */
+#define S3_ENDPOINT_MAX 511
+
+enum s3_style {
+    S3_STYLE_AUTO, /* virtual-host style at AWS, path style at a configured endpoint */
+    S3_STYLE_PATH,
+    S3_STYLE_VIRTUAL,
+};
+
+struct s3_settings {
+    char endpoint[S3_ENDPOINT_MAX + 1]; /* a valid URL without a trailing "/"; empty: AWS */
+    char region[S3_REGION_MAX + 1];
+    enum s3_style style;
+    char ca_file[PATH_MAX];   /* empty: the system's certificates */
+    bool is_anonymous;        /* send unsigned requests, for public buckets */
+    struct http_options http; /* its ca_file is ignored */
+};
+
+/* Reads the environment and AWS's files, and makes no connection. Causes: INVALID, LOCAL. */
+int s3_settings_load(struct s3_settings *ret_settings, struct s3_error *ret_error);
+/* Validates and copies an endpoint. `what` names the setting for the error, which does not quote it. Cause: INVALID. */
+int s3_settings_copy_endpoint(const char *text, const char *what, char ret_endpoint[S3_ENDPOINT_MAX + 1],
+                              struct s3_error *ret_error);
+/* Parses a whole number from 1 to 100. Cause: INVALID. */
+int s3_settings_parse_count(const char *text, const char *what, unsigned *ret_count,
+                            struct s3_error *ret_error);
+bool s3_settings_is_region(const char *text);
+
+#endif

@@ -1,0 +1,424 @@
+/* Listening, who may connect, and what exists per connection. */
+#include "services/api/api_internal.h"
+#include "services/api/audit.h"
+#include "services/api/methods.h"
+
+#include "client/socket_path.h"
+#include "platform/process/descriptors.h"
+#include "platform/process/log.h"
+#include "platform/process/unmapped.h"
+#include "services/api/pin_keeper.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define ACCEPTS_PER_TURN 64
+#define BACKLOG          1024 /* a host that starts its containers at once */
+#define TICK_MS          1000
+#define GROUPS_MAX       1024 /* supplementary groups of a client that are looked at */
+
+struct node *api_node(const struct node_api *api)
+{
+    return api->node;
+}
+
+size_t node_api_connections(const struct node_api *api)
+{
+    return api->sessions_n;
+}
+
+bool api_is_stopping(const struct node_api *api)
+{
+    return api->stopping;
+}
+
+const struct gossip_peer *api_peer(const struct api_call *call)
+{
+    return node_get_peer(call->api->node);
+}
+
+bool api_may(const struct api_call *call, const char *volume, enum node_right right)
+{
+    return call->session == NULL /* the node itself */ ||
+           node_policy_right(call->api->policy, &call->session->caller, volume) >= right;
+}
+
+bool api_is_own(const struct api_call *call)
+{
+    assert(call->session != NULL); /* the node's own calls need not ask */
+    return call->session->caller.own && !call->session->caller.lent;
+}
+
+struct replica_contents *api_contents(const struct api_call *call)
+{
+    return node_get_contents(call->api->node);
+}
+
+struct api_connection *api_session_connection(const struct api_session *session)
+{
+    return session->connection;
+}
+
+void api_link_call(struct node_api *api, struct api_call *call)
+{
+    assert(call->next == NULL && call->previous == NULL);
+    call->next = api->calls;
+    if (api->calls != NULL)
+        api->calls->previous = call;
+    api->calls = call;
+    api_memory_take(&api->memory, call->message.size);
+}
+
+void api_unlink_call(struct node_api *api, struct api_call *call)
+{
+    if (call->previous != NULL)
+        call->previous->next = call->next;
+    else
+        api->calls = call->next;
+    if (call->next != NULL)
+        call->next->previous = call->previous;
+    api_memory_give(&api->memory, call->message.size);
+}
+
+/* Calls that wait */
+
+static struct api_call *next_later(const struct node_api *api)
+{
+    struct api_call *first = NULL;
+    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+        if (call->later && (first == NULL || call->later_ms < first->later_ms))
+            first = call;
+    return first;
+}
+
+void api_wake_later(struct node_api *api, uint64_t at_ms)
+{
+    const struct api_call *first = next_later(api);
+    node_loop_timer_set(api->later, first != NULL && first->later_ms < at_ms ? first->later_ms : at_ms);
+}
+
+static void on_later(void *context)
+{
+    struct node_api *api = context;
+    uint64_t now_ms = node_now_ms();
+    struct api_call *call;
+    while ((call = next_later(api)) != NULL && call->later_ms <= now_ms)
+        api_call_wake(call); /* one that waits again does so for at least a millisecond */
+    if (call != NULL)
+        node_loop_timer_set(api->later, call->later_ms);
+}
+
+/* Sessions */
+
+void api_bound_queued(struct node_api *api)
+{
+    struct api_session *deafest = api->sessions;
+    if (api->memory.queued <= API_QUEUED_MAX)
+        return;
+    assert(deafest != NULL); /* whoever was answered is connected */
+    for (struct api_session *session = api->sessions; session != NULL; session = session->next)
+        if (api_connection_queued(session->connection) > api_connection_queued(deafest->connection))
+            deafest = session;
+    node_log(NODE_LOG_WARNING, "api_deaf",
+             "uid=%u queued=%zu text=\"disconnected a client that does not read its responses\"",
+             (unsigned)deafest->uid, api_connection_queued(deafest->connection));
+    api_connection_hang_up(deafest->connection);
+    api->trim = true;
+}
+
+/* Whoever has booked memory for a large message and does not send it keeps it from others. */
+static void end_stalled(struct node_api *api)
+{
+    for (struct api_session *session = api->sessions; session != NULL && api->memory.first != NULL;
+         session = session->next)
+        if (api_connection_is_stalled(session->connection)) {
+            node_log(NODE_LOG_WARNING, "api_stalled",
+                     "uid=%u text=\"disconnected a client that stalled in a large message while other "
+                     "clients waited\"",
+                     (unsigned)session->uid);
+            api_connection_hang_up(session->connection);
+        }
+}
+
+static void on_message(void *context, struct api_connection *connection, const uint8_t *bytes, size_t n)
+{
+    struct api_session *session = api_connection_user(connection);
+    api_call_begin(context, session, session->uid, session->gid, bytes, n);
+}
+
+static void free_session(struct api_session *session)
+{
+    struct node_api *api = session->api;
+    assert(api->sessions_n > 0);
+    if (session->previous != NULL)
+        session->previous->next = session->next;
+    else
+        api->sessions = session->next;
+    if (session->next != NULL)
+        session->next->previous = session->previous;
+    api->sessions_n--;
+    free(session->views);
+    free(session);
+}
+
+static void on_close(void *context, struct api_connection *connection)
+{
+    struct node_api *api = context;
+    struct api_session *session = api_connection_user(connection);
+    struct api_call *call = api->calls, *next;
+    for (; call != NULL; call = next) {
+        next = call->next;
+        if (call->session == session)
+            api_call_abandon(call);
+    }
+    free_session(session);
+    background_sweep(api);
+}
+
+static void close_fds(void *context, const int *fds, size_t n)
+{
+    const struct node_api *api = context;
+    node_workers_close(node_get_app_workers(api->node), fds, n);
+}
+
+static const struct api_connection_handler HANDLER = {
+    .on_message = on_message, .on_close = on_close, .close_fds = close_fds};
+
+/* Whether the kernel itself kept everybody out but the node's own. */
+static bool is_vouched(const struct node_api *api)
+{
+    struct stat status;
+    return !node_policy_has_rules(api->policy) && stat(api->socket_path, &status) == 0 &&
+           status.st_ino == api->socket_inode && (status.st_mode & 0007) == 0;
+}
+
+/* If the kernel does not tell a caller's other groups, only its primary one counts. */
+static struct node_caller caller_of(const struct node_api *api, int fd, const struct ucred *peer)
+{
+    gid_t groups[GROUPS_MAX + 1];
+    socklen_t n = sizeof groups - sizeof groups[0];
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups + 1, &n) != 0)
+        n = 0;
+    groups[0] = peer->gid;
+    return node_policy_match(api->policy, peer->uid, groups, 1 + n / sizeof groups[0], is_vouched(api));
+}
+
+static struct api_session *new_session(struct node_api *api, int fd, const struct node_visitor *visitor)
+{
+    struct api_session *session = calloc(1, sizeof *session);
+    if (session == NULL)
+        return NULL;
+    session->api = api;
+    session->uid = visitor->uid;
+    session->gid = visitor->gid;
+    session->caller = visitor->caller;
+    if (api_connection_new(node_get_loop(api->node), fd, &HANDLER, api, &api->memory, &session->connection) !=
+        0) {
+        free(session);
+        return NULL;
+    }
+    api_connection_set_user(session->connection, session);
+    session->next = api->sessions;
+    if (api->sessions != NULL)
+        api->sessions->previous = session;
+    api->sessions = session;
+    api->sessions_n++;
+    return session;
+}
+
+static const char *describe_stranger(const struct ucred *peer)
+{
+    return node_user_is_certain(peer->uid)
+               ? "this user may not use the node: run as the node's user, join its group, or have the node "
+                 "started with a rule for it (`remora node --allow`)"
+               : "the node cannot identify this user, because its user namespace does not map the user's id; "
+                 "run the node and the program as mapped users";
+}
+
+static void refuse_stranger(const struct api_session *session, const struct ucred *peer)
+{
+    api_audit_call_refused(session);
+    api_connection_refuse(session->connection, "DENIED", describe_stranger(peer));
+}
+
+static void welcome(struct node_api *api, int fd)
+{
+    struct ucred peer = {.uid = (uid_t)-1, .gid = (gid_t)-1};
+    socklen_t n = sizeof peer;
+    struct node_visitor visitor;
+    struct api_session *session;
+    bool known = getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) == 0;
+    if (api->sessions_n >=
+        NODE_API_CONNECTIONS_MAX + ACCEPTS_PER_TURN) { /* some are still being told that it is too many */
+        close(fd);
+        return;
+    }
+    visitor = (struct node_visitor){.uid = peer.uid, .gid = peer.gid, .caller = caller_of(api, fd, &peer)};
+    session = new_session(api, fd, &visitor);
+    if (session == NULL) {
+        close(fd);
+        return;
+    }
+    session->pid = peer.pid;
+    if (!known || !node_policy_admits(&session->caller))
+        refuse_stranger(session, &peer);
+    else if (api->sessions_n > NODE_API_CONNECTIONS_MAX)
+        api_connection_refuse(session->connection, "BUSY",
+                              "the node has 1200 connections, which is its limit; close some and try again");
+    else if (!node_descriptors_for_apps(fd))
+        api_connection_refuse(
+            session->connection, "BUSY",
+            "the node is close to its limit of open files; try again, or raise the limit (LimitNOFILE)");
+}
+
+int node_api_connect(struct node_api *api, const struct node_visitor *visitor, int *ret_fd)
+{
+    int pair[2];
+    if (api->stopping)
+        return REPLICA_E_UNAVAILABLE;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
+        return REPLICA_E_IO;
+    if (new_session(api, pair[0], visitor) == NULL) {
+        close(pair[0]);
+        close(pair[1]);
+        return REPLICA_E_NOMEM;
+    }
+    *ret_fd = pair[1];
+    return 0;
+}
+
+static void on_connect(void *context, uint32_t events)
+{
+    struct node_api *api = context;
+    (void)events;
+    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+        int fd = accept4(api->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd >= 0) {
+            welcome(api, fd);
+            continue;
+        }
+        if (errno == EMFILE || errno == ENFILE || errno == ENOMEM ||
+            errno == ENOBUFS) { /* until the next tick */
+            node_log(NODE_LOG_WARNING, "api_accept", "error=\"%s\"", strerror(errno));
+            api->accepting = node_loop_watch_change(api->listen_watch, 0) != 0;
+        }
+        if (errno != ECONNABORTED && errno != EINTR)
+            return;
+    }
+}
+
+static void on_tick(void *context)
+{
+    struct node_api *api = context;
+    uint64_t now_ms = node_now_ms();
+    if (!api->accepting && api->listen_watch != NULL)
+        api->accepting = node_loop_watch_change(api->listen_watch, EPOLLIN) == 0;
+    background_sweep(api);
+    if (!api->stopping)
+        api_pin_keeper_look(api);
+    end_stalled(api);
+    if (api->trim)
+        malloc_trim(0);
+    api->trim = false;
+    if (now_ms >= api->commit_at_ms && !api->stopping) {
+        api->commit_at_ms = now_ms + 1000ull * node_get_config(api->node)->background_commit_s;
+        background_commit(api);
+    }
+    node_loop_timer_set(api->tick, now_ms + TICK_MS);
+}
+
+int node_api_new(struct node *node, const char *socket_path, struct node_api **ret_api, char **ret_message)
+{
+    struct node_loop *loop = node_get_loop(node);
+    struct node_api *api = calloc(1, sizeof *api);
+    int code = REPLICA_E_NOMEM;
+    *ret_message = NULL;
+    if (api == NULL)
+        return code;
+    api->node = node;
+    api->listen_fd = -1;
+    api->socket_path = strdup(socket_path);
+    if (api->socket_path != NULL)
+        code = node_policy_parse(node_get_config(node)->allow, &api->policy, ret_message);
+    if (code == 0)
+        code = api_socket_open(api, ret_message);
+    if (code == 0)
+        code = node_loop_watch(loop, api->listen_fd, EPOLLIN, on_connect, api, &api->listen_watch);
+    if (code == 0)
+        code = node_loop_timer_new(loop, on_later, api, &api->later);
+    if (code == 0)
+        code = node_loop_timer_new(loop, on_tick, api, &api->tick);
+    if (code != 0) {
+        node_api_destroy(&api);
+        return code;
+    }
+    api->accepting = true;
+    api->commit_at_ms = node_now_ms() + 1000ull * node_get_config(node)->background_commit_s;
+    node_loop_timer_set(api->tick, node_now_ms() + TICK_MS);
+    *ret_api = api;
+    return 0;
+}
+
+void node_api_stop_accepting(struct node_api *api)
+{
+    struct stat status;
+    api->stopping = true;
+    api_view_group_stop(api);
+    node_loop_watch_destroy(&api->listen_watch);
+    if (api->listen_fd >= 0) {
+        close(api->listen_fd);
+        api->listen_fd = -1;
+        if (api->socket_inode != 0 && lstat(api->socket_path, &status) == 0 &&
+            status.st_ino == api->socket_inode)
+            unlink(api->socket_path);
+    }
+}
+
+void node_api_refuse(struct node_api *api, int code, const char *text)
+{
+    on_connect(api, EPOLLIN);
+    node_api_stop_accepting(api);
+    for (struct api_session *session = api->sessions; session != NULL; session = session->next)
+        api_connection_refuse(session->connection, replica_error_symbol(code), text);
+}
+
+void node_api_give_up(struct node_api *api)
+{
+    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+        atomic_store(&call->gone, true);
+}
+
+void node_api_destroy(struct node_api **api)
+{
+    if (*api == NULL)
+        return;
+    assert((*api)->jobs.n == 0);
+    assert((*api)->app_jobs.n == 0);
+    node_api_stop_accepting(*api);
+    while ((*api)->calls != NULL)
+        api_call_destroy((*api)->calls);
+    while ((*api)->sessions != NULL) {
+        api_connection_destroy(&(*api)->sessions->connection);
+        free_session((*api)->sessions);
+    }
+    assert((*api)->warm_contents == 0);
+    background_close(*api);
+    api_pin_keeper_close(*api);
+    node_loop_timer_destroy(&(*api)->later);
+    node_loop_timer_destroy(&(*api)->tick);
+    node_policy_destroy(&(*api)->policy);
+    free((*api)->socket_path);
+    free(*api);
+    *api = NULL;
+}

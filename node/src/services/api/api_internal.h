@@ -1,0 +1,81 @@
+/* The inside of struct node_api: connections, calls, and what happens without a call. */
+#ifndef NODE_API_INTERNAL_H
+#define NODE_API_INTERNAL_H
+
+#include "platform/config/policy.h"
+#include "services/api/call.h"
+
+struct api_session {
+    struct node_api *api;
+    struct api_connection *connection;
+    uid_t uid;
+    gid_t gid;
+    pid_t pid; /* 0: unknown */
+    struct node_caller caller;
+    struct replica_id *views; /* private ones */
+    size_t views_n, views_capacity;
+    struct replica_id locked_volume, locked_key; /* lease.c: the lease that this connection has locked */
+    struct api_session *next, *previous;
+};
+
+/* A request that the api makes for itself: a background commit, or closing a private view that nobody owns,
+ * after the volume that it owned was deleted. */
+enum api_errand_kind { API_ERRAND_COMMIT, API_ERRAND_CLOSE, API_ERRAND_DELETE };
+
+struct api_errand {
+    struct node_api *api;
+    struct replica_id view;
+    enum api_errand_kind kind;
+    char volume[GOSSIP_VOLUME_NAME_MAX + 1]; /* of DELETE */
+    uint64_t token;                          /* of its request */
+    struct api_errand *next;
+};
+
+/* A view whose changes could not be published in the background, and why. */
+struct api_unpublished {
+    struct api_unpublished *next;
+    struct replica_id view;
+    char reason[]; /* a sentence */
+};
+
+/* Calls that wait for a worker, in order. */
+struct api_jobs {
+    struct api_call *first, *last;
+    size_t n; /* with the workers, or on their way back */
+};
+
+struct node_api {
+    struct node *node;
+    struct node_policy *policy;
+    char *socket_path;
+    int listen_fd;
+    uint64_t socket_inode;
+    struct node_watch *listen_watch;
+    bool accepting; /* the watch waits for connections: not while descriptors are short */
+    bool stopping;
+    struct node_timer *later, *tick;
+    uint64_t commit_at_ms; /* next background commit */
+    struct api_session *sessions;
+    size_t sessions_n;
+    struct api_memory memory;
+    bool trim; /* many answers were thrown away: libc gives that memory back only if told to */
+    struct api_call *calls;
+    struct api_jobs jobs, app_jobs; /* app_jobs: of calls that came with descriptors */
+    struct api_errand *errands;
+    struct api_unpublished *unpublished;
+    struct api_pin_keeper *keepers; /* pin_keeper.c */
+    size_t warm_contents; /* that the warms of strangers have listed as missing; volume_warm.c limits them */
+    size_t op_list_bytes; /* that calls have built and still hold; tree.c limits them */
+};
+
+/* socket.c: listens at api->socket_path, as api->listen_fd. Errors: those of node_api_new. */
+int api_socket_open(struct node_api *api, char **ret_message);
+
+/* background.c */
+void background_sweep(struct node_api *api);  /* closes private views whose connection has gone */
+void background_commit(struct node_api *api); /* publishes what is dirty in AUTO views */
+void background_close(struct node_api *api);
+/* Why the last background commit of a view failed. NULL: it did not, or nothing is left to be published. */
+const char *background_problem(const struct node_api *api, const struct replica_view_info *info);
+
+#endif

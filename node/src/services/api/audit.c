@@ -1,0 +1,179 @@
+#include "services/api/audit.h"
+
+#include "daemon/audit/audit.h"
+#include "daemon/audit/life.h"
+
+#include <stdlib.h>
+
+#define POLL_MS 20
+#define WAIT_MS 5000 /* for the voters */
+
+static struct node_audit *audit_of(const struct api_call *call)
+{
+    return node_get_audit(api_node(call->api));
+}
+
+static uint32_t wait_ms(const struct api_call *call)
+{
+    return call->timeout_ms > 0 && call->timeout_ms < WAIT_MS ? call->timeout_ms : WAIT_MS;
+}
+
+static struct replica_id own_store(const struct api_call *call)
+{
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    return self.store;
+}
+
+/* audit.info */
+
+struct flushing {
+    uint64_t seq, until_ms;
+};
+
+static void pack_voters(const struct api_call *call, struct replica_buffer *out)
+{
+    const struct gossip_configuration *members = gossip_control_members(gossip_peer_control(api_peer(call)));
+    api_pack_key(out, "voters");
+    replica_pack_array(out, members->voters_n);
+    for (size_t i = 0; i < members->voters_n; i++) {
+        replica_pack_map(out, 2);
+        api_pack_id(out, "store", &members->voters[i]);
+        api_pack_key(out, "name");
+        api_pack_store_name(out, gossip_peer_member(api_peer(call)), &members->voters[i]);
+    }
+}
+
+static void reply_when_anchored(struct api_call *call)
+{
+    const struct flushing *flushing = call->state;
+    const uint64_t anchored = audit_anchor_confirmed(audit_life_anchor(audit_of(call)));
+    const struct replica_id store = own_store(call);
+    struct replica_buffer reply;
+    if (anchored < flushing->seq && node_now_ms() < flushing->until_ms) {
+        audit_life_flush(audit_of(call));
+        api_call_later(call, POLL_MS, reply_when_anchored);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 5);
+    api_pack_cstr(&reply, "directory", audit_life_directory(audit_of(call)));
+    api_pack_id(&reply, "store", &store);
+    api_pack_uint(&reply, "seq", flushing->seq);
+    api_pack_uint(&reply, "anchored", anchored);
+    pack_voters(call, &reply);
+    api_call_reply(call, &reply);
+}
+
+void api_audit_info(struct api_call *call)
+{
+    struct flushing *flushing = api_call_new_state(call, sizeof *flushing, free);
+    bool flush = false;
+    if (flushing == NULL || api_params_get_bool(call, "flush", &flush) != 0)
+        return;
+    flushing->seq = audit_life_status(audit_of(call)).written.seq;
+    flushing->until_ms = flush ? node_now_ms() + wait_ms(call) : 0;
+    reply_when_anchored(call);
+}
+
+/* audit.heads, audit.nodes */
+
+static void free_question(void *state)
+{
+    audit_anchor_cancel(state);
+    free(state);
+}
+
+static void forward_answer(void *context, const uint8_t *map, size_t n)
+{
+    struct replica_buffer reply;
+    if (!api_call_goes_on(context))
+        return;
+    api_call_reply_begin(context, &reply);
+    replica_buffer_append(&reply, map, n);
+    api_call_reply(context, &reply);
+}
+
+static void fail_silent_voter(struct api_call *call)
+{
+    const struct audit_question *question = call->state;
+    char name[GOSSIP_NAME_MAX + 1];
+    gossip_member_name(gossip_peer_member(api_peer(call)), &question->voter, name);
+    api_call_fail(call, REPLICA_E_UNAVAILABLE, "voter %s does not answer", name);
+}
+
+/* Returns false, and answers the call, if the id is missing. */
+static bool get_store(struct api_call *call, const char *key, struct replica_id *ret_id)
+{
+    struct replica_pack_reader reader;
+    if (api_params_find(call, key, &reader) && replica_pack_read_id(&reader, ret_id) == 0)
+        return true;
+    api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` must be a store's ID, 16 bytes of binary data",
+                  call->method->name, key);
+    return false;
+}
+
+static void ask_voter(struct api_call *call, enum audit_message_type type)
+{
+    struct audit_question *question = api_call_new_state(call, sizeof *question, free_question);
+    struct gossip_principal own;
+    if (question == NULL || !get_store(call, "voter", &question->voter) ||
+        !get_store(call, "store", &question->message.store) ||
+        api_params_get_uint(call, "after", false, AUDIT_SEQ_MAX, &question->message.seq) != 0)
+        return;
+    question->message.type = type;
+    question->on_answer = forward_answer;
+    question->context = call;
+    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
+    own.store = own_store(call);
+    if (!audit_anchor_may_ask(&own, &question->message)) {
+        api_call_fail(call, REPLICA_E_DENIED,
+                      "a node with a scoped credential can only check its own audit log; use a voter");
+    } else if (!gossip_member_is_alive(gossip_peer_member(api_peer(call)), &question->voter)) {
+        fail_silent_voter(call);
+    } else {
+        audit_anchor_ask(audit_life_anchor(audit_of(call)), question);
+        api_call_later(call, wait_ms(call), fail_silent_voter);
+    }
+}
+
+void api_audit_heads(struct api_call *call)
+{
+    ask_voter(call, AUDIT_MESSAGE_ASK_HEADS);
+}
+
+void api_audit_nodes(struct api_call *call)
+{
+    ask_voter(call, AUDIT_MESSAGE_ASK_NODES);
+}
+
+/* node.doctor */
+
+void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
+{
+    const int error = audit_life_status(audit_of(call)).error;
+    const char *directory = audit_life_directory(audit_of(call));
+    struct gossip_member_record member;
+    if (!audit_volumes_any(audit_of(call)))
+        return;
+    if (error != 0)
+        doctor_say(report, "audit", DOCTOR_WRONG,
+                   "free space on that disk, repair the directory, or set --audit-dir",
+                   "access to audited volumes fails, because %s cannot be written: %s", directory,
+                   audit_writer_error_text(error));
+    else if (audit_life_status(audit_of(call)).was_tampered)
+        doctor_say(report, "audit", DOCTOR_WARNING,
+                   "run `remora audit --verify`, and keep logrotate away from that directory",
+                   "another program has removed or changed a file of the audit log in %s", directory);
+    else
+        doctor_say(report, "audit", DOCTOR_WELL, "", "the audit log is in %s", directory);
+    for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)
+        if (member.state == GOSSIP_MEMBER_ALIVE && (member.features & GOSSIP_FEATURE_SAFEGUARDS) == 0) {
+            doctor_say(
+                report, "audit", DOCTOR_WARNING,
+                "upgrade all nodes that `remora cluster members` lists without `safeguards`",
+                "node %s cannot audit: it is denied audited volumes, but can read what it has cached before",
+                member.name);
+            return;
+        }
+}

@@ -1,0 +1,192 @@
+/* What happens without a call: private views end with their connection, AUTO views are published every few
+ * seconds. */
+#include "fs/mount/mount.h"
+#include "platform/process/log.h"
+#include "services/api/api_internal.h"
+#include "services/api/pin_keeper.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REASON_MAX (REPLICA_PATH_MAX + 512) /* of a sentence that names a file */
+
+/* What could not be published */
+
+static struct api_unpublished **find_unpublished(struct node_api *api, const struct replica_id *view)
+{
+    struct api_unpublished **at = &api->unpublished;
+    while (*at != NULL && !replica_id_equal(&(*at)->view, view))
+        at = &(*at)->next;
+    return at;
+}
+
+static void forget_unpublished(struct api_unpublished **at)
+{
+    struct api_unpublished *gone = *at;
+    *at = gone->next;
+    free(gone);
+}
+
+/* reason NULL: it was published. True: it is not what was known. */
+static bool note_unpublished(struct node_api *api, const struct replica_id *view, const char *reason)
+{
+    struct api_unpublished **at = find_unpublished(api, view), *noted;
+    if (*at != NULL && reason != NULL && strcmp((*at)->reason, reason) == 0)
+        return false;
+    if (*at != NULL)
+        forget_unpublished(at);
+    noted = reason == NULL ? NULL : malloc(sizeof *noted + strlen(reason) + 1);
+    if (noted != NULL) {
+        *noted = (struct api_unpublished){.next = api->unpublished, .view = *view};
+        strcpy(noted->reason, reason);
+        api->unpublished = noted;
+    }
+    return true;
+}
+
+/* Of views that were closed, or that somebody else has published. */
+static void forget_published(struct node_api *api)
+{
+    struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
+    struct api_unpublished **at = &api->unpublished;
+    while (*at != NULL) {
+        const struct replica_view *view = replica_view_find(views, &(*at)->view);
+        if (view == NULL || background_problem(api, replica_view_info(view)) == NULL)
+            forget_unpublished(at);
+        else
+            at = &(*at)->next;
+    }
+}
+
+const char *background_problem(const struct node_api *api, const struct replica_view_info *info)
+{
+    const struct api_unpublished *at = api->unpublished;
+    while (at != NULL && !replica_id_equal(&at->view, &info->options.id))
+        at = at->next;
+    return at == NULL || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE) ? NULL : at->reason;
+}
+
+/* Errands */
+
+static void remove_errand(struct api_errand *errand)
+{
+    struct api_errand **at = &errand->api->errands;
+    while (*at != errand)
+        at = &(*at)->next;
+    *at = errand->next;
+    free(errand);
+}
+
+static void on_errand(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct api_errand *errand = context;
+    struct replica_view *view;
+    char reason[REASON_MAX];
+    if (!final)
+        return;
+    view = replica_view_find(gossip_peer_views(node_get_peer(errand->api->node)), &errand->view);
+    node_request_reason(code, result, n, reason, sizeof reason);
+    if (errand->kind == API_ERRAND_COMMIT && view != NULL &&
+        note_unpublished(errand->api, &errand->view, code == 0 ? NULL : reason) && code != 0)
+        node_log(NODE_LOG_WARNING, "background_commit", "view=\"%s\" error=%s text=\"%s\"",
+                 replica_view_info(view)->options.label, replica_error_symbol(code), reason);
+    remove_errand(errand);
+}
+
+static bool is_on_errand(const struct node_api *api, const struct replica_id *view)
+{
+    for (const struct api_errand *errand = api->errands; errand != NULL; errand = errand->next)
+        if (replica_id_equal(&errand->view, view))
+            return true;
+    return false;
+}
+
+/* volume: of DELETE. Whatever fails is tried again at the next tick. */
+static void start_errand(struct node_api *api, const struct replica_id *view, enum api_errand_kind kind,
+                         const struct gossip_volume *volume)
+{
+    static const enum gossip_peer_request_kind KINDS[] = {[API_ERRAND_COMMIT] = GOSSIP_PEER_COMMIT,
+                                                          [API_ERRAND_CLOSE] = GOSSIP_PEER_VIEW_CLOSE,
+                                                          [API_ERRAND_DELETE] = GOSSIP_PEER_CONTROL};
+    struct gossip_peer_request request = {.kind = KINDS[kind], .view = *view};
+    struct api_errand *errand = calloc(1, sizeof *errand);
+    assert((kind == API_ERRAND_DELETE) == (volume != NULL));
+    if (errand == NULL)
+        return;
+    *errand = (struct api_errand){.api = api, .view = *view, .kind = kind, .next = api->errands};
+    if (kind == API_ERRAND_DELETE) {
+        strcpy(errand->volume, volume->name);
+        request.control.kind = GOSSIP_CONTROL_DELETE;
+        request.control.name = errand->volume;
+    }
+    api->errands = errand;
+    errand->token = node_request(api->node, &request, on_errand, errand);
+}
+
+/* Before that the node does not know which volumes there are. */
+static bool is_in_cluster(const struct node_api *api)
+{
+    return gossip_control_waiting(gossip_peer_control(node_get_peer(api->node)))[0] == '\0';
+}
+
+/* The volume that the view owns and that has not been deleted yet, or NULL. */
+static const struct gossip_volume *owned_volume(const struct node_api *api,
+                                                const struct replica_view_info *info)
+{
+    const struct gossip_control *control = gossip_peer_control(node_get_peer(api->node));
+    const struct gossip_volume *volume = info->options.flags & REPLICA_VIEW_OWNS
+                                             ? gossip_control_volume(control, &info->options.volume)
+                                             : NULL;
+    return volume != NULL && !volume->deleted ? volume : NULL;
+}
+
+/* Also those of an earlier life of the node. One whose commit is still being driven refuses (BUSY) and is
+ * tried again. An owned volume is deleted at once, so that an interrupted clone stops copying. */
+void background_sweep(struct node_api *api)
+{
+    struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
+    if (views == NULL || api->stopping)
+        return;
+    for (size_t i = 0; i < replica_view_table_count(views);
+         i++) { /* counted anew: a request may take its view away at once */
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const struct gossip_volume *volume = owned_volume(api, info);
+        if ((info->options.flags & REPLICA_VIEW_PRIVATE || api_pin_keeper_is_unused(api, &info->options)) &&
+            (info->commit == REPLICA_COMMIT_NONE || volume != NULL) &&
+            !api_view_owner_exists(api, &info->options.id) && !is_on_errand(api, &info->options.id) &&
+            (!(info->options.flags & REPLICA_VIEW_OWNS) || is_in_cluster(api))) {
+            start_errand(api, &info->options.id, volume != NULL ? API_ERRAND_DELETE : API_ERRAND_CLOSE,
+                         volume);
+        }
+    }
+}
+
+void background_commit(struct node_api *api)
+{
+    struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
+    char text[512];
+    if (views == NULL || node_space_refuses(api->node, false, text, sizeof text) != 0)
+        return; /* that was said once; drafts wait */
+    forget_published(api);
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE &&
+            !(info->options.flags & REPLICA_VIEW_HELD) && node_publishes(api->node, info) &&
+            gossip_peer_behind(node_get_peer(api->node), &info->options.volume) == 0 &&
+            !is_on_errand(api, &info->options.id) &&
+            (node_get_mounts(api->node) == NULL ||
+             !node_mounts_defer(node_get_mounts(api->node), &info->options.id)))
+            start_errand(api, &info->options.id, API_ERRAND_COMMIT, NULL);
+    }
+}
+
+void background_close(struct node_api *api)
+{
+    while (api->errands != NULL) {
+        node_request_cancel(api->node, api->errands->token);
+        remove_errand(api->errands);
+    }
+    while (api->unpublished != NULL)
+        forget_unpublished(&api->unpublished);
+}

@@ -1,0 +1,78 @@
+/* Calls that wait for what others bring about: free space on this node, and a sync of its contents. */
+#include "services/api/call.h"
+
+#include "platform/process/loop.h"
+
+#include <assert.h>
+
+#define COMPLETE_MS      2     /* between looks whether a sync has come */
+#define COMPLETE_MS_MAX  100   /* the same, once it takes long */
+#define COMPLETE_WAIT_MS 60000 /* a sync that takes longer has failed */
+#define SPACE_WAIT_MS    30000 /* without any byte coming in, if the caller does not say how long he waits */
+
+/* Free space */
+
+bool api_call_wait_for_space(struct api_call *call, struct node_space_wait *wait, int code,
+                             void (*again)(struct api_call *call))
+{
+    const uint32_t patience_ms = call->timeout_ms != 0 ? call->timeout_ms : SPACE_WAIT_MS;
+    if (!node_space_is_coming(api_node(call->api), wait, code, patience_ms))
+        return false;
+    api_call_later(call, NODE_SPACE_AGAIN_MS, again);
+    return true;
+}
+
+static void on_space(struct node_space_waiter *waiter, int code)
+{
+    struct api_call *call = waiter->context;
+    if (api_call_goes_on(call))
+        call->space_done(call, code);
+}
+
+void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity,
+                         void (*done)(struct api_call *call, int code))
+{
+    struct node_space_waiter *waiter = &call->space_waiter;
+    waiter->disk_bytes = bytes;
+    waiter->capacity_bytes = needs_capacity ? bytes : 0;
+    waiter->is_read = call->method->effect == API_READS;
+    waiter->timeout_ms = call->timeout_ms;
+    waiter->done = on_space;
+    waiter->context = call;
+    call->space_done = done;
+    if (!node_make_space(api_node(call->api), waiter))
+        done(call, REPLICA_E_NOSPACE);
+}
+
+void api_call_reset_space(struct api_call *call)
+{
+    assert(call->space_waiter.at == NULL);
+    call->space_waiter = (struct node_space_waiter){0};
+}
+
+/* A sync */
+
+static void look_again(struct api_call *call)
+{
+    uint64_t now_ms = node_now_ms(), waited_ms = now_ms - call->complete_from_ms;
+    enum replica_contents_state state = replica_contents_state(api_contents(call), &call->complete_content);
+    if (state == REPLICA_CONTENTS_COMPLETE)
+        call->complete_done(call, 0);
+    else if (state < REPLICA_CONTENTS_FILLED)
+        call->complete_done(call, REPLICA_E_ABSENT);
+    else if (waited_ms > COMPLETE_WAIT_MS)
+        call->complete_done(call, REPLICA_E_IO);
+    else
+        api_call_later(call, waited_ms < COMPLETE_MS_MAX ? COMPLETE_MS : COMPLETE_MS_MAX, look_again);
+}
+
+void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content,
+                                void (*done)(struct api_call *call, int code))
+{
+    call->complete_content = *content;
+    call->complete_from_ms = node_now_ms();
+    call->complete_done = done;
+    if (replica_contents_state(api_contents(call), content) != REPLICA_CONTENTS_COMPLETE)
+        node_step_contents_filled(api_node(call->api));
+    look_again(call);
+}

@@ -1,0 +1,494 @@
+/* node.doctor: what is wrong with this node and its cluster, as it sees them, and what to do. */
+#include "services/doctor/doctor.h"
+#include "daemon/revocation/exclusion.h"
+#include "daemon/revocation/roll.h"
+#include "fs/files/files.h"
+#include "fs/mount/mount.h"
+#include "services/api/api_internal.h"
+#include "services/api/audit.h"
+#include "services/api/doctor_bucket.h"
+#include "services/api/methods.h"
+#include "services/api/pin_keeper.h"
+#include "services/api/rescue.h"
+
+#include "gossip/group.h"
+#include "gossip/scope.h"
+#include "replica/contents_files.h"
+#include "replica/plural.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define CLOCK_WELL_MS 1000 /* people compare times in listings; credentials end by the clock */
+#define NAMES_TEXT    300  /* of volumes that are told by name */
+#define DAMAGED_MAX   1000 /* contents that are counted, each at the price of a read */
+
+struct doctor {
+    struct doctor_report report;
+    const struct node_config *config;
+    struct doctor_peer own, peers[DOCTOR_REACH_MAX];
+    size_t peers_n;
+    struct api_doctor_buckets buckets;
+};
+
+static void free_doctor(void *state)
+{
+    struct doctor *doctor = state;
+    doctor_report_close(&doctor->report);
+    free(doctor);
+}
+
+/* Contents that are not whole, whenever they were damaged; at most DAMAGED_MAX. */
+static unsigned count_damaged(struct replica_contents *contents)
+{
+    struct replica_content_id content;
+    unsigned n = 0;
+    while (n < DAMAGED_MAX &&
+           replica_contents_damaged_next(contents, n == 0 ? NULL : &content, &content) == 0)
+        n++;
+    return n;
+}
+
+static void look_at_contents(struct api_call *call, struct doctor_report *report)
+{
+    struct node *node = api_node(call->api);
+    unsigned damaged = count_damaged(node_get_contents(node));
+    uint64_t found = node_damaged_count(node);
+    if (damaged > 0)
+        doctor_say(report, "contents", DOCTOR_WARNING,
+                   "`remora volume verify` lists the affected files: put them again. If it lists none, no "
+                   "current file is affected. Check the disk (smartctl, dmesg)",
+                   "damaged blobs that have not been repaired from peers: %u%s", damaged,
+                   damaged == DAMAGED_MAX ? " and more" : "");
+    else if (found > 0)
+        doctor_say(report, "contents", DOCTOR_WARNING, "check the disk (smartctl, dmesg)",
+                   "damaged blobs since the node started: %llu, all repaired", (unsigned long long)found);
+}
+
+static void look_at_node(struct api_call *call, struct doctor_report *report)
+{
+    struct node *node = api_node(call->api);
+    char text[512];
+    if (node_space_refuses(node, true, text, sizeof text) != 0)
+        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/troubleshooting.md, \"A full disk\"", "%s",
+                   text);
+    else
+        doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
+}
+
+/* A cache frees space by itself, unless what it has may not go. */
+static void look_at_space(struct api_call *call, struct doctor_report *report)
+{
+    const struct node_capacity capacity = node_space_measure(api_node(call->api));
+    const char *refused = node_files_refused(node_get_files(api_node(call->api)));
+    struct gossip_member_record self;
+    char usage[NODE_FULL_TEXT];
+    if (refused != NULL)
+        doctor_say(report, "reads", DOCTOR_WRONG,
+                   "see docs/troubleshooting.md, \"A full disk\"; meanwhile programs that read through a "
+                   "mount get ENOSPC",
+                   "in the last ten minutes there was %s", refused);
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
+        (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
+        return;
+    node_full_describe(api_node(call->api), usage);
+    doctor_say(report, "room", DOCTOR_WRONG,
+               "raise --capacity, free disk space, free history (`remora volume gc --history NAME`), or "
+               "move volumes to other voters (`remora volume voters --set`)",
+               "this voter %s: %s",
+               capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
+                                 : "has no space for more file data",
+               usage);
+}
+
+static bool is_first_pin_of_volume(const struct gossip_peer *peer, size_t index)
+{
+    const struct gossip_pin pin = gossip_peer_pin_at(peer, index);
+    for (size_t i = 0; i < index; i++) {
+        const struct gossip_pin other = gossip_peer_pin_at(peer, i);
+        if (replica_id_equal(&other.volume, &pin.volume))
+            return false;
+    }
+    return true;
+}
+
+static void look_at_pins(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_peer *peer = api_peer(call);
+    char pins[NAMES_TEXT];
+    node_space_name_pins(api_node(call->api), pins, sizeof pins);
+    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
+        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+        const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(peer), &pin.volume);
+        const char *problem = api_pin_keeper_problem(call->api, &pin.volume);
+        if (problem[0] != '\0' && volume != NULL && !volume->deleted && is_first_pin_of_volume(peer, i))
+            doctor_say(
+                report, "pins", DOCTOR_WRONG,
+                "pin fewer files, or give the node more space; `remora pin` shows how much of each pin "
+                "is local",
+                "the pinned files of volume %s do not fit: %s; pinned: %s", volume->name, problem, pins);
+    }
+}
+
+static void look_at_cluster(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const char *waiting = gossip_control_waiting(control);
+    size_t alive = gossip_member_alive(gossip_peer_member(api_peer(call)));
+    struct gossip_control_status status;
+    gossip_control_status(control, &status);
+    if (waiting[0] != '\0')
+        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/operations.md, \"Bootstrapping a cluster\"",
+                   "this node is not in a cluster yet: %s", waiting);
+    else if (replica_id_is_zero(&status.leader) || node_alarm_log_is_stopped(api_node(call->api)))
+        doctor_say(report, "cluster", DOCTOR_WRONG,
+                   "start the control log's offline members (`remora cluster status` lists them)",
+                   "the control log has no leader: volumes cannot be created, renamed or deleted");
+    else
+        doctor_say(report, "cluster", DOCTOR_WELL, "", "%zu %s alive", alive,
+                   replica_plural(alive, "node is", "nodes are"));
+}
+
+/* The address was a member's of this node's cluster; "" if not. */
+static void name_former(struct api_call *call, const char *endpoint, char ret_name[GOSSIP_NAME_MAX + 1])
+{
+    struct gossip_member_record record;
+    size_t cursor = 0;
+    ret_name[0] = '\0';
+    while (gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &record))
+        if (strcmp(record.endpoint, endpoint) == 0)
+            memcpy(ret_name, record.name, strlen(record.name) + 1);
+}
+
+/* Its founders may all have lost their disks, and begun another cluster. */
+static void look_at_former(struct api_call *call, struct doctor_report *report,
+                           const struct node_refusal *refusal)
+{
+    char name[GOSSIP_NAME_MAX + 1];
+    name_former(call, refusal->endpoint, name);
+    if (name[0] != '\0' && strstr(refusal->reason, "another cluster") != NULL)
+        doctor_say(report, "clusters", DOCTOR_WRONG,
+                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; until then "
+                   "keep this node's data, which `--local` can read",
+                   "%s at %s was a member of this node's cluster, has lost its store, and is in another "
+                   "cluster now",
+                   name, refusal->endpoint);
+}
+
+static void look_at_foreigners(struct api_call *call, struct doctor_report *report)
+{
+    struct node_foreigner foreigners[NODE_FOREIGNERS_MAX];
+    size_t n = node_join_foreigners(api_node(call->api), foreigners);
+    char store[33], cluster[33];
+    for (size_t i = 0; i < n; i++) {
+        replica_id_format(&foreigners[i].store, store);
+        replica_id_format(&foreigners[i].cluster, cluster);
+        doctor_say(report, "clusters", DOCTOR_WARNING,
+                   "if this cluster is new and that one had the data, all founders have lost their disks: "
+                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; otherwise "
+                   "restart that node with an empty --data directory",
+                   "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused",
+                   store, foreigners[i].endpoint, cluster);
+    }
+}
+
+static void look_at_join(struct api_call *call, struct doctor_report *report)
+{
+    struct node_refusal refusals[NODE_REFUSALS_TOLD];
+    size_t n = node_join_refusals(api_node(call->api), refusals, NODE_REFUSALS_TOLD);
+    for (size_t i = 0; i < n; i++) {
+        look_at_former(call, report, &refusals[i]);
+        if (strstr(refusals[i].reason, "revoked") != NULL)
+            doctor_say(report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE, "%s refuses this node: %s",
+                       refusals[i].endpoint, refusals[i].reason);
+        else if (refusals[i].reason[0] != '\0')
+            doctor_say(report, "join", DOCTOR_WRONG,
+                       "if this node belongs to another cluster, copy its files out and restart it with an "
+                       "empty --data directory; otherwise see docs/operations.md, \"Keys\"",
+                       "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
+        else
+            doctor_say(report, "join", DOCTOR_WRONG,
+                       "start that node, open its three ports in all firewalls, and give both nodes the same "
+                       "key file",
+                       "%s has not answered: it is offline, is unreachable, or has another cluster key",
+                       refusals[i].endpoint);
+    }
+}
+
+static void add_peer(struct api_call *call, const char *endpoint, struct doctor_peer *ret_peer)
+{
+    memcpy(ret_peer->endpoint, endpoint, strlen(endpoint) + 1);
+    ret_peer->bulk_port = node_join_bulk_port(api_node(call->api), endpoint);
+}
+
+/* Peers, and whether all run the same. */
+static void look_at_members(struct api_call *call, struct doctor *doctor)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self, record;
+    size_t cursor = 0, others = 0;
+    gossip_member_self(member, &self);
+    while (gossip_member_next(member, &cursor, &record)) {
+        if (replica_id_equal(&record.store, &self.store) || !gossip_member_is_alive(member, &record.store))
+            continue;
+        others += strcmp(record.version, REMORA_VERSION) != 0;
+        if (doctor->peers_n < DOCTOR_REACH_MAX)
+            add_peer(call, record.endpoint, &doctor->peers[doctor->peers_n++]);
+    }
+    if (others > 0)
+        doctor_say(&doctor->report, "version", DOCTOR_WARNING,
+                   "upgrade the nodes one at a time; `remora cluster members` shows their versions",
+                   "%zu %s another version than this one (" REMORA_VERSION ")", others,
+                   replica_plural(others, "node runs", "nodes run"));
+    else
+        doctor_say(&doctor->report, "version", DOCTOR_WELL, "",
+                   REMORA_VERSION ", the same as all other nodes");
+}
+
+static bool has_scope(const struct node_lineage *lineage, enum gossip_role role)
+{
+    bool is_scoped = false;
+    for (size_t i = 0; i < lineage->n; i++)
+        is_scoped = is_scoped || lineage->keys[i].is_scoped;
+    return is_scoped && lineage->keys[lineage->n - 1].role == role;
+}
+
+/* Covers the members whose hello this node has seen. The version that introduced revocation also introduced isolation. */
+static void look_at_isolation(struct api_call *call, struct doctor_report *report)
+{
+    struct node_roll roll;
+    bool is_needed = false;
+    if (node_roll_init(&roll, api_node(call->api)) != 0)
+        return;
+    for (size_t i = 0; i < roll.n; i++)
+        is_needed = is_needed || has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_CACHE);
+    for (size_t i = 0; is_needed && i < roll.n; i++) {
+        const struct node_roll_member *member = &roll.members[i];
+        struct gossip_member_record record;
+        if (member->peer.lineage.n > 0 && (member->peer.features & NODE_FEATURE_REVOCATION) == 0 &&
+            gossip_member_find(gossip_peer_member(api_peer(call)), &member->store, &record) &&
+            (record.roles & GOSSIP_MEMBER_VOTE) != 0)
+            doctor_say(report, "isolation", DOCTOR_WARNING, "upgrade that voter",
+                       "voter %s runs an older version, which lets scoped caches get the names and data of "
+                       "other volumes",
+                       record.name);
+    }
+    for (size_t i = 0; i < roll.n; i++)
+        if (roll.members[i].is_alive && has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_VOTER)) {
+            char name[GOSSIP_NAME_MAX + 1];
+            gossip_member_name(gossip_peer_member(api_peer(call)), &roll.members[i].store, name);
+            doctor_say(report, "isolation", DOCTOR_WARNING,
+                       "give it a credential with --role cache, or one without --volume",
+                       "node %s has a voter's credential with --volume, which does not isolate it from other "
+                       "volumes",
+                       name);
+        }
+    node_roll_close(&roll);
+}
+
+/* Where the data of a volume that requires encryption is unencrypted nevertheless. */
+static void look_at_required_encryption(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (!gossip_scope_requires_encryption(volume))
+            continue;
+        const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
+        if ((self.features & GOSSIP_MEMBER_ENCRYPTED) == 0 && replica != NULL &&
+            replica_volume_state(replica)->ordered_seq > 0)
+            doctor_say(
+                report, "encryption", DOCTOR_WRONG, "see docs/encryption.md, \"Encrypting an existing node\"",
+                "this node is not encrypted, but has earlier data of volume %s, which requires encryption",
+                volume->name);
+        if (!volume->deleted && volume->bucket.address[0] != '\0' &&
+            replica_id_is_zero(&volume->bucket.encryption.key))
+            doctor_say(
+                report, "encryption", DOCTOR_WARNING,
+                "check that the server encrypts the bucket, or clone the volume into an encrypted bucket",
+                "volume %s requires encrypted storage, but Remora does not encrypt its bucket", volume->name);
+    }
+}
+
+static void look_at_group(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self, record;
+    size_t cursor = 0, far = 0;
+    if (gossip_group_size(member) == 0)
+        return;
+    gossip_member_self(member, &self);
+    while (gossip_member_next(member, &cursor, &record))
+        far += gossip_group_has(member, &record.store) && strcmp(record.zone, self.zone) != 0;
+    if (gossip_group_size(member) == 1)
+        doctor_say(report, "group", DOCTOR_WARNING,
+                   "start the other members with the same --cache-group; `remora cluster members` shows each "
+                   "node's group",
+                   "this node is the only live member of cache group %s", self.group);
+    else if (far > 0)
+        doctor_say(report, "group", DOCTOR_WARNING,
+                   "if traffic between zones is slow or costs money, give each zone its own --cache-group",
+                   "%zu %s of cache group %s %s in another zone, so cached data crosses zones on each read",
+                   far, replica_plural(far, "member", "members"), self.group,
+                   replica_plural(far, "is", "are"));
+    else
+        doctor_say(report, "group", DOCTOR_WELL, "", "cache group %s has %zu live members", self.group,
+                   gossip_group_size(member));
+}
+
+static void look_at_voters(struct api_call *call, struct doctor_report *report)
+{
+    const struct node *node = api_node(call->api);
+    char stopped[NAMES_TEXT], lacking[NAMES_TEXT];
+    size_t stopped_n = node_alarm_volumes_lacking(node, true, stopped, sizeof stopped),
+           lacking_n = node_alarm_volumes_lacking(node, false, lacking, sizeof lacking);
+    if (stopped_n > 0)
+        doctor_say(report, "voters", DOCTOR_WRONG, "start the nodes that `remora volume voters NAME` lists",
+                   "a majority of the voters is offline for %s, so commits fail", stopped);
+    if (lacking_n > 0)
+        doctor_say(report, "voters", DOCTOR_WARNING,
+                   "start the offline voters, or replace them (docs/operations.md, \"Who votes\")",
+                   "some voters are offline for %s", lacking);
+    if (stopped_n + lacking_n == 0)
+        doctor_say(report, "voters", DOCTOR_WELL, "", "all voters of all volumes are alive");
+}
+
+/* What was written and cannot be published: the reason says what to do. */
+static void look_at_views(struct api_call *call, struct doctor_report *report)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const char *problem = background_problem(call->api, info),
+                   *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
+        if (problem != NULL)
+            doctor_say(report, "commits", DOCTOR_WRONG,
+                       "fix the cause; until then, the changes stay only on this node, which keeps retrying",
+                       "the changes in %s cannot be published: %s", path != NULL ? path : info->options.label,
+                       problem);
+    }
+}
+
+/* Versions that were lost in background commits, until an explicit commit has reported them. */
+static void look_at_conflicts(struct api_call *call, struct doctor_report *report)
+{
+    struct node *node = api_node(call->api);
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_options *options =
+            &replica_view_info(replica_view_table_at(views, i))->options;
+        const char *path = node_mounts_path(node_get_mounts(node), &options->id);
+        struct replica_path first;
+        size_t n = node_lost_unreported(node, &options->id, &first);
+        if (n > 0)
+            doctor_say(report, "conflicts", DOCTOR_WARNING,
+                       "`remora log VOLUME --lost` lists the lost versions, and `remora restore` brings one "
+                       "back; the next `remora commit` there reports the paths and clears this warning",
+                       "background commits of %s conflicted with another writer and lost a version at %zu "
+                       "%s, first at %.*s",
+                       path != NULL ? path : options->label, n, replica_plural(n, "path", "paths"),
+                       (int)first.size, first.text);
+    }
+}
+
+static void look_at_following(struct api_call *call, struct doctor_report *report)
+{
+    struct node_mount_info mount;
+    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &mount); i++)
+        if (strcmp(mount.follow_state, "stalled") == 0)
+            doctor_say(report, "following", DOCTOR_WARNING,
+                       "remove the cause; the mount keeps its version and tries again by itself",
+                       "the mount at %s is stalled: %s", mount.path, mount.follow_problem);
+}
+
+static void look_at_clocks(struct api_call *call, struct doctor_report *report)
+{
+    int64_t ahead_ms;
+    if (!gossip_peer_clock_ahead(api_peer(call), &ahead_ms))
+        return; /* no commit through this node, or no others */
+    if (ahead_ms > CLOCK_WELL_MS || ahead_ms < -CLOCK_WELL_MS)
+        doctor_say(report, "clocks", DOCTOR_WRONG, "run an NTP client on all nodes",
+                   "this node's clock is %.1f s %s those of the voters that it wrote to",
+                   (double)(ahead_ms < 0 ? -ahead_ms : ahead_ms) / 1000,
+                   ahead_ms < 0 ? "behind" : "ahead of");
+    else
+        doctor_say(report, "clocks", DOCTOR_WELL, "", "within %d s of those of the voters that it wrote to",
+                   CLOCK_WELL_MS / 1000);
+}
+
+/* To a revoked node all others seem to be down, so its findings about them would mislead. */
+static void look_at_peers(struct api_call *call, struct doctor *doctor)
+{
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    add_peer(call, self.endpoint, &doctor->own);
+    if (node_exclusion_is_revoked(api_node(call->api))) {
+        doctor_say(&doctor->report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE,
+                   NODE_EXCLUSION_PROBLEM ", so the cluster cannot be checked from here");
+        return;
+    }
+    look_at_cluster(call, &doctor->report);
+    look_at_join(call, &doctor->report);
+    look_at_foreigners(call, &doctor->report);
+    look_at_members(call, doctor);
+    look_at_isolation(call, &doctor->report);
+    look_at_group(call, &doctor->report);
+    look_at_voters(call, &doctor->report);
+}
+
+/* What blocks */
+
+static void run_doctor(struct api_call *call)
+{
+    struct doctor *doctor = call->state;
+    doctor_machine(&doctor->report, doctor->config, true);
+    doctor_reach(&doctor->report, "address", &doctor->own, 1,
+                 "peers connect to this address: set --advertise to an address of this node, and open its "
+                 "three ports");
+    if (doctor->peers_n > 0)
+        doctor_reach(&doctor->report, "peers", doctor->peers, doctor->peers_n,
+                     "if that node is running, open its three ports in all firewalls, in both directions");
+}
+
+static void reply_doctor(struct api_call *call)
+{
+    const struct doctor *doctor = call->state;
+    struct replica_buffer reply;
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 1);
+    api_pack_key(&reply, "findings");
+    replica_pack_array(&reply, doctor->report.n);
+    replica_buffer_append(&reply, doctor->report.items.data, doctor->report.items.size);
+    api_call_reply(call, &reply);
+}
+
+static void start_job(struct api_call *call)
+{
+    api_job(call, run_doctor, reply_doctor);
+}
+
+void api_doctor(struct api_call *call)
+{
+    struct doctor *doctor = api_call_new_state(call, sizeof *doctor, free_doctor);
+    if (doctor == NULL)
+        return;
+    doctor->config = node_get_config(api_node(call->api));
+    doctor_report_init(&doctor->report);
+    look_at_node(call, &doctor->report);
+    look_at_contents(call, &doctor->report);
+    look_at_space(call, &doctor->report);
+    look_at_pins(call, &doctor->report);
+    look_at_peers(call, doctor);
+    look_at_required_encryption(call, &doctor->report);
+    look_at_views(call, &doctor->report);
+    look_at_conflicts(call, &doctor->report);
+    look_at_following(call, &doctor->report);
+    api_rescue_diagnose(call, &doctor->report);
+    api_audit_diagnose(call, &doctor->report);
+    look_at_clocks(call, &doctor->report);
+    doctor->buckets = (struct api_doctor_buckets){.report = &doctor->report, .done = start_job};
+    api_doctor_bucket_examine(call, &doctor->buckets);
+}

@@ -1,0 +1,113 @@
+#include "services/api/doctor_bucket.h"
+
+#include "backends/bucket/counters.h"
+#include "backends/bucket/keys.h"
+#include "daemon/shell/node.h"
+#include "replica/plural.h"
+#include "services/api/volume_bucket.h"
+
+#include <stdlib.h>
+
+/* A lag is reported if it exceeds the interval between recovery points by this much, as in the example alert. */
+#define LAG_MS (5 * 60 * 1000)
+
+static void conclude_buckets(struct api_call *call, struct api_doctor_buckets *buckets)
+{
+    if (buckets->volumes_n > 0 && buckets->report->n == buckets->findings_before)
+        doctor_say(buckets->report, "buckets", DOCTOR_WELL, "", "%zu %s a bucket, and there are no errors",
+                   buckets->volumes_n, replica_plural(buckets->volumes_n, "volume has", "volumes have"));
+    buckets->done(call);
+}
+
+static void examine_status(struct api_call *call, struct doctor_report *report,
+                           const struct gossip_volume *volume, const struct gossip_bucket_status *status)
+{
+    char archiver[GOSSIP_NAME_MAX + 1];
+    gossip_member_name(gossip_peer_member(api_peer(call)), &status->archiver, archiver);
+    if (status->error[0] != '\0')
+        doctor_say(report, "buckets", DOCTOR_WRONG,
+                   "fix the cause on that node; until then, new commits are only on the voters",
+                   "voter %s cannot archive volume %s: %s", archiver, volume->name, status->error);
+    else if (status->lag_ms > LAG_MS + node_get_config(api_node(call->api))->bucket.archive_ms)
+        doctor_say(report, "buckets", DOCTOR_WARNING,
+                   "check the bandwidth between that voter and the bucket; `remora volume bucket NAME` shows "
+                   "the backlog",
+                   "the bucket of volume %s, which voter %s archives, lags by %llu minutes", volume->name,
+                   archiver, (unsigned long long)(status->lag_ms / 60000));
+}
+
+/* The check "voters" reports an archiver that does not answer. */
+static void on_status(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct api_doctor_bucket *asked = context;
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &asked->volume);
+    struct gossip_bucket_status status;
+    if (volume != NULL && code == 0 && api_volume_bucket_read_status(result, n, &status))
+        examine_status(call, asked->all->report, volume, &status);
+    if (--asked->all->waiting_n == 0)
+        conclude_buckets(call, asked->all);
+}
+
+/* The file is read again, because a key that was removed from it is lost at the next restart. */
+static void examine_key(struct api_call *call, struct doctor_report *report,
+                        const struct gossip_volume *volume)
+{
+    const char *path = node_get_config(api_node(call->api))->bucket_key;
+    char *message = NULL, id[2 * REPLICA_ID_SIZE + 1];
+    struct node_key_file file;
+    replica_id_format(&volume->bucket.encryption.key, id);
+    if (path == NULL || node_key_file_read(path, &file, &message) != 0 ||
+        node_bucket_keys_by_id(&file, &volume->bucket.encryption.key) == NULL)
+        doctor_say(report, "buckets", DOCTOR_WRONG,
+                   "give this node a --bucket-key file that contains that key",
+                   "this voter lacks the bucket key %s of volume %s%s%s", id, volume->name,
+                   message != NULL ? ": " : "", message != NULL ? message : "");
+    node_key_file_close(&file);
+    free(message);
+}
+
+static void examine_volume(struct api_call *call, struct api_doctor_buckets *buckets,
+                           const struct gossip_volume *volume)
+{
+    const struct node_bucket_counters *counters = node_orders_counters(api_node(call->api), &volume->id);
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    struct api_doctor_bucket *asked;
+    if (volume->bucket.is_fenced) {
+        doctor_say(
+            buckets->report, "buckets", DOCTOR_WARNING,
+            "use the volume that owns the bucket now; copy what you still need from this one, and delete it",
+            "volume %s is read-only, because another volume has taken over %s", volume->name,
+            volume->bucket.address);
+        return;
+    }
+    if (gossip_bucket_encryption_is_on(&volume->bucket.encryption) &&
+        gossip_control_has_seat(gossip_peer_control(api_peer(call)), &volume->id, &self.store))
+        examine_key(call, buckets->report, volume);
+    if (counters->is_failing)
+        doctor_say(buckets->report, "buckets", DOCTOR_WARNING,
+                   "fix the cause; until then, this node reads and writes through other nodes where it can",
+                   "this node's last request to the bucket of volume %s failed: %s", volume->name,
+                   counters->last_error);
+    if (buckets->waiting_n == API_DOCTOR_BUCKETS_MAX)
+        return;
+    asked = &buckets->asked[buckets->waiting_n++];
+    *asked = (struct api_doctor_bucket){.all = buckets, .volume = volume->id};
+    api_volume_bucket_ask_status(call, &volume->id, on_status, asked);
+}
+
+void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets *buckets)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    buckets->findings_before = buckets->report->n;
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (volume->deleted || volume->bucket.address[0] == '\0')
+            continue;
+        buckets->volumes_n++;
+        examine_volume(call, buckets, volume);
+    }
+    if (buckets->waiting_n == 0)
+        conclude_buckets(call, buckets);
+}

@@ -1,0 +1,178 @@
+/* fs.diff: one page of the differences between the trees of two views. */
+#include "services/api/fs.h"
+#include "services/api/tree.h"
+
+#include <stdlib.h>
+
+#define STEP_NAMES 4096 /* compared between two checks of whether the client has gone */
+#define PAGE_NAMES_MAX                                                                                       \
+    2000000 /* compared for one page: about a second, after which the client gets an answer */
+
+struct diff {
+    struct api_tree tree; /* The source is the older side. */
+    struct api_path path, position;
+    uint64_t max;
+    struct replica_buffer changes;
+    size_t changes_n;
+    bool has_more;
+};
+
+static void free_diff(void *state)
+{
+    struct diff *diff = state;
+    api_tree_close(&diff->tree);
+    replica_buffer_close(&diff->changes);
+    free(diff);
+}
+
+/* NULL: only the time of a directory differs, which says no more than the changes in it. */
+static const char *classify(const struct replica_tree_change *change)
+{
+    const struct replica_entry *after;
+    struct replica_entry before;
+    if (change->before == NULL || change->after == NULL)
+        return change->before == NULL ? "added" : "removed";
+    before = change->before->entry;
+    after = &change->after->entry;
+    before.mtime_ns = after->mtime_ns;
+    if (after->kind == REPLICA_KIND_DIRECTORY && replica_entry_equal(&before, after))
+        return NULL;
+    before.mode = after->mode;
+    before.uid = after->uid;
+    before.gid = after->gid;
+    before.xattrs = after->xattrs;
+    before.xattrs_size = after->xattrs_size;
+    return replica_entry_equal(&before, after) ? "attributes" : "modified";
+}
+
+static void pack_side(struct replica_buffer *out, const char *key, const struct replica_version *version)
+{
+    const struct replica_entry *entry;
+    api_pack_key(out, key);
+    if (version == NULL) {
+        replica_pack_nil(out);
+        return;
+    }
+    entry = &version->entry;
+    replica_pack_map(out, 6);
+    api_pack_cstr(out, "kind", api_entry_kind_name(entry->kind));
+    api_pack_uint(out, "size", entry->kind == REPLICA_KIND_FILE ? entry->size : entry->target_size);
+    api_pack_uint(out, "mode", entry->mode);
+    api_pack_uint(out, "uid", entry->uid);
+    api_pack_uint(out, "gid", entry->gid);
+    api_pack_int(out, "mtime_ns", entry->mtime_ns);
+}
+
+static int add_change(void *context, const struct replica_tree_change *change)
+{
+    struct diff *diff = context;
+    const char *kind = classify(change);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    const int rv = replica_path_join(diff->path.path, change->path, text, &path);
+    if (rv != 0 || kind == NULL)
+        return rv;
+    replica_pack_map(&diff->changes, 4);
+    api_pack_key(&diff->changes, "path");
+    replica_pack_str(&diff->changes, path.text, path.size);
+    api_pack_cstr(&diff->changes, "change", kind);
+    pack_side(&diff->changes, "before", change->before);
+    pack_side(&diff->changes, "after", change->after);
+    diff->changes_n++;
+    return diff->changes.failed ? REPLICA_E_NOMEM : 0;
+}
+
+/* How many more changes certainly fit into the page. */
+static size_t room_left(const struct diff *diff)
+{
+    const size_t change_size_max = REPLICA_PATH_MAX + 256;
+    const size_t fitting =
+        diff->changes.size >= API_REPLY_MAX ? 0 : (API_REPLY_MAX - diff->changes.size) / change_size_max;
+    const size_t wanted = diff->changes_n >= diff->max ? 0 : diff->max - diff->changes_n;
+    return fitting < wanted ? fitting : wanted;
+}
+
+static int fill_page(struct api_call *call, struct replica_tree_compare *compare)
+{
+    struct diff *diff = call->state;
+    struct replica_path position;
+    for (size_t names = 0; !api_call_is_gone(call);) {
+        const size_t room = room_left(diff), step = room == 0 ? 1 : room < STEP_NAMES ? room : STEP_NAMES;
+        const int rv = replica_tree_compare_step(compare, step, add_change, diff);
+        if (rv != REPLICA_E_AGAIN)
+            return rv;
+        names += step;
+        if ((room_left(diff) == 0 || names >= PAGE_NAMES_MAX) &&
+            replica_tree_compare_position(compare, &position) &&
+            replica_bytes_compare(position.text, position.size, diff->position.text,
+                                  diff->position.path.size) != 0) {
+            api_fs_path_set(&diff->position, position.text, position.size);
+            diff->has_more = true;
+            return 0;
+        }
+    }
+    return REPLICA_E_CANCELLED;
+}
+
+/* Errors: NOTFOUND if neither view has the path. */
+static int find_path(struct replica_view *one, struct replica_view *other, struct replica_path path)
+{
+    const int rv = api_tree_find(one, path);
+    return rv == REPLICA_E_NOTFOUND ? api_tree_find(other, path) : rv;
+}
+
+static int read_page(struct api_call *call, struct replica_view *source, struct replica_view *target)
+{
+    const struct diff *diff = call->state;
+    const struct replica_tree before = {.view = source, .path = diff->path.path},
+                              after = {.view = target, .path = diff->path.path};
+    struct replica_tree_compare *compare = NULL;
+    int rv = find_path(source, target, diff->path.path);
+    if (rv == 0)
+        rv = replica_tree_compare_new(&before, &after, diff->position.path, &compare);
+    if (rv == 0)
+        rv = fill_page(call, compare);
+    replica_tree_compare_destroy(&compare);
+    return rv;
+}
+
+static void on_page(struct api_call *call, int code)
+{
+    const struct diff *diff = call->state;
+    struct replica_buffer reply;
+    if (code != 0) {
+        api_fs_fail_path(call, diff->path.path, code, NULL, 0);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 2);
+    api_pack_key(&reply, "changes");
+    replica_pack_array(&reply, diff->changes_n);
+    replica_buffer_append(&reply, diff->changes.data, diff->changes.size);
+    api_pack_key(&reply, "next");
+    if (diff->has_more)
+        replica_pack_str(&reply, diff->position.text, diff->position.path.size);
+    else
+        replica_pack_nil(&reply);
+    api_call_reply(call, &reply);
+}
+
+void api_fs_diff(struct api_call *call)
+{
+    struct replica_view *before, *after;
+    struct diff *diff;
+    if (api_params_get_source(call, &before) != 0 || api_params_get_view(call, &after) != 0)
+        return;
+    diff = api_call_new_state(call, sizeof *diff, free_diff);
+    if (diff == NULL)
+        return;
+    diff->tree.source = replica_view_info(before)->options.id;
+    diff->tree.target = replica_view_info(after)->options.id;
+    if (api_params_get_path(call, "path", false, &diff->path) != 0 ||
+        api_params_get_path(call, "after", false, &diff->position) != 0 ||
+        api_params_get_uint(call, "limit", false, UINT64_MAX, &diff->max) != 0)
+        return;
+    if (diff->max == 0 || diff->max > API_ENTRIES_MAX)
+        diff->max = API_ENTRIES_MAX;
+    api_tree_read(call, read_page, on_page);
+}

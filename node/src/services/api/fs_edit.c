@@ -1,0 +1,385 @@
+/* Names: making, removing, moving, linking, copying. No bytes move. */
+#include "services/api/fs.h"
+
+#include "fs/files/files.h"
+#include "fs/mount/mount.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RESTARTS_MAX 100 /* of a directory to be removed that others keep filling */
+/* A directory with more entries is removed by one record, and they are only counted; a smaller one, name by
+ * name */
+#define WHOLE_MIN   3000
+#define COUNTED_MAX 400 /* entries counted in one step */
+
+struct change {
+    struct api_call *call;
+    struct replica_id view;
+    struct api_path path, to;
+    struct api_at at; /* of a copy */
+    bool parents, recursive;
+    uint32_t mode, uid, gid;
+    int64_t now_ns;
+    struct replica_id object;
+    struct api_walk walk;
+    bool walking;
+    bool whole;       /* a removal: by one record in the end … */
+    uint64_t removed; /* … but for these, which went before */
+    int restarts;
+    uint64_t count;
+    /* of a step */
+    struct replica_view *in;
+    struct replica_kv_batch *log;
+};
+
+/* NULL: answered. second: the key of another path, or NULL. */
+static struct change *new_change(struct api_call *call, const char *first, const char *second)
+{
+    struct replica_view *view;
+    struct change *change;
+    if (api_fs_get_writable_view(call, &view) != 0)
+        return NULL;
+    change = api_call_new_state(call, sizeof *change, free);
+    if (change == NULL)
+        return NULL;
+    change->call = call;
+    change->view = replica_view_info(view)->options.id;
+    change->uid = call->uid;
+    change->gid = call->gid;
+    change->now_ns = api_fs_now_ns();
+    if (api_params_get_path(call, first, true, &change->path) != 0 ||
+        (second != NULL && api_params_get_path(call, second, true, &change->to) != 0))
+        return NULL;
+    return change;
+}
+
+static void on_done(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct change *change = call->state;
+    (void)context;
+    if (code != 0)
+        api_fs_fail_path(call, change->path.path, code, result, n);
+    else
+        api_call_reply_nil(call);
+}
+
+static void on_counted(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct change *change = call->state;
+    struct replica_buffer reply;
+    (void)context;
+    if (code != 0) {
+        api_fs_fail_path(call, change->path.path, code, result, n);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 1);
+    api_pack_uint(&reply, "count", change->count);
+    api_call_reply(call, &reply);
+}
+
+/* Which of two paths a failure is about. */
+static void on_moved(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct change *change = call->state;
+    (void)context;
+    if (code == REPLICA_E_EXISTS || code == REPLICA_E_NOTEMPTY || code == REPLICA_E_ISDIR ||
+        code == REPLICA_E_NOTDIR)
+        api_call_fail(call, code, "/%s: %s", change->to.text, replica_error_text(code));
+    else if (code == REPLICA_E_INVALID)
+        api_call_fail(call, code,
+                      "cannot rename or link /%s to /%s: the root cannot be moved, and a directory cannot be "
+                      "moved into itself",
+                      change->path.text, change->to.text);
+    else if (code == REPLICA_E_NOTFOUND && n == 0)
+        api_call_fail(call, code, "/%s, or the parent directory of /%s: %s", change->path.text,
+                      change->to.text, replica_error_text(code));
+    else
+        on_done(call, NULL, code, result, n);
+}
+
+/* fs.mkdir */
+
+static int edit_mkdir(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct change *change = state;
+    struct replica_entry entry = {.kind = REPLICA_KIND_DIRECTORY,
+                                  .mode = change->mode,
+                                  .uid = change->uid,
+                                  .gid = change->gid,
+                                  .mtime_ns = change->now_ns};
+    struct replica_version version;
+    int rv = change->parents ? replica_view_write_parents(view, change->path.path, change->uid, change->gid,
+                                                          change->now_ns, log)
+                             : 0;
+    if (rv != 0)
+        return rv;
+    replica_version_init(&version);
+    rv = replica_view_lookup(view, change->path.path, &version);
+    if (rv == 0)
+        rv = change->parents && version.entry.kind == REPLICA_KIND_DIRECTORY ? 0 : REPLICA_E_EXISTS;
+    else if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_view_put(view, change->path.path, &entry, log);
+    replica_version_close(&version);
+    return rv;
+}
+
+void api_fs_edit_mkdir(struct api_call *call)
+{
+    struct change *change = new_change(call, "path", NULL);
+    uint64_t mode = 0755;
+    if (change == NULL || api_params_get_uint(call, "mode", false, 07777, &mode) != 0 ||
+        api_params_get_bool(call, "parents", &change->parents) != 0)
+        return;
+    change->mode = (uint32_t)mode;
+    api_fs_run_edit(call, &change->view, edit_mkdir, on_done);
+}
+
+/* fs.remove */
+
+/* A directory is removed when the walk leaves it. A step removes only one name of a file that has several:
+ * how many are left, only the next step sees. */
+static int remove_entered(void *context, struct replica_path path, const struct replica_version *version)
+{
+    struct change *change = context;
+    int rv;
+    if (api_call_is_gone(change->call))
+        return REPLICA_E_CANCELLED;
+    if (version->entry.kind == REPLICA_KIND_DIRECTORY)
+        return 0;
+    if (change->whole && replica_id_is_zero(&version->object)) {
+        change->count++;
+        return 0;
+    }
+    rv = replica_view_remove(change->in, path, change->log);
+    if (rv == 0) {
+        change->count++;
+        change->removed++;
+    }
+    return rv != 0 ? rv : replica_id_is_zero(&version->object) ? 0 : WALK_STOP;
+}
+
+static void begin_removal(struct change *change)
+{
+    api_fs_walk_init(&change->walk, &change->path);
+    change->walk.page = change->whole ? COUNTED_MAX : 0;
+    change->count = change->removed;
+}
+
+/* All below has been counted, or is gone. */
+static int remove_counted(struct change *change, struct replica_path path)
+{
+    int rv = 0;
+    if (path.size == change->path.path.size)
+        rv = replica_view_remove_whole(change->in, path, change->log);
+    change->count++;
+    if (rv != REPLICA_E_NOSPACE)
+        return rv;
+    change->whole = false; /* the view has noted too many: name by name, then */
+    begin_removal(change);
+    return REPLICA_E_AGAIN;
+}
+
+static int remove_left(void *context, struct replica_path path)
+{
+    struct change *change = context;
+    int rv;
+    if (change->whole)
+        return remove_counted(change, path);
+    rv = replica_view_remove(change->in, path, change->log);
+    if (rv == 0)
+        change->count++;
+    if (rv != REPLICA_E_NOTEMPTY || ++change->restarts > RESTARTS_MAX)
+        return rv;
+    change->walk.after_n = 0; /* somebody put something there behind us */
+    return REPLICA_E_AGAIN;
+}
+
+static int edit_remove(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct change *change = state;
+    struct replica_version version;
+    bool directory;
+    int rv;
+    change->in = view;
+    change->log = log;
+    if (change->walking)
+        return api_fs_walk_step(&change->walk, view);
+    if (change->path.path.size == 0)
+        return REPLICA_E_INVALID;
+    replica_version_init(&version);
+    rv = replica_view_lookup(view, change->path.path, &version);
+    directory = rv == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY;
+    replica_version_close(&version);
+    if (rv == 0 && directory && change->recursive)
+        rv = replica_view_holds_more(view, change->path.path, WHOLE_MIN, &change->whole);
+    if (rv == 0 && directory && change->recursive) {
+        begin_removal(change);
+        change->walk.context = change;
+        change->walk.enter = remove_entered;
+        change->walk.leave = remove_left;
+        change->walking = true;
+        return REPLICA_E_AGAIN;
+    }
+    if (rv == 0)
+        rv = replica_view_remove(view, change->path.path, log);
+    if (rv == 0)
+        change->count = 1;
+    return rv;
+}
+
+static void on_removed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    if (code == REPLICA_E_INVALID)
+        api_call_fail(call, code, "/: the root cannot be removed; remove its entries instead");
+    else
+        on_counted(call, context, code, result, n);
+}
+
+void api_fs_edit_remove(struct api_call *call)
+{
+    struct change *change = new_change(call, "path", NULL);
+    if (change != NULL && api_params_get_bool(call, "recursive", &change->recursive) == 0)
+        api_fs_run_edit(call, &change->view, edit_remove, on_removed);
+}
+
+/* fs.rename, fs.link */
+
+static int edit_rename(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct change *change = state;
+    int rv = replica_view_rename(view, change->path.path, change->to.path, EDIT_ENTRIES_MAX, log);
+    if (rv == 0)
+        node_mounts_renamed(node_get_mounts(api_node(change->call->api)), &change->view, change->path.path,
+                            change->to.path);
+    return rv;
+}
+
+void api_fs_edit_rename(struct api_call *call)
+{
+    struct change *change = new_change(call, "from", "to");
+    if (change != NULL)
+        api_fs_run_edit(call, &change->view, edit_rename, on_moved);
+}
+
+static int edit_link(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct change *change = state;
+    return replica_view_link(view, change->path.path, change->to.path, &change->object, log);
+}
+
+void api_fs_edit_link(struct api_call *call)
+{
+    struct change *change = new_change(call, "from", "to");
+    if (change == NULL)
+        return;
+    api_random_id(&change->object);
+    api_fs_run_edit(call, &change->view, edit_link, on_moved);
+}
+
+/* fs.copy */
+
+/* Puts the entry, with all it has, under another name. If that is a draft, it is sealed: neither name may
+ * change the other's bytes. */
+static int copy_entry(struct change *change, struct replica_path to, const struct replica_version *version)
+{
+    struct replica_version existing;
+    bool linked;
+    int rv = node_file_seal(node_get_files(api_node(change->call->api)), &version->entry);
+    if (rv != 0)
+        return rv;
+    replica_version_init(&existing);
+    linked = replica_view_lookup(change->in, to, &existing) == 0 && !replica_id_is_zero(&existing.object);
+    replica_version_close(&existing);
+    rv = replica_view_copy(change->in, to, version, change->log);
+    if (rv != 0)
+        return rv;
+    change->count++;
+    return linked || change->log->bytes.size > EDIT_BYTES_MAX ? WALK_STOP : 0;
+}
+
+static int copy_entered(void *context, struct replica_path path, const struct replica_version *version)
+{
+    struct change *change = context;
+    char text[2 * REPLICA_PATH_MAX + 2];
+    struct replica_path to = {text, change->to.path.size + path.size - change->path.path.size};
+    size_t skip = change->path.path.size;
+    assert(path.size > change->path.path.size); /* the root of the copy was made by begin_copy */
+    if (api_call_is_gone(change->call))
+        return REPLICA_E_CANCELLED;
+    if (to.size > REPLICA_PATH_MAX)
+        return REPLICA_E_TOOBIG;
+    memcpy(text, change->to.text, change->to.path.size);
+    memcpy(text + change->to.path.size, path.text + skip,
+           path.size - skip); /* with its slash: the root is never copied */
+    return copy_entry(change, to, version);
+}
+
+static int begin_copy(struct change *change)
+{
+    struct replica_version version;
+    int rv;
+    replica_version_init(&version);
+    rv = api_fs_look_up(change->in, change->path.path, &change->at, &version);
+    if (rv == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY) {
+        if (!change->recursive || change->at.given)
+            rv = REPLICA_E_ISDIR;
+        else if (change->to.path.size == 0 || replica_path_is_below(change->to.path, change->path.path) ||
+                 replica_path_is_below(change->path.path, change->to.path))
+            rv = REPLICA_E_INVALID; /* it would copy what it has copied */
+        if (rv == 0)
+            rv = copy_entry(change, change->to.path, &version);
+        if (rv >= 0) {
+            api_fs_walk_init(&change->walk, &change->path);
+            change->walk.context = change;
+            change->walk.enter = copy_entered;
+            change->walking = true;
+            rv = REPLICA_E_AGAIN;
+        }
+    } else if (rv == 0) {
+        rv = copy_entry(change, change->to.path, &version);
+    }
+    replica_version_close(&version);
+    return rv > 0 ? 0 : rv;
+}
+
+static int edit_copy(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct change *change = state;
+    change->in = view;
+    change->log = log;
+    return change->walking ? api_fs_walk_step(&change->walk, view) : begin_copy(change);
+}
+
+static void on_copied(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct change *change = call->state;
+    if (code == REPLICA_E_ISDIR && change->at.given)
+        api_call_fail(call, code,
+                      "/%s: is a directory, or was one at that commit; `at` applies only to files",
+                      change->path.text);
+    else if (code == REPLICA_E_NOTFOUND && change->at.given)
+        api_fs_fail_look_up(call, change->path.path, &change->at, code);
+    else if (code == REPLICA_E_ISDIR && !change->recursive)
+        api_call_fail(call, code, "/%s: is a directory; `recursive` copies it with its entries",
+                      change->path.text);
+    else if (code != 0)
+        on_moved(call, context, code, result, n);
+    else
+        on_counted(call, context, code, result, n);
+}
+
+void api_fs_edit_copy(struct api_call *call)
+{
+    struct change *change = new_change(call, "from", "to");
+    if (change == NULL || api_params_get_bool(call, "recursive", &change->recursive) != 0 ||
+        api_fs_get_at(call, &change->at) != 0)
+        return;
+    if (!change->at.given && change->path.path.size == change->to.path.size &&
+        strcmp(change->path.text, change->to.text) == 0)
+        api_call_fail(call, REPLICA_E_INVALID, "/%s: cannot be copied to itself", change->path.text);
+    else
+        api_fs_run_edit(call, &change->view, edit_copy, on_copied);
+}

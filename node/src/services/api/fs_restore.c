@@ -1,0 +1,165 @@
+/* fs.restore: a directory that was removed comes back with all that was in it, read from the volume as it was
+ * right before. No bytes move. */
+#include "services/api/fs.h"
+
+#include "replica/history.h"
+
+#include <stdlib.h>
+
+struct restoring {
+    struct api_call *call;
+    struct replica_id view;
+    struct api_path path;
+    struct api_at at; /* the commit that removed it */
+    struct api_walk walk;
+    uint64_t count, kept;
+    /* of a step */
+    struct replica_view *in;
+    struct replica_kv_batch *log;
+};
+
+/* What is there now stays, with all that is below it. */
+static int put_back(void *context, struct replica_path path, const struct replica_version *version)
+{
+    struct restoring *restoring = context;
+    struct replica_version now;
+    bool merges;
+    int rv;
+    if (api_call_is_gone(restoring->call))
+        return REPLICA_E_CANCELLED;
+    replica_version_init(&now);
+    rv = replica_view_lookup(restoring->in, path, &now);
+    merges =
+        rv == 0 && now.entry.kind == REPLICA_KIND_DIRECTORY && version->entry.kind == REPLICA_KIND_DIRECTORY;
+    replica_version_close(&now);
+    if (rv == 0 || rv == REPLICA_E_NOTDIR) {
+        restoring->kept += !merges;
+        return 0;
+    }
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_view_put_back(restoring->in, path, version, restoring->log);
+    if (rv != 0)
+        return rv;
+    restoring->count++;
+    return !replica_id_is_zero(&version->object) || restoring->log->bytes.size > EDIT_BYTES_MAX ? WALK_STOP
+                                                                                                : 0;
+}
+
+/* Removals between which the path showed nothing else were made at the same time, by writers that did not see
+ * each other. They are visited as a group. */
+struct removals {
+    const struct replica_id *asked; /* the commit that the caller names */
+    bool found;                     /* it is in this group */
+    struct replica_id first;        /* the commit of the group that was applied first … */
+    uint64_t first_seq;             /* … and its place in that order; 0: the group has none yet */
+};
+
+/* The newest version comes first. One that was shown ends the group in hand: if that has the removal asked
+ * for, so does the search. */
+static int visit_removal(void *context, const struct replica_version *version)
+{
+    struct removals *removals = context;
+    if (!version->tombstone) {
+        if (!version->lost && !removals->found)
+            removals->first_seq = 0;
+        return !version->lost && removals->found;
+    }
+    removals->found = removals->found || replica_id_equal(&version->stamp.commit, removals->asked);
+    if (version->entry.kind == REPLICA_KIND_DIRECTORY &&
+        (removals->first_seq == 0 || version->apply_seq < removals->first_seq)) {
+        removals->first = version->stamp.commit;
+        removals->first_seq = version->apply_seq;
+    }
+    return 0;
+}
+
+/* Of several removals at the same time only the first one to be applied found something there, so what comes
+ * back is what was there before that. */
+static int find_removal(struct restoring *restoring, struct replica_version *ret_removal)
+{
+    struct removals removals = {.asked = &restoring->at.commit};
+    int rv = replica_view_lookup_history(restoring->in, restoring->path.path, visit_removal, &removals);
+    if (rv < 0)
+        return rv;
+    return !removals.found || removals.first_seq == 0
+               ? REPLICA_E_NOTFOUND
+               : replica_view_lookup_by_commit(restoring->in, restoring->path.path, &removals.first,
+                                               ret_removal);
+}
+
+/* A removed directory's last version still has its entry. */
+static int begin_restoring(struct restoring *restoring)
+{
+    struct replica_version removal;
+    int rv;
+    replica_version_init(&removal);
+    rv = find_removal(restoring, &removal);
+    if (rv == 0)
+        rv = put_back(restoring, restoring->path.path, &removal);
+    if (rv >= 0) {
+        api_fs_walk_init(&restoring->walk, &restoring->path);
+        restoring->walk.apply_seq = removal.apply_seq - 1;
+        restoring->walk.context = restoring;
+        restoring->walk.enter = put_back;
+        rv = restoring->kept > 0 ? REPLICA_E_EXISTS : REPLICA_E_AGAIN;
+    }
+    replica_version_close(&removal);
+    return rv;
+}
+
+static int edit_restore(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct restoring *restoring = state;
+    const struct replica_id *id = &replica_view_info(view)->options.volume;
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(restoring->call), id);
+    int rv;
+    restoring->in = view;
+    restoring->log = log;
+    rv =
+        restoring->walk.enter == NULL ? begin_restoring(restoring) : api_fs_walk_step(&restoring->walk, view);
+    if (rv != 0 && rv != REPLICA_E_AGAIN)
+        return rv;
+    return volume == NULL || replica_volume_whole_from(volume) > restoring->walk.apply_seq ? REPLICA_E_STALE
+                                                                                           : rv;
+}
+
+static void on_restored(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct restoring *restoring = call->state;
+    const struct api_path *path = &restoring->path;
+    struct replica_buffer reply;
+    (void)context;
+    if (code == REPLICA_E_STALE)
+        api_call_fail(call, code,
+                      "/%s: this node no longer retains the whole directory; restore its files by name",
+                      path->text);
+    else if (code == REPLICA_E_EXISTS)
+        api_call_fail(call, code, "/%s: another entry now exists at this path", path->text);
+    else if (code == REPLICA_E_NOTFOUND)
+        api_call_fail(call, code, "/%s: that commit did not remove a directory there", path->text);
+    else if (code != 0)
+        api_fs_fail_path(call, path->path, code, result, n);
+    if (code != 0)
+        return;
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 2);
+    api_pack_uint(&reply, "count", restoring->count);
+    api_pack_uint(&reply, "kept", restoring->kept);
+    api_call_reply(call, &reply);
+}
+
+void api_fs_restore(struct api_call *call)
+{
+    struct replica_view *view;
+    struct restoring *restoring;
+    if (api_fs_get_writable_view(call, &view) != 0)
+        return;
+    restoring = api_call_new_state(call, sizeof *restoring, free);
+    if (restoring == NULL)
+        return;
+    restoring->call = call;
+    restoring->view = replica_view_info(view)->options.id;
+    if (api_params_get_path(call, "path", true, &restoring->path) == 0 &&
+        api_fs_get_at(call, &restoring->at) == 0)
+        api_fs_run_edit(call, &restoring->view, edit_restore, on_restored);
+}

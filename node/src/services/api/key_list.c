@@ -1,0 +1,188 @@
+/* key.list: the credentials that the members use, their issuers, and the revocations. */
+#include "services/api/methods.h"
+
+#include "backends/credential/lineage.h"
+#include "daemon/revocation/roll.h"
+#include "gossip/scope.h"
+#include "replica/merkle.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The names of the volumes, ordered by their hashes. */
+struct names {
+    struct hashed_name {
+        struct replica_hash hash;
+        const char *text;
+    } * items;
+    size_t n;
+};
+
+static int compare_hashes(const void *a, const void *b)
+{
+    return memcmp(a, b, REPLICA_ID_SIZE);
+}
+
+/* The caller frees the items. Without memory, no name is known. */
+static struct names hash_names(const struct gossip_control *control)
+{
+    struct names names = {.items = calloc(gossip_control_volumes(control) + 1, sizeof *names.items)};
+    if (names.items == NULL)
+        return names;
+    for (; names.n < gossip_control_volumes(control); names.n++) {
+        struct hashed_name *name = &names.items[names.n];
+        name->text = gossip_control_volume_at(control, names.n)->name;
+        replica_merkle_hash_bytes(name->text, strlen(name->text), &name->hash);
+    }
+    qsort(names.items, names.n, sizeof *names.items, compare_hashes);
+    return names;
+}
+
+static const char *find_name(const void *context, const struct replica_id *hash)
+{
+    const struct names *names = context;
+    const struct hashed_name *name =
+        names->n == 0 ? NULL : bsearch(hash, names->items, names->n, sizeof *name, compare_hashes);
+    return name == NULL ? "" : name->text;
+}
+
+/* A member's credential, or one of its issuers. */
+struct use {
+    const struct node_roll_member *member;
+    size_t depth;
+};
+
+/* Puts each credential after its issuer. */
+static int compare_uses(const void *a, const void *b)
+{
+    const struct use *x = a, *y = b;
+    for (size_t i = 0; i <= x->depth && i <= y->depth; i++) {
+        const int order =
+            replica_id_compare(&x->member->peer.lineage.keys[i].id, &y->member->peer.lineage.keys[i].id);
+        if (order != 0)
+            return order;
+    }
+    return (x->depth > y->depth) - (x->depth < y->depth);
+}
+
+static bool is_direct_use(const struct use *use)
+{
+    return use->depth + 1 == use->member->peer.lineage.n;
+}
+
+/* All n uses are of the same credential. */
+static void pack_credential(struct api_call *call, const struct use *uses, size_t n,
+                            const struct names *names, struct replica_buffer *out)
+{
+    struct node_lineage lineage = uses->member->peer.lineage;
+    struct node_key_info *key = &lineage.keys[uses->depth];
+    struct gossip_principal own;
+    size_t nodes_n = 0;
+    lineage.n = uses->depth + 1;
+    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
+    if (gossip_scope_confines(&own) && node_lineage_find(&lineage, &own.tenant) == NULL)
+        key->volumes_n = 0; /* A hash would confirm a guess at the name of another tenant's volume. */
+    replica_pack_map(out, NODE_LINEAGE_PAIRS + 3);
+    node_lineage_pack(&lineage, uses->depth, out);
+    node_lineage_pack_volumes(key, find_name, names, out);
+    api_pack_bool(out, "revoked",
+                  node_revoked_covers(node_revoker_set(node_get_revoker(api_node(call->api))), &lineage));
+    for (size_t i = 0; i < n; i++)
+        nodes_n += is_direct_use(&uses[i]);
+    api_pack_key(out, "nodes");
+    replica_pack_array(out, nodes_n);
+    for (size_t i = 0; i < n; i++)
+        if (is_direct_use(&uses[i]))
+            api_pack_store_name(out, gossip_peer_member(api_peer(call)), &uses[i].member->store);
+}
+
+/* Appends "keys" and "more". */
+static void pack_credentials(struct api_call *call, const struct node_roll *roll, struct replica_buffer *out)
+{
+    struct use *uses = calloc(roll->n * NODE_LINEAGE_MAX, sizeof *uses);
+    struct replica_buffer items = {.size = 0};
+    size_t n = 0, items_n = 0, end = 0;
+    struct names names;
+    if (uses == NULL) {
+        out->failed = true;
+        return;
+    }
+    for (size_t i = 0; i < roll->n; i++)
+        for (size_t depth = 0; depth < roll->members[i].peer.lineage.n; depth++)
+            uses[n++] = (struct use){&roll->members[i], depth};
+    names = hash_names(gossip_peer_control(api_peer(call)));
+    qsort(uses, n, sizeof *uses, compare_uses);
+    for (size_t first = 0; first < n && items.size < API_REPLY_MAX; first = end, items_n++) {
+        while (end < n && compare_uses(&uses[first], &uses[end]) == 0)
+            end++;
+        pack_credential(call, &uses[first], end - first, &names, &items);
+    }
+    api_pack_key(out, "keys");
+    replica_pack_array(out, items_n);
+    replica_buffer_append(out, items.data, items.size);
+    api_pack_bool(out, "more", end < n);
+    out->failed = out->failed || items.failed;
+    replica_buffer_close(&items);
+    free(names.items);
+    free(uses);
+}
+
+static void pack_unknown_nodes(struct api_call *call, const struct node_roll *roll,
+                               struct replica_buffer *out)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < roll->n; i++)
+        n += roll->members[i].peer.lineage.n == 0;
+    api_pack_key(out, "unknown");
+    replica_pack_array(out, n);
+    for (size_t i = 0; i < roll->n; i++)
+        if (roll->members[i].peer.lineage.n == 0)
+            api_pack_store_name(out, gossip_peer_member(api_peer(call)), &roll->members[i].store);
+}
+
+static void pack_revocations(const struct node_revoked *revoked, struct replica_buffer *out)
+{
+    api_pack_key(out, "revocations");
+    replica_pack_array(out, node_revoked_count(revoked));
+    for (size_t i = 0; i < node_revoked_count(revoked); i++) {
+        const struct node_revocation *revocation = node_revoked_at(revoked, i);
+        replica_pack_map(out, 4);
+        api_pack_id(out, "id", &revocation->id);
+        api_pack_cstr(out, "name", revocation->name);
+        api_pack_id(out, "cluster_key", &revocation->cluster_key);
+        api_pack_uint(out, "time_ms", revocation->time_ms);
+    }
+}
+
+static void list_when_complete(struct api_call *call)
+{
+    struct node_roll *roll = call->state;
+    struct replica_buffer reply;
+    if (node_roll_continue(roll)) {
+        api_call_later(call, NODE_ROLL_POLL_MS, list_when_complete);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 4);
+    pack_credentials(call, roll, &reply);
+    pack_unknown_nodes(call, roll, &reply);
+    pack_revocations(node_revoker_set(node_get_revoker(roll->node)), &reply);
+    api_call_reply(call, &reply);
+}
+
+static void free_roll(void *state)
+{
+    node_roll_close(state);
+    free(state);
+}
+
+void api_key_list(struct api_call *call)
+{
+    struct node_roll *roll = api_call_new_state(call, sizeof *roll, free_roll);
+    if (roll == NULL)
+        return;
+    if (node_roll_init(roll, api_node(call->api)) == 0)
+        list_when_complete(call);
+    else
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+}

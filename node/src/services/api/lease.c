@@ -1,0 +1,151 @@
+/* lease.acquire, lease.release and lease.query: the advisory leases of lease/lease.h for programs. */
+#include "services/api/api_internal.h"
+#include "services/api/methods.h"
+
+#include "replica/error.h"
+#include "services/lease/lease.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define TTL_MS_DEFAULT 10000
+
+struct asking {
+    struct node_lease_call lease;
+    bool locks;
+};
+
+static void free_asking(void *state)
+{
+    struct asking *asking = state;
+    node_lease_cancel(&asking->lease);
+    free(asking);
+}
+
+static bool is_locked_by_another(const struct api_call *call, const struct node_lease_request *request)
+{
+    for (const struct api_session *session = call->api->sessions; session != NULL; session = session->next)
+        if (session != call->session && replica_id_equal(&session->locked_key, &request->key) &&
+            replica_id_equal(&session->locked_volume, &request->volume))
+            return true;
+    return false;
+}
+
+static void reply_state(struct api_call *call, const struct node_lease_answer *answer)
+{
+    static const char *const STATES[] = {
+        [NODE_LEASE_FREE] = "free", [NODE_LEASE_GRANTED] = "granted", [NODE_LEASE_HELD] = "held"};
+    struct replica_buffer reply;
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 3);
+    api_pack_cstr(&reply, "state", STATES[answer->state]);
+    api_pack_key(&reply, "node");
+    if (replica_id_is_zero(&answer->store))
+        replica_pack_nil(&reply);
+    else
+        api_pack_store_name(&reply, gossip_peer_member(api_peer(call)), &answer->store);
+    api_pack_key(&reply, "note");
+    replica_pack_bin(&reply, answer->note.bytes, answer->note.size);
+    api_call_reply(call, &reply);
+}
+
+static void reply_locked(struct api_call *call)
+{
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    reply_state(call, &(struct node_lease_answer){.state = NODE_LEASE_HELD, .store = self.store});
+}
+
+/* Another connection may have got the lock while the request was in flight. */
+static void lock_and_reply(struct api_call *call, const struct node_lease_request *request,
+                           const struct node_lease_answer *answer)
+{
+    if (is_locked_by_another(call, request)) {
+        reply_locked(call);
+        return;
+    }
+    call->session->locked_volume = request->volume;
+    call->session->locked_key = request->key;
+    reply_state(call, answer);
+}
+
+static void on_lease_answer(struct node_lease_call *lease, const struct node_lease_answer *answer)
+{
+    struct api_call *call = lease->context;
+    const struct asking *asking = call->state;
+    if (!api_call_goes_on(call))
+        return;
+    if (answer->state == NODE_LEASE_DENIED)
+        api_call_fail(call, REPLICA_E_DENIED, "this node's credential does not allow it to %s the volume",
+                      lease->request.action == NODE_LEASE_QUERY ? "read" : "write to");
+    else if (answer->state == NODE_LEASE_FULL)
+        api_call_fail(call, REPLICA_E_BUSY, "too many leases are held; try again when some have ended");
+    else if (answer->state == NODE_LEASE_GRANTED && asking->locks)
+        lock_and_reply(call, &lease->request, answer);
+    else
+        reply_state(call, answer);
+}
+
+/* Returns 0, or answers the call. */
+static int read_note(struct api_call *call, struct node_lease_note *ret_note)
+{
+    struct replica_pack_reader reader;
+    const uint8_t *bytes;
+    if (!api_params_find(call, "note", &reader))
+        return 0;
+    if (replica_pack_read_bin(&reader, NODE_LEASE_NOTE_MAX, &bytes, &ret_note->size) != 0) {
+        api_call_fail(call, REPLICA_E_INVALID, "note must be binary data of at most %d bytes",
+                      NODE_LEASE_NOTE_MAX);
+        return REPLICA_E_INVALID;
+    }
+    if (ret_note->size > 0)
+        memcpy(ret_note->bytes, bytes, ret_note->size);
+    return 0;
+}
+
+static void ask_arbiter(struct api_call *call, enum node_lease_action action)
+{
+    const struct gossip_volume *volume;
+    struct node_lease_request request = {.action = action};
+    struct asking *asking;
+    bool locks = false;
+    const char *name, *owner = "";
+    size_t name_n, owner_n = 0;
+    uint64_t ttl_ms = TTL_MS_DEFAULT;
+    if (api_params_get_volume(call, "name", &volume) != 0 ||
+        api_params_get_text(call, "lease", true, &name, &name_n) != 0 ||
+        api_params_get_text(call, "owner", action != NODE_LEASE_QUERY, &owner, &owner_n) != 0 ||
+        api_params_get_uint(call, "ttl_ms", false, NODE_LEASE_TTL_MS_MAX, &ttl_ms) != 0 ||
+        (action == NODE_LEASE_ACQUIRE && api_params_get_bool(call, "lock", &locks) != 0) ||
+        read_note(call, &request.note) != 0)
+        return;
+    request.volume = volume->id;
+    request.key = node_lease_key(name, name_n);
+    request.owner = node_lease_key(owner, owner_n);
+    request.ttl_ms = (uint32_t)ttl_ms;
+    if (locks && is_locked_by_another(call, &request)) {
+        reply_locked(call);
+        return;
+    }
+    asking = api_call_new_state(call, sizeof *asking, free_asking);
+    if (asking == NULL)
+        return;
+    *asking = (struct asking){.lease = {.request = request, .done = on_lease_answer, .context = call},
+                              .locks = locks};
+    node_lease_ask(node_get_leases(api_node(call->api)), &asking->lease);
+}
+
+void api_lease_acquire(struct api_call *call)
+{
+    ask_arbiter(call, NODE_LEASE_ACQUIRE);
+}
+
+void api_lease_release(struct api_call *call)
+{
+    ask_arbiter(call, NODE_LEASE_RELEASE);
+}
+
+void api_lease_query(struct api_call *call)
+{
+    ask_arbiter(call, NODE_LEASE_QUERY);
+}

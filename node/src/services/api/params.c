@@ -1,0 +1,408 @@
+/* Reading what a call was given. Each complaint names the method and the key. */
+#include "services/api/audit.h"
+#include "services/api/call.h"
+
+#include "gossip/scope.h"
+#include "services/api/rescue.h"
+
+#include <assert.h>
+#include <string.h>
+
+bool api_params_find(const struct api_call *call, const char *key, struct replica_pack_reader *ret_reader)
+{
+    return replica_pack_find(&call->params, key, ret_reader);
+}
+
+static int missing(struct api_call *call, const char *key, const char *what)
+{
+    api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` is missing; it is %s", call->method->name, key, what);
+    return REPLICA_E_INVALID;
+}
+
+static int wrong(struct api_call *call, const char *key, const char *what)
+{
+    api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` must be %s", call->method->name, key, what);
+    return REPLICA_E_INVALID;
+}
+
+int api_params_get_text(struct api_call *call, const char *key, bool required, const char **ret_text,
+                        size_t *ret_n)
+{
+    struct replica_pack_reader reader;
+    const char *text;
+    size_t n;
+    if (!api_params_find(call, key, &reader))
+        return required ? missing(call, key, "a string") : 0;
+    if (replica_pack_read_str(&reader, FRAME_SIZE_MAX, &text, &n) != 0)
+        return wrong(call, key, "a string");
+    *ret_text = text;
+    *ret_n = n;
+    return 0;
+}
+
+int api_params_get_name(struct api_call *call, const char *key, bool required, char *ret_text, size_t size)
+{
+    const char *text = NULL;
+    size_t n = 0;
+    int code = api_params_get_text(call, key, required, &text, &n);
+    if (code != 0 || text == NULL)
+        return code;
+    if (n >= size || memchr(text, '\0', n) != NULL) {
+        api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` is longer than %zu bytes, or has a NUL in it",
+                      call->method->name, key, size - 1);
+        return REPLICA_E_INVALID;
+    }
+    memcpy(ret_text, text, n);
+    ret_text[n] = '\0';
+    return 0;
+}
+
+int api_params_get_uint(struct api_call *call, const char *key, bool required, uint64_t max,
+                        uint64_t *ret_value)
+{
+    struct replica_pack_reader reader;
+    uint64_t value;
+    if (!api_params_find(call, key, &reader))
+        return required ? missing(call, key, "a number") : 0;
+    if (replica_pack_read_uint(&reader, max, &value) != 0) {
+        api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` must be a whole number from 0 to %llu",
+                      call->method->name, key, (unsigned long long)max);
+        return REPLICA_E_INVALID;
+    }
+    *ret_value = value;
+    return 0;
+}
+
+int api_params_get_bool(struct api_call *call, const char *key, bool *ret_value)
+{
+    struct replica_pack_reader reader;
+    bool value;
+    if (!api_params_find(call, key, &reader))
+        return 0;
+    if (replica_pack_read_bool(&reader, &value) != 0)
+        return wrong(call, key, "true or false");
+    *ret_value = value;
+    return 0;
+}
+
+int api_params_get_data(struct api_call *call, const char *key, const uint8_t **ret_data, size_t *ret_n)
+{
+    struct replica_pack_reader reader;
+    const uint8_t *data;
+    size_t n;
+    if (!api_params_find(call, key, &reader))
+        return missing(call, key, "binary data");
+    if (replica_pack_read_bin(&reader, API_DATA_MAX, &data, &n) != 0)
+        return wrong(call, key, "binary data of at most 1 MiB");
+    *ret_data = data;
+    *ret_n = n;
+    return 0;
+}
+
+int api_params_parse_path(struct api_call *call, const char *text, size_t n, struct api_path *ret_path)
+{
+    size_t size;
+    int code = replica_path_canonicalize(text, n, ret_path->text, &size);
+    if (code == REPLICA_E_TOOBIG) {
+        api_call_fail(call, code,
+                      "%.*s%s: a path has at most %d bytes, and each of its components at most %d",
+                      n > 80 ? 80 : (int)n, text, n > 80 ? "…" : "", REPLICA_PATH_MAX, REPLICA_NAME_MAX);
+        return code;
+    }
+    if (code != 0) {
+        api_call_fail(call, REPLICA_E_INVALID, "%.*s: a path must not contain \"..\" or a NUL",
+                      n > 200 ? 200 : (int)n, text);
+        return REPLICA_E_INVALID;
+    }
+    ret_path->path = (struct replica_path){ret_path->text, size};
+    if (!replica_tag_has_reserved_name(ret_path->path))
+        return 0;
+    code = call->method->effect == API_READS ? REPLICA_E_NOTFOUND : REPLICA_E_INVALID;
+    api_call_fail(call, code, "%.200s: the name " REPLICA_TAG_HOME " is reserved, and no file can have it",
+                  ret_path->text);
+    return code;
+}
+
+int api_params_get_path(struct api_call *call, const char *key, bool required, struct api_path *ret_path)
+{
+    const char *text = "";
+    size_t n = 0;
+    int code = api_params_get_text(call, key, required, &text, &n);
+    return code != 0 ? code : api_params_parse_path(call, text, n, ret_path);
+}
+
+struct replica_view *api_view(const struct api_call *call, const struct replica_id *id)
+{
+    return replica_view_find(gossip_peer_views(api_peer(call)), id);
+}
+
+int api_need(struct api_call *call, const char *volume, enum node_right right)
+{
+    if (api_may(call, volume, right))
+        return 0;
+    api_call_fail(
+        call, REPLICA_E_DENIED,
+        "user %u may not %s volume \"%s\" through this node; its operator can allow it (`remora node "
+        "--allow`)",
+        (unsigned)call->uid, right == NODE_RIGHT_READ ? "read" : "change", volume);
+    return REPLICA_E_DENIED;
+}
+
+int api_need_map(struct api_call *call, const struct replica_id *volume)
+{
+    uint64_t behind = gossip_peer_behind(api_peer(call), volume);
+    const struct replica_volume *replica = gossip_peer_volume(api_peer(call), volume);
+    if (behind == 0)
+        return 0;
+    if (replica != NULL && replica_volume_state(replica)->map_lost)
+        api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                      "the state of this volume was lost on this node, and its log does not reach back to "
+                      "the beginning; the node is fetching the state from the volume's other voters");
+    else
+        api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                      "the state of this volume is being rebuilt from the log after a crash or damage: %llu "
+                      "commits remain; try again",
+                      (unsigned long long)behind);
+    return REPLICA_E_UNAVAILABLE;
+}
+
+/* A commit is allowed, because it finds nothing to publish, as in any read-only view. */
+static int refuse_write_to_version(struct api_call *call, const char *volume,
+                                   const struct replica_view_version *version)
+{
+    char word[VERSION_WORD_MAX + 1];
+    if (version->kind == REPLICA_VIEW_LATEST || strncmp(call->method->name, "view.", strlen("view.")) == 0)
+        return 0;
+    api_call_fail(call, REPLICA_E_READONLY,
+                  "%s is a version, and versions are read-only; write to %s instead",
+                  version_word_format(volume, version, word), volume);
+    return REPLICA_E_READONLY;
+}
+
+/* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
+ * still use its views. */
+static int need_of_view(struct api_call *call, struct replica_view *view, enum node_right right,
+                        struct replica_view **ret_view)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &replica_view_info(view)->options.volume);
+    int code = api_need(call, volume == NULL ? "" : volume->name, right);
+    if (code == 0 && right == NODE_RIGHT_WRITE)
+        code = refuse_write_to_version(call, volume == NULL ? "" : volume->name,
+                                       &replica_view_info(view)->options.version);
+    if (code == 0)
+        code = api_need_map(call, &replica_view_info(view)->options.volume);
+    if (code == 0)
+        *ret_view = view;
+    return code;
+}
+
+static int get_view(struct api_call *call, const char *key, enum node_right right,
+                    struct replica_view **ret_view)
+{
+    struct replica_pack_reader reader;
+    struct replica_view *view;
+    struct replica_id id;
+    if (!api_params_find(call, key, &reader))
+        return missing(call, key, "the id that view.open returned");
+    if (replica_pack_read_id(&reader, &id) != 0)
+        return wrong(call, key, "the id that view.open returned, 16 bytes of binary data");
+    view = api_view(call, &id);
+    if (view == NULL || !api_view_owner_allows(call, view)) {
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "%s: there is no such view; it was closed, or belongs to another connection",
+                      call->method->name);
+        return REPLICA_E_NOTFOUND;
+    }
+    return need_of_view(call, view, right, ret_view);
+}
+
+int api_params_get_view(struct api_call *call, struct replica_view **ret_view)
+{
+    return get_view(call, "view", call->method->needs, ret_view);
+}
+
+int api_params_get_source(struct api_call *call, struct replica_view **ret_view)
+{
+    return get_view(call, "source", NODE_RIGHT_READ, ret_view);
+}
+
+static void looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    (void)context;
+    if (code != 0 && code != REPLICA_E_NOTFOUND && code != REPLICA_E_DENIED && code != REPLICA_E_INVALID)
+        api_call_fail_answer(call, "the volume could not be looked up in the control log",
+                             code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code,
+                             code == REPLICA_E_INDETERMINATE ? NULL : result,
+                             code == REPLICA_E_INDETERMINATE ? 0 : n);
+    else if (api_audit_call_admit(call) == 0)
+        call->method->run(call);
+}
+
+static void look_up(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MAX + 1])
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL,
+                                          .control = {.kind = GOSSIP_CONTROL_LOOKUP}};
+    assert(call->state == NULL); /* the method runs again from its beginning */
+    call->looked_up = true;
+    memcpy(call->lookup_name, name, sizeof call->lookup_name);
+    request.control.name = call->lookup_name;
+    api_request(call, &request, looked_up, NULL);
+}
+
+static bool was_deleted(const struct api_call *call, const char *name)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (volume->deleted && strcmp(volume->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+struct node_guess api_params_guess_volume(const struct api_call *call, const char *name)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    struct node_guess guess = node_guess_for(name);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (!volume->deleted && !gossip_scope_is_masked(volume) &&
+            api_may(call, volume->name, NODE_RIGHT_READ))
+            node_guess_consider(&guess, volume->name, volume->name);
+    }
+    return guess;
+}
+
+static void fail_no_volume(struct api_call *call, const char *name)
+{
+    const struct node_guess guess = api_params_guess_volume(call, name);
+    if (api_rescue_named(call, name, strlen(name)) != NULL)
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "%s is a rescued copy, not a volume; `remora ls`, `cat` and `get` read it, and `remora "
+                      "discard` drops it",
+                      name);
+    else if (was_deleted(call, name))
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "the volume \"%s\" was deleted; `remora volume undelete %s` restores it", name, name);
+    else if (guess.text[0] != '\0')
+        api_call_fail(
+            call, REPLICA_E_NOTFOUND,
+            "there is no volume \"%s\"; did you mean \"%s\"? `remora volume list` lists all volumes", name,
+            guess.text);
+    else if (!gossip_volume_name_valid(name, strlen(name)))
+        api_call_fail(
+            call, REPLICA_E_NOTFOUND,
+            "there is no volume \"%s\", and the name is not valid; `remora volume list` lists all volumes",
+            name);
+    else
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "there is no volume \"%s\"; `remora volume create %s` creates it, and `remora volume "
+                      "list` lists all volumes",
+                      name, name);
+}
+
+/* The node cannot tell whether such a volume exists. */
+static bool is_out_of_scope(const struct api_call *call, const char *name)
+{
+    struct gossip_principal own;
+    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
+    return gossip_scope_confines(&own) && !gossip_principal_may(&own, name, false);
+}
+
+static int find_volume(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MAX + 1],
+                       const struct gossip_volume **ret_volume)
+{
+    const struct gossip_volume *volume;
+    const int code = api_need(call, name, call->method->needs);
+    if (code != 0)
+        return code;
+    volume = gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), name);
+    if (volume == NULL) {
+        const char *waiting = gossip_control_waiting(gossip_peer_control(api_peer(call)));
+        if (waiting[0] != '\0')
+            api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s", waiting);
+        else if (is_out_of_scope(call, name))
+            api_call_fail(call, REPLICA_E_DENIED, "this node's credential may not access the volume \"%s\"",
+                          name);
+        else if (!call->looked_up)
+            look_up(call, name);
+        else
+            fail_no_volume(call, name);
+        return REPLICA_E_NOTFOUND;
+    }
+    *ret_volume = volume;
+    return 0;
+}
+
+int api_params_get_volume(struct api_call *call, const char *key, const struct gossip_volume **ret_volume)
+{
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    const char *text = "";
+    size_t n = 0;
+    int code = api_params_get_text(call, key, true, &text, &n);
+    if (code == 0 && memchr(text, '@', n) != NULL && version_word_is_valid(text, n)) {
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "%.*s is a version, but %s works on a whole volume; omit the \"@\" part", (int)n, text,
+                      call->method->name);
+        return REPLICA_E_INVALID;
+    }
+    if (code == 0)
+        code = api_params_get_name(call, key, true, name, sizeof name);
+    return code != 0 ? code : find_volume(call, name, ret_volume);
+}
+
+int api_params_get_version(struct api_call *call, const char *key, const struct gossip_volume **ret_volume,
+                           struct replica_view_version *ret_version)
+{
+    char message[VERSION_WORD_MESSAGE_MAX];
+    struct version_word word;
+    const char *text = "";
+    size_t n = 0;
+    const int code = api_params_get_text(call, key, true, &text, &n);
+    if (code != 0)
+        return code;
+    if (memchr(text, '@', n) == NULL) {
+        *ret_version = (struct replica_view_version){.kind = REPLICA_VIEW_LATEST};
+        return api_params_get_volume(call, key, ret_volume);
+    }
+    if (version_word_parse(text, n, &word, message) != 0) {
+        api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+        return REPLICA_E_INVALID;
+    }
+    *ret_version = word.version;
+    return find_volume(call, word.volume, ret_volume);
+}
+
+int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record record;
+    size_t cursor = 0, alive = 0, found = 0;
+    while (gossip_member_next(member, &cursor, &record)) {
+        bool here = gossip_member_is_alive(member, &record.store);
+        char id[33];
+        replica_id_format(&record.store, id);
+        if (n == strlen(id) && memcmp(text, id, n) == 0) {
+            *ret_store = record.store;
+            return 0;
+        }
+        if (n != strlen(record.name) || memcmp(text, record.name, n) != 0)
+            continue;
+        if (here || alive == 0)
+            *ret_store = record.store;
+        alive += here;
+        found++;
+    }
+    if (found == 0)
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "there is no node \"%.*s\" (`remora cluster members` shows them)", (int)n, text);
+    else if (alive > 1 || (alive == 0 && found > 1))
+        api_call_fail(
+            call, REPLICA_E_INVALID,
+            "several nodes are called \"%.*s\": give the store's id (`remora cluster members --json` has it)",
+            (int)n, text);
+    else
+        return 0;
+    return REPLICA_E_INVALID;
+}

@@ -1,0 +1,124 @@
+/* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
+ * goes on in `done`, unless it was answered or its client has gone meanwhile. */
+#include "fs/mount/writers.h"
+#include "gossip/bucket.h"
+#include "platform/process/user.h"
+#include "services/api/api_internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct api_request {
+    struct api_call *call;
+    struct api_request *next;
+    uint64_t token;
+    bool cancelable;  /* no pointer of ours is with the peer */
+    bool is_recovery; /* The peer has copied it once it reports progress. */
+    bool is_flush;    /* Its method reports the progress, which the peer's bare signs of life would reset. */
+    api_done_fn done;
+    void *context;
+};
+
+static void remove_request(struct api_request *request)
+{
+    struct api_request **at = &request->call->requests;
+    while (*at != request)
+        at = &(*at)->next;
+    *at = request->next;
+    free(request);
+}
+
+void api_request_cancel_all(struct api_call *call)
+{
+    struct api_request *request = call->requests, *next;
+    for (; request != NULL; request = next) {
+        next = request->next;
+        if (!request->cancelable)
+            continue; /* its final answer will come: the peer still holds pointers of ours */
+        node_request_cancel(api_node(call->api), request->token);
+        remove_request(request);
+    }
+}
+
+void api_request_free_all(struct api_call *call)
+{
+    while (call->requests != NULL) {
+        node_request_cancel(api_node(call->api), call->requests->token);
+        remove_request(call->requests);
+    }
+}
+
+static void finish(struct api_request *request, int code, const uint8_t *result, size_t n)
+{
+    struct api_call *call = request->call;
+    api_done_fn done = request->done;
+    void *context = request->context;
+    remove_request(request);
+    if (api_call_goes_on(call))
+        done(call, context, code, result, n);
+}
+
+static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
+{
+    struct replica_pack_reader reader;
+    uint64_t bytes = 0, total = 0, arrived = 0;
+    size_t items = 0;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 8, &items);
+    if (items >= 2) {
+        replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
+        replica_pack_read_uint(&reader, UINT64_MAX, &total);
+    }
+    if (items >= 4 && replica_pack_read_uint(&reader, UINT32_MAX, &arrived) == 0) /* of a group commit */
+        request->call->arrived = (uint32_t)arrived;
+    request->cancelable = request->cancelable || request->is_recovery;
+    api_call_progress_now(request->call, bytes, total);
+}
+
+static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    if (final)
+        finish(context, code, result, n);
+    else if (!((const struct api_request *)context)->is_flush)
+        on_progress(context, result, n);
+}
+
+/* NULL: the call is answered. */
+static struct api_request *add_request(struct api_call *call, api_done_fn done, void *context)
+{
+    struct api_request *request;
+    assert(node_loop_is_here(node_get_loop(api_node(call->api))));
+    if (!api_call_goes_on(call))
+        return NULL; /* for want of memory an earlier one of the same turn has answered */
+    request = malloc(sizeof *request);
+    if (request == NULL) {
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+        return NULL;
+    }
+    *request = (struct api_request){.call = call, .next = call->requests, .done = done, .context = context};
+    call->requests = request;
+    return request;
+}
+
+void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
+                 void *context)
+{
+    struct node_mounts *mounts = node_get_mounts(api_node(call->api));
+    struct gossip_peer_request timed = *request;
+    struct api_request *item = add_request(call, done, context);
+    if (item == NULL)
+        return;
+    if (request->kind == GOSSIP_PEER_RELOAD || request->kind == GOSSIP_PEER_VIEW_EDIT)
+        call->changed_view = request->view;
+    item->is_flush = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH;
+    item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
+                       request->kind == GOSSIP_PEER_FETCH || item->is_flush ||
+                       (request->kind == GOSSIP_PEER_PIN && request->held);
+    item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
+    if (request->kind == GOSSIP_PEER_COMMIT)
+        timed.message.user = node_user_find(call->uid);
+    if (request->kind == GOSSIP_PEER_VIEW_EDIT && mounts != NULL)
+        node_mounts_note_writer(mounts, &request->view, call->uid);
+    timed.timeout_ms = call->timeout_ms;
+    item->token = node_request(api_node(call->api), &timed, on_answer, item);
+}

@@ -1,0 +1,210 @@
+#include "services/api/rescue.h"
+
+#include "fs/mount/mount.h"
+#include "services/api/methods.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The rescue that follows *cursor (0 at first); NULL: there are no more. */
+static const struct replica_view_options *next_rescue(struct api_call *call, size_t *cursor)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    while (*cursor < replica_view_table_count(views)) {
+        const struct replica_view_options *options =
+            &replica_view_info(replica_view_table_at(views, (*cursor)++))->options;
+        if (options->flags & REPLICA_VIEW_RESCUE)
+            return options;
+    }
+    return NULL;
+}
+
+const struct replica_view_options *api_rescue_named(struct api_call *call, const char *name, size_t n)
+{
+    const struct replica_view_options *rescue;
+    size_t cursor = 0;
+    if (!api_is_own(call) || memchr(name, '.', n) == NULL)
+        return NULL;
+    while ((rescue = next_rescue(call, &cursor)) != NULL)
+        if (replica_bytes_compare(rescue->label, strlen(rescue->label), name, n) == 0)
+            return rescue;
+    return NULL;
+}
+
+const struct replica_view_options *api_rescue_find(struct api_call *call)
+{
+    struct replica_pack_reader given;
+    const char *name;
+    size_t n;
+    if (!api_params_find(call, "volume", &given) ||
+        replica_pack_read_str(&given, GOSSIP_VOLUME_NAME_MAX, &name, &n) != 0)
+        return NULL;
+    return api_rescue_named(call, name, n);
+}
+
+/* Stranded views */
+
+const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
+                                                          const struct replica_view_options *view)
+{
+    const struct replica_view_options *rescue, *newest = NULL;
+    if (view->flags & REPLICA_VIEW_READ_ONLY || view->label[0] == '\0' ||
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &view->volume) != NULL)
+        return NULL;
+    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+        if (replica_id_equal(&rescue->volume, &view->volume) &&
+            (newest == NULL || rescue->snapshot > newest->snapshot))
+            newest = rescue;
+    return newest;
+}
+
+int api_rescue_check_close(struct api_call *call, const struct replica_view_options *view)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; view->flags & REPLICA_VIEW_RESCUE && i < replica_view_table_count(views); i++) {
+        const struct replica_view_options *other =
+            &replica_view_info(replica_view_table_at(views, i))->options;
+        const char *path;
+        if (api_rescue_of_stranded(call, other) != view)
+            continue;
+        path = node_mounts_path(node_get_mounts(api_node(call->api)), &other->id);
+        if (path != NULL)
+            api_call_fail(call, REPLICA_E_BUSY,
+                          "the lost volume of %s is still mounted at %s; unmount that first", view->label,
+                          path);
+        else
+            api_call_fail(call, REPLICA_E_BUSY,
+                          "a view may have files that %s lacks; copy them with `remora get %s / DIR --label "
+                          "\"%s\"`, and drop the view first with `remora discard` and the same --label",
+                          view->label, view->label, other->label);
+        return REPLICA_E_BUSY;
+    }
+    return 0;
+}
+
+/* view.open */
+
+struct rescue_opening {
+    struct api_path sub;
+    struct replica_view_options options;
+};
+
+static void on_rescue_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct rescue_opening *opening = call->state;
+    struct replica_buffer reply;
+    (void)context;
+    if (code != 0) {
+        api_view_owner_drop(call, &opening->options.id);
+        api_call_fail_answer(call, NULL, code, result, n);
+        return;
+    }
+    api_call_reply_begin(call, &reply);
+    replica_pack_map(&reply, 4);
+    api_pack_id(&reply, "view", &opening->options.id);
+    api_pack_id(&reply, "volume_id", &opening->options.volume);
+    api_pack_uint(&reply, "version", 2);
+    api_pack_uint(&reply, "snapshot", opening->options.snapshot);
+    api_call_reply(call, &reply);
+}
+
+void api_rescue_open(struct api_call *call, const struct replica_view_options *rescue)
+{
+    struct rescue_opening *opening = api_call_new_state(call, sizeof *opening, free);
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_LOCAL, .volume = rescue->volume};
+    char label[REPLICA_VIEW_LABEL_MAX + 1] = "";
+    bool read_only = false;
+    if (opening == NULL || api_params_get_path(call, "sub", false, &opening->sub) != 0 ||
+        api_params_get_name(call, "label", false, label, sizeof label) != 0 ||
+        api_params_get_bool(call, "read_only", &read_only) != 0 || api_need_map(call, &rescue->volume) != 0)
+        return;
+    if (!read_only || label[0] != '\0') {
+        api_call_fail(call, REPLICA_E_READONLY,
+                      "%s is a rescued copy, which can only be read, in a view without a label; `remora get` "
+                      "copies files out of it",
+                      rescue->label);
+        return;
+    }
+    opening->options = (struct replica_view_options){.volume = rescue->volume,
+                                                     .sub = opening->sub.path,
+                                                     .flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_PRIVATE |
+                                                              REPLICA_VIEW_FIXED,
+                                                     .uid = call->uid,
+                                                     .snapshot = rescue->snapshot,
+                                                     .vector = rescue->vector};
+    api_random_id(&opening->options.id);
+    api_view_owner_set(call, &opening->options.id);
+    request.view_options = opening->options;
+    api_request(call, &request, on_rescue_opened, NULL);
+}
+
+/* Reports */
+
+void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct replica_buffer *out)
+{
+    const struct replica_view_options *rescue;
+    size_t n = 0, cursor = 0;
+    while ((rescue = next_rescue(call, &cursor)) != NULL)
+        n += replica_id_equal(&rescue->volume, volume);
+    replica_pack_array(out, n);
+    for (cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+        if (replica_id_equal(&rescue->volume, volume))
+            replica_pack_cstr(out, rescue->label);
+}
+
+/* The views of a lost volume stay readable, but their changes have nowhere to go. */
+static void diagnose_drafts(struct api_call *call, const struct replica_id *volume,
+                            struct doctor_report *report)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
+        const struct replica_view_options *named;
+        char advice[2 * REPLICA_VIEW_LABEL_MAX + 256] =
+            "copy the files out of the view; they are not in the rescued copy";
+        if (!replica_id_equal(&info->options.volume, volume) ||
+            (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE))
+            continue;
+        named = api_rescue_of_stranded(call, &info->options);
+        if (named != NULL)
+            snprintf(advice, sizeof advice,
+                     "copy the files with `remora get %s / DIR --label \"%s\"`, then drop them with `remora "
+                     "discard` and the same name and --label",
+                     named->label, info->options.label);
+        doctor_say(report, "history", DOCTOR_WRONG, advice,
+                   "%s has changes that cannot be committed, because the cluster has lost its volume",
+                   path != NULL    ? path
+                   : named != NULL ? info->options.label
+                                   : "a private view");
+    }
+}
+
+void api_rescue_diagnose(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct replica_view_options *rescue;
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (gossip_peer_is_diverged(api_peer(call), &volume->id))
+            doctor_say(report, "history", DOCTOR_WRONG,
+                       "start all voters of the volume; the node follows them once they agree, and keeps its "
+                       "own state as a rescued copy",
+                       "this node's history of %s has diverged from that of most voters, so reloads wait",
+                       volume->name);
+    }
+    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;) {
+        const struct gossip_volume *volume = gossip_control_volume(control, &rescue->volume);
+        doctor_say(report, "history", DOCTOR_WRONG,
+                   "copy what you need out of it with `remora get NAME PATH DIR`, then drop it with `remora "
+                   "discard NAME`; see docs/backup.md, \"After voters were restored\"",
+                   "the cluster has lost %s%s that this node had, probably because it was restored from an "
+                   "older snapshot; this node's state is kept as %s",
+                   volume != NULL ? "commits of " : "a volume", volume != NULL ? volume->name : "",
+                   rescue->label);
+        if (volume == NULL)
+            diagnose_drafts(call, &rescue->volume, report);
+    }
+}

@@ -1,0 +1,53 @@
+/* tree: lets a call compare or copy trees (replica/tree.h) on a worker, and commit the resulting op list.
+ * Loop thread only, except for the reading function and what it calls. */
+#ifndef NODE_API_TREE_H
+#define NODE_API_TREE_H
+
+#include "replica/tree.h"
+#include "services/api/call.h"
+
+/* Runs on a worker, with readers of the two views. source is NULL if there is none. It touches only the call's state,
+ * and returns 0 or an error code. */
+typedef int (*api_tree_read_fn)(struct api_call *call, struct replica_view *source,
+                                struct replica_view *target);
+
+/* The first member of the call's state, zeroed at first. The state's free_state calls api_tree_close. */
+struct api_tree {
+    struct replica_id source, target; /* open views; source may be zero or equal to target */
+    struct replica_op_list ops;       /* filled by the reading function */
+    struct replica_message message;   /* of the commit */
+    struct api_path failed;           /* the path in the trees at which api_tree_add_copy failed */
+
+    /* private */
+    struct replica_view_picture *pictures[2];
+    api_tree_read_fn read;
+    void (*read_done)(struct api_call *call, int code);
+    int code;
+    struct node_api *api; /* whose op_list_bytes include counted_bytes */
+    size_t counted_bytes;
+    struct node_space_wait space_wait;
+    api_done_fn commit_done;
+};
+void api_tree_close(struct api_tree *tree);
+
+/* Runs `read` on a worker and finishes the op list. Then calls done on the loop with the result. If one of the views
+ * has been closed, or the op lists of all calls take too much memory, the call is answered instead. */
+void api_tree_read(struct api_call *call, api_tree_read_fn read,
+                   void (*done)(struct api_call *call, int code));
+
+/* Checks that a view has the path, from within the reading function. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
+int api_tree_find(struct replica_view *view, struct replica_path path);
+
+/* Adds all ops of a copy to the op list, from within the reading function. The seed is drawn here.
+ * Errors: CANCELLED (the client has gone), and those of replica_tree_copy_new and replica_tree_copy_step. */
+int api_tree_add_copy(struct api_call *call, struct replica_tree_copy_options options);
+
+/* Answers the call with an error of api_tree_read. root is the path of the target, for the message. */
+void api_tree_fail(struct api_call *call, struct replica_path root, int code);
+
+/* Commits the op list atomically through the target view, which has no uncommitted changes and does not show the
+ * result before a reload. The source view must stay open until done is called with the peer's answer.
+ * api_view_commit_reply is such a function. */
+void api_tree_commit(struct api_call *call, api_done_fn done);
+
+#endif

@@ -1,0 +1,243 @@
+/* view.group_commit: one rank's part in a commit that publishes the views of all ranks (struct gossip_group_call).
+ *
+ *   the volume gets the feature ──▸ the peer gathers the ranks and commits ──▸ the view is reloaded ──▸ answered
+ *
+ * It is a method of its own because an older node would ignore new parameters of view.commit, and would publish one
+ * rank's files. Unlike view.commit it does not retry for lack of space: only all ranks together can try again. */
+#include "services/api/api_internal.h"
+#include "services/api/feature.h"
+#include "services/api/message.h"
+#include "services/api/methods.h"
+
+#include "replica/volume.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define TIMEOUT_MS                                                                                           \
+    600000 /* Ranks write large shards at different speeds, and torch.distributed waits as long. */
+
+struct rank {
+    char group[GOSSIP_GROUP_COMMIT_NAME_MAX + 1];
+    uint64_t size, rank;
+    bool reloads;
+    struct replica_message message;
+    struct replica_id volume;
+    struct replica_buffer result; /* The peer's answer, once the commit has succeeded. */
+    struct replica_id commit;
+};
+
+static void free_rank(void *state)
+{
+    struct rank *rank = state;
+    replica_buffer_close(&rank->result);
+    free(rank);
+}
+
+static void on_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct rank *rank = context;
+    char reason[512], commit[33];
+    if (code == 0) {
+        api_view_tell_mounts(call, result, n);
+        api_view_commit_reply(call, NULL, 0, rank->result.data, rank->result.size);
+        return;
+    }
+    /* The reload's own code would say that nothing has happened. */
+    node_request_reason(code, result, n, reason, sizeof reason);
+    replica_id_format(&rank->commit, commit);
+    api_call_fail(
+        call, REPLICA_E_STALE,
+        "group %s was published as commit %s, but this view does not show it yet (%s); reload the view, "
+        "and do not repeat the commit",
+        rank->group, commit, reason);
+}
+
+static int read_result(const uint8_t *result, size_t n, struct gossip_token *ret_token,
+                       struct replica_id *ret_commit)
+{
+    char token[GOSSIP_TOKEN_TEXT_MAX] = "";
+    struct replica_pack_reader reader;
+    const char *text;
+    size_t items, size;
+    replica_pack_reader_init(&reader, result, n);
+    replica_pack_read_array(&reader, 16, &items);
+    if (replica_pack_read_str(&reader, sizeof token - 1, &text, &size) == 0)
+        memcpy(token, text, size);
+    replica_pack_read_id(&reader, ret_commit);
+    return gossip_token_parse(token, ret_token);
+}
+
+/* Usually this node has applied the commit by now, and then no voter is asked. */
+static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct rank *rank = context;
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &rank->volume);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
+                                          .view = call->view_id,
+                                          .volume = rank->volume,
+                                          .mode = GOSSIP_RELOAD_AT_LEAST};
+    if (code != 0 || !rank->reloads) {
+        api_view_commit_reply(call, NULL, code, result, n);
+        return;
+    }
+    code = read_result(result, n, &request.at_least, &rank->commit);
+    if (code == 0)
+        code = replica_buffer_append(&rank->result, result, n);
+    if (code != 0) {
+        on_reloaded(call, rank, code, NULL, 0);
+        return;
+    }
+    if (volume != NULL &&
+        replica_vector_covers_dot(&replica_volume_state(volume)->applied, &request.at_least.dot))
+        request.mode = GOSSIP_RELOAD_LOCAL;
+    api_request(call, &request, on_reloaded, rank);
+}
+
+static void arrive(struct api_call *call)
+{
+    struct rank *rank = call->state;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT,
+        .view = call->view_id,
+        .message = rank->message,
+        .group = {.name = rank->group, .size = (uint32_t)rank->size, .rank = (uint32_t)rank->rank}};
+    if (api_is_stopping(call->api)) {
+        api_call_fail(call, REPLICA_E_CANCELLED, NULL);
+        return;
+    }
+    if (call->timeout_ms == 0)
+        call->timeout_ms = TIMEOUT_MS;
+    api_view_commit_tell_settling(call);
+    api_request(call, &request, on_committed, rank);
+}
+
+static bool is_group_name(const char *name)
+{
+    for (const char *c = name; *c != '\0'; c++)
+        if (*c < ' ' || *c > '~')
+            return false;
+    return name[0] != '\0';
+}
+
+/* The peer checks the same, but a call that is refused must not switch the feature on. 0, or the call is answered. */
+static int check_rank(struct api_call *call, const struct rank *rank, const struct replica_view_info *view)
+{
+    if (!is_group_name(rank->group))
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "the name of a group must have 1 to %d printable ASCII characters",
+                      GOSSIP_GROUP_COMMIT_NAME_MAX);
+    else if (rank->size == 0 || rank->size > GOSSIP_GROUP_COMMIT_SIZE_MAX)
+        api_call_fail(call, REPLICA_E_INVALID, "the size of a group must be from 1 to %d, not %llu",
+                      GOSSIP_GROUP_COMMIT_SIZE_MAX, (unsigned long long)rank->size);
+    else if (rank->rank >= rank->size)
+        api_call_fail(call, REPLICA_E_INVALID, "a group of size %llu has the ranks 0 to %llu, not %llu",
+                      (unsigned long long)rank->size, (unsigned long long)rank->size - 1,
+                      (unsigned long long)rank->rank);
+    else if (view->options.flags & REPLICA_VIEW_READ_ONLY)
+        api_call_fail(call, REPLICA_E_READONLY,
+                      "a read-only view or mount cannot take part in a group commit");
+    else if ((view->options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
+        api_call_fail(
+            call, REPLICA_E_REFUSED,
+            "the background commit publishes this view, so it cannot take part in a group commit; mount "
+            "it with `--commit manual`, use `remora run`, or hold it before you write");
+    else
+        return 0;
+    return REPLICA_E_INVALID;
+}
+
+void api_view_group_commit(struct api_call *call)
+{
+    const struct gossip_volume *volume;
+    struct replica_view *view;
+    struct rank *rank;
+    if (api_params_get_view(call, &view) != 0 ||
+        (rank = api_call_new_state(call, sizeof *rank, free_rank)) == NULL)
+        return;
+    replica_buffer_init(&rank->result);
+    rank->reloads = true;
+    rank->volume = replica_view_info(view)->options.volume;
+    call->view_id = replica_view_info(view)->options.id;
+    if (api_params_get_name(call, "group", true, rank->group, sizeof rank->group) != 0 ||
+        api_params_get_uint(call, "size", true, UINT64_MAX, &rank->size) != 0 ||
+        api_params_get_uint(call, "rank", true, UINT64_MAX, &rank->rank) != 0 ||
+        api_params_get_bool(call, "reload", &rank->reloads) != 0 ||
+        api_message_read(call, &rank->message) != 0 || check_rank(call, rank, replica_view_info(view)) != 0)
+        return;
+    volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &rank->volume);
+    if (volume == NULL)
+        api_call_fail(call, REPLICA_E_DELETED, "the view's volume no longer exists");
+    else
+        api_feature_require(call, volume, GOSSIP_FEATURE_VERSIONS, arrive);
+}
+
+/* Ranks that leave */
+
+/* The rank of a call whose group commit has not ended, or NULL. */
+static const struct rank *waiting_rank(const struct api_call *call)
+{
+    const struct rank *rank = call->state;
+    return !call->answered && call->free_state == free_rank && rank->result.size == 0 ? rank : NULL;
+}
+
+/* Answering the call cancels its request. The last rank may have arrived without this node knowing it yet. */
+static void withdraw_rank(struct api_call *call, const char *why)
+{
+    const struct rank *rank = call->state;
+    api_call_fail(
+        call, REPLICA_E_INDETERMINATE,
+        "%s, so rank %llu has left group %s and keeps its changes; the commit is published only if all "
+        "ranks had arrived",
+        why, (unsigned long long)rank->rank, rank->group);
+}
+
+void api_view_group_leave(struct api_call *call)
+{
+    char group[GOSSIP_GROUP_COMMIT_NAME_MAX + 1];
+    struct replica_view *view;
+    uint64_t number;
+    if (api_params_get_view(call, &view) != 0 ||
+        api_params_get_name(call, "group", true, group, sizeof group) != 0 ||
+        api_params_get_uint(call, "rank", true, UINT64_MAX, &number) != 0)
+        return;
+    for (struct api_call *other = call->api->calls; other != NULL; other = other->next) {
+        const struct rank *rank = waiting_rank(other);
+        if (rank != NULL && other->session == call->session && rank->rank == number &&
+            strcmp(rank->group, group) == 0 &&
+            replica_id_equal(&other->view_id, &replica_view_info(view)->options.id)) {
+            withdraw_rank(other, "the call was cancelled");
+            api_call_reply_nil(call);
+            return;
+        }
+    }
+    api_call_fail(call, REPLICA_E_NOTFOUND, "this connection has no such rank that waits in this view");
+}
+
+void api_view_group_stop(struct node_api *api)
+{
+    for (struct api_call *call = api->calls, *next; call != NULL; call = next) {
+        const struct replica_view *view = waiting_rank(call) == NULL ? NULL : api_view(call, &call->view_id);
+        next = call->next;
+        if (view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_NONE)
+            withdraw_rank(call, "the node is stopping");
+    }
+}
+
+int api_view_group_check_unmount(struct api_call *call, const char *path)
+{
+    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next) {
+        const struct rank *rank = waiting_rank(other);
+        const char *mounted =
+            rank == NULL ? NULL : node_mounts_path(node_get_mounts(api_node(call->api)), &other->view_id);
+        if (mounted != NULL && strcmp(mounted, path) == 0) {
+            api_call_fail(
+                call, REPLICA_E_BUSY,
+                "%s: rank %llu waits there for the commit of group %s; unmount when that has ended, or "
+                "stop the rank",
+                path, (unsigned long long)rank->rank, rank->group);
+            return REPLICA_E_BUSY;
+        }
+    }
+    return 0;
+}

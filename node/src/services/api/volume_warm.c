@@ -1,0 +1,582 @@
+/* volume.warm, volume.pin: contents come to this node before anybody reads them.
+ *
+ *   FINDING what is missing ─▸ is there SPACE? ─▸ (pin: the pins are made) ─▸ FETCHING ─▸ done
+ *
+ * Until it ends the paths are held like pins, so that what comes in does not push out what came before. Each
+ * content is fetched once, however many names it has. Without `wait` the caller is answered before FETCHING:
+ * a warm goes on without him, and what is pinned is brought here by pin_keeper.c, which calls this for it.
+ *
+ * The targets of symbolic links are only known after FINDING, and could have been evicted during it. So if there are
+ * any, they are held as well, and FINDING runs a second time. */
+#include "fs/files/fetch_queue.h"
+#include "fs/files/file_name.h"
+#include "platform/process/log.h"
+#include "replica/contents_files.h"
+#include "replica/plural.h"
+#include "services/api/api_internal.h"
+#include "services/api/fs.h"
+#include "services/api/pin_keeper.h"
+#include "services/api/selection.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MISSING_MAX    (1u << 20) /* contents of one call: 40 bytes each */
+#define STRANGERS_MAX  (4u << 20) /* contents of all calls by others than the node's own users */
+#define REPORT_MS      100        /* between words of progress: there may be many small files */
+#define SPACE_AGAIN_MS 100 /* between tries to learn what could be let go of, while another asks for that */
+#define SPACE_WAIT_MS  30000
+/* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
+#define PATIENCE_MS 30000
+#define MIB         ((uint64_t)1 << 20)
+
+struct warming {
+    struct api_call *call;
+    char name[VERSION_WORD_MAX + 1];
+    struct api_selection selection;
+    bool pins, waits;
+    bool holds_targets; /* FINDING has run once, and the targets of links are protected */
+    bool is_strangers;  /* it was asked for by somebody else than the node's own users */
+    size_t found;       /* its share of STRANGERS_MAX: contents, and targets of links by their memory */
+    uint64_t seq;       /* how far the volume's map was when the search began */
+    uint64_t files, bytes;
+    struct replica_content_id *missing; /* sorted, each once, when all are found */
+    size_t missing_n, missing_capacity, next;
+    uint64_t total_bytes, done_bytes; /* of these contents, and of those that have ended */
+    uint64_t missing_bytes;           /* of total_bytes, those that were not here in the beginning … */
+    uint64_t claimed_bytes;           /* … and those that had their space already */
+    uint64_t own_kept_bytes;          /* own_kept_bytes(), when the peer was asked what it can evict */
+    uint64_t space_from_ms;
+    size_t pinned;                  /* paths whose pins are made */
+    struct node_fetch_queue *queue; /* NULL: FETCHING has not begun */
+    struct node_space_wait space;   /* that others have */
+    bool awaits_space;
+    uint64_t report_at_ms;
+    uint64_t absent; /* contents that nobody has, and the first of them */
+    struct replica_content_id first_absent;
+    struct replica_buffer first_reason; /* empty unless a bucket has failed */
+    struct replica_content_id last;     /* filled: a sync that covers it covers all */
+};
+
+static void free_warming(void *state)
+{
+    struct warming *warming = state;
+    assert(warming->call->api->warm_contents >= warming->found);
+    warming->call->api->warm_contents -= warming->found;
+    replica_buffer_close(&warming->first_reason);
+    node_fetch_queue_destroy(&warming->queue);
+    api_selection_close(&warming->selection);
+    free(warming->missing);
+    free(warming);
+}
+
+/* The end */
+
+static uint64_t fetched_bytes(const struct warming *warming)
+{
+    return warming->queue == NULL ? 0 : node_fetch_queue_status(warming->queue).received_bytes;
+}
+
+static void pack_result(const struct warming *warming, struct replica_buffer *reply)
+{
+    api_call_reply_begin(warming->call, reply);
+    replica_pack_map(reply, 6);
+    api_pack_uint(reply, "files", warming->files);
+    api_pack_uint(reply, "bytes", warming->bytes);
+    api_pack_uint(reply, "missing", warming->missing_bytes);
+    api_pack_uint(reply, "fetched", fetched_bytes(warming));
+    api_pack_uint(reply, "broken_links", warming->selection.broken_links);
+    api_pack_cstr(reply, "warning",
+                  warming->selection.broken_links > 0 ? warming->selection.first_broken : "");
+}
+
+static void succeed(struct warming *warming)
+{
+    struct api_call *call = warming->call;
+    struct replica_buffer reply;
+    assert(!warming->awaits_space);
+    if (!replica_id_is_zero(&call->kept))
+        api_pin_keeper_found_all(call->api, &call->kept, warming->seq);
+    if (!call->detached) {
+        pack_result(warming, &reply);
+        api_call_reply(call, &reply);
+        return;
+    }
+    if (warming->missing_bytes > 0)
+        node_log(NODE_LOG_INFO, "warmed", "volume=%s files=%llu fetched=%llu", warming->name,
+                 (unsigned long long)warming->files, (unsigned long long)fetched_bytes(warming));
+    api_call_end(call);
+}
+
+/* Any name of it, without the slash before an ordinary path. */
+static void find_name(const struct warming *warming, const struct replica_content_id *content,
+                      struct api_path *ret_path)
+{
+    char name[NODE_FILE_NAME_TEXT];
+    const char *shown;
+    node_file_name_of_content(api_peer(warming->call), &warming->selection.volume, content, name);
+    shown = name + (name[0] == '/');
+    api_fs_path_set(ret_path, shown, strnlen(shown, REPLICA_PATH_MAX));
+}
+
+static void fail_for(struct warming *warming, const struct replica_content_id *content, int code,
+                     const uint8_t *result, size_t n)
+{
+    struct api_path path;
+    if (code == REPLICA_E_NOSPACE && !replica_id_is_zero(&warming->call->kept)) {
+        char advice[NODE_SPACE_TEXT];
+        node_space_advise(api_node(warming->call->api), false, advice, sizeof advice);
+        api_pin_keeper_set_problem(warming->call->api, &warming->call->kept, advice);
+    }
+    find_name(warming, content, &path);
+    api_fs_fail_content(warming->call, path.path, content, code, result, n);
+}
+
+static void on_complete(struct api_call *call, int code)
+{
+    struct warming *warming = call->state;
+    char name[NODE_FILE_NAME_TEXT];
+    if (code != 0 && code != REPLICA_E_ABSENT) {
+        api_call_fail(call, code, "%s: the fetched data could not be synced: %s", warming->name,
+                      replica_error_text(code));
+    } else if (warming->absent > 1 && warming->first_reason.size == 0) {
+        node_file_name_of_content(api_peer(call), &warming->selection.volume, &warming->first_absent, name);
+        api_call_fail(
+            call, REPLICA_E_ABSENT,
+            "no reachable node has the data of %s, nor that of %llu other %s; all other files are local",
+            name, (unsigned long long)warming->absent - 1,
+            replica_plural(warming->absent - 1, "file", "files"));
+    } else if (warming->absent > 0) {
+        fail_for(warming, &warming->first_absent, REPLICA_E_ABSENT, warming->first_reason.data,
+                 warming->first_reason.size);
+    } else {
+        succeed(warming);
+    }
+}
+
+/* Fetching */
+
+static void fetch(struct api_call *call);
+
+static void report(void *context)
+{
+    struct warming *warming = context;
+    const uint64_t now_ms = node_now_ms();
+    if (now_ms < warming->report_at_ms)
+        return;
+    warming->report_at_ms = now_ms + REPORT_MS;
+    api_call_progress_now(warming->call,
+                          warming->done_bytes + node_fetch_queue_status(warming->queue).present_bytes,
+                          warming->total_bytes);
+}
+
+static void fetch_again(struct api_call *call)
+{
+    ((struct warming *)call->state)->awaits_space = false;
+    fetch(call);
+}
+
+/* True: there will be space for it. All who are refused at once wait together. */
+static bool is_put_off(struct warming *warming, const struct replica_content_id *content, int code)
+{
+    const bool refused = code == REPLICA_E_BUSY || code == REPLICA_E_NOSPACE;
+    if (!refused || (!warming->awaits_space &&
+                     !api_call_wait_for_space(warming->call, &warming->space, code, fetch_again)))
+        return false;
+    assert(warming->next > 0);
+    warming->awaits_space = true;
+    warming->missing[--warming->next] = *content; /* it was taken from there, or from before */
+    return true;
+}
+
+static void on_fetched(void *context, const struct node_fetch_result *result)
+{
+    struct warming *warming = context;
+    const int code = result->code;
+    if (!api_call_goes_on(warming->call))
+        return;
+    if (code == REPLICA_E_ABSENT) { /* the others are worth having */
+        if (warming->absent++ == 0) {
+            warming->first_absent = result->content;
+            (void)replica_buffer_append(&warming->first_reason, result->reason, result->reason_n);
+        }
+    } else if (is_put_off(warming, &result->content, code)) {
+        return;
+    } else if (code != 0) {
+        fail_for(warming, &result->content, code == REPLICA_E_BUSY ? REPLICA_E_NOSPACE : code, result->reason,
+                 result->reason_n);
+        return;
+    } else {
+        warming->last = result->content;
+    }
+    warming->done_bytes += result->content.length;
+    report(warming);
+    fetch(warming->call);
+}
+
+static void fetch(struct api_call *call)
+{
+    struct warming *warming = call->state;
+    while (!warming->awaits_space && warming->next < warming->missing_n &&
+           node_fetch_queue_has_room(warming->queue))
+        if (node_fetch_queue_add(warming->queue, &warming->missing[warming->next++],
+                                 (struct replica_path){"", 0}) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+    if (node_fetch_queue_status(warming->queue).in_flight > 0 || warming->awaits_space)
+        return;
+    if (warming->last.length > 0)
+        api_call_wait_for_complete(call, &warming->last, on_complete);
+    else
+        on_complete(call, 0);
+}
+
+static void begin_fetching(struct warming *warming)
+{
+    struct api_call *call = warming->call;
+    struct node_fetch_queue_options options = {.volume = warming->selection.volume,
+                                               .is_warm = true,
+                                               .timeout_ms =
+                                                   call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS,
+                                               .done = on_fetched,
+                                               .progress = report,
+                                               .context = warming};
+    struct replica_buffer reply;
+    if (!warming->waits && !warming->call->detached) {
+        pack_result(warming, &reply);
+        if (warming->pins) { /* pin_keeper.c goes on */
+            api_call_reply(warming->call, &reply);
+            return;
+        }
+        if (!api_call_reply_and_go_on(warming->call, &reply))
+            return;
+    }
+    options.is_timeout_strict = call->timeout_ms != 0 && call->session != NULL;
+    if (node_fetch_queue_new(api_node(call->api), &options, &warming->queue) != 0)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    else
+        fetch(call);
+}
+
+/* Pins that last */
+
+static void pin_next(struct warming *warming);
+
+static void on_pinned(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct warming *warming = context;
+    if (code != 0) {
+        api_call_fail_answer(call, warming->name, code, result, n);
+        return;
+    }
+    warming->pinned++;
+    pin_next(warming);
+}
+
+static void pin_next(struct warming *warming)
+{
+    const struct api_selection *selection = &warming->selection;
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN, .volume = selection->volume};
+    if (warming->pins && warming->pinned < selection->n) {
+        request.path = selection->paths[warming->pinned].path;
+        request.targets = &selection->targets[warming->pinned];
+        api_request(warming->call, &request, on_pinned, warming);
+        return;
+    }
+    if (warming->pins)
+        api_pin_keeper_pinned(warming->call->api, &selection->volume);
+    begin_fetching(warming);
+}
+
+/* Free space */
+
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* The local parts of the missing files, which the peer reports as kept because the call holds them. It reports a file
+ * that is being fetched as in use instead. */
+static uint64_t own_kept_bytes(const struct warming *warming)
+{
+    const struct gossip_swarm *swarm = gossip_peer_swarm(api_peer(warming->call));
+    uint64_t bytes = 0;
+    for (size_t i = 0; warming->claimed_bytes > 0 && i < warming->missing_n; i++)
+        if (!gossip_swarm_is_fetching(swarm, &warming->missing[i]))
+            bytes += replica_contents_part(api_contents(warming->call), &warming->missing[i]).claimed;
+    return bytes;
+}
+
+/* Whether what is missing fits if `evictable` bytes are evicted, or all but `kept` bytes of other files. Each figure alone
+ * is too cautious: the first lacks files that are being read, and the second counts shared chunks more than once. */
+static bool fits(const struct warming *warming, uint64_t evictable, uint64_t kept, uint64_t *ret_space)
+{
+    const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
+    const uint64_t stays = excess(capacity.held, evictable + warming->claimed_bytes);
+    const bool is_kept_less = kept < excess(stays, capacity.uncommitted);
+    *ret_space = excess(capacity.target, is_kept_less ? kept + capacity.uncommitted : stays);
+    return warming->total_bytes <= *ret_space;
+}
+
+static void fail_too_large(struct warming *warming, uint64_t space)
+{
+    struct api_call *call = warming->call;
+    char advice[NODE_SPACE_TEXT], text[API_PIN_PROBLEM_TEXT];
+    node_space_advise(api_node(call->api), false, advice, sizeof advice);
+    snprintf(text, sizeof text,
+             "the files take %llu MiB in total; those that are not local yet take %llu MiB, and this node "
+             "has room for %llu MiB more: %s",
+             (unsigned long long)((warming->bytes + MIB - 1) / MIB),
+             (unsigned long long)((warming->total_bytes + MIB - 1) / MIB), (unsigned long long)(space / MIB),
+             advice);
+    if (!replica_id_is_zero(&call->kept))
+        api_pin_keeper_set_problem(call->api, &call->kept, text);
+    api_call_fail(call, REPLICA_E_NOSPACE, "%s: %s", warming->name, text);
+}
+
+static void look_for_space(struct api_call *call);
+
+static void on_evictable(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    struct warming *warming = context;
+    struct replica_pack_reader reader;
+    uint64_t contents, evictable, voted, pinned, used, alone, space;
+    size_t items;
+    if (code == REPLICA_E_BUSY && node_now_ms() < warming->space_from_ms + SPACE_WAIT_MS) {
+        api_call_later(call, SPACE_AGAIN_MS, look_for_space);
+        return;
+    }
+    if (!api_call_enter_answer(call, code, result, n, GOSSIP_RELEASED_ITEMS, &reader, &items))
+        return;
+    replica_pack_read_uint(&reader, UINT64_MAX, &contents);
+    replica_pack_read_uint(&reader, UINT64_MAX, &evictable);
+    replica_pack_read_uint(&reader, UINT64_MAX, &voted);
+    replica_pack_read_uint(&reader, UINT64_MAX, &pinned);
+    replica_pack_read_uint(&reader, UINT64_MAX, &used);
+    replica_pack_read_uint(&reader, UINT64_MAX, &alone); /* goes, too, when space is needed */
+    /* A reader's fetch may have started or ended while the peer was counting. */
+    if (fits(warming, evictable + alone, excess(voted + pinned, warming->own_kept_bytes), &space) ||
+        fits(warming, evictable + alone, excess(voted + pinned, own_kept_bytes(warming)), &space))
+        pin_next(warming);
+    else
+        fail_too_large(warming, space);
+}
+
+static void look_for_space(struct api_call *call)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
+    struct warming *warming = call->state;
+    uint64_t space;
+    if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, UINT64_MAX, &space)) {
+        pin_next(warming);
+        return;
+    }
+    warming->own_kept_bytes = own_kept_bytes(warming);
+    api_request(call, &request, on_evictable, warming);
+}
+
+/* Finding */
+
+static int visit(void *context, struct replica_path path, const struct replica_entry *entry)
+{
+    struct warming *warming = context;
+    struct replica_contents *contents = api_contents(warming->call);
+    const struct replica_content_id *content = &entry->blob.content;
+    (void)path;
+    if (entry->blob.kind == REPLICA_BLOB_CONTENT) {
+        /* A content whose file was removed is missing, too. */
+        if (content->length > 0 && (replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED ||
+                                    replica_contents_glance(contents, content) == REPLICA_E_CORRUPT)) {
+            if (warming->missing_n == MISSING_MAX)
+                return REPLICA_E_TOOBIG;
+            if (replica_grow(&warming->missing, warming->missing_n, &warming->missing_capacity,
+                             sizeof *warming->missing) != 0)
+                return REPLICA_E_NOMEM;
+            warming->missing[warming->missing_n++] = *content;
+        }
+    }
+    warming->files++;
+    warming->bytes += entry->size;
+    return 0;
+}
+
+static int compare_contents(const void *a, const void *b)
+{
+    return replica_content_id_compare(a, b);
+}
+
+static void count_missing(struct warming *warming, const struct replica_content_id *content)
+{
+    const struct replica_contents_part part = replica_contents_part(api_contents(warming->call), content);
+    warming->total_bytes += content->length;
+    warming->missing_bytes += content->length - part.present;
+    warming->claimed_bytes += part.claimed < content->length ? part.claimed : content->length;
+}
+
+static void sort_missing(struct warming *warming)
+{
+    size_t n = 0;
+    if (warming->missing_n > 0)
+        qsort(warming->missing, warming->missing_n, sizeof *warming->missing, compare_contents);
+    for (size_t i = 0; i < warming->missing_n; i++) {
+        if (n > 0 && replica_content_id_equal(&warming->missing[n - 1], &warming->missing[i]))
+            continue;
+        count_missing(warming, &warming->missing[i]);
+        warming->missing[n++] = warming->missing[i];
+    }
+    warming->missing_n = n;
+}
+
+/* Brings the call's share of STRANGERS_MAX up to date. False: all calls together exceed that limit. */
+static bool update_share(struct warming *warming)
+{
+    struct node_api *api = warming->call->api;
+    if (!warming->is_strangers)
+        return true;
+    api->warm_contents -= warming->found;
+    warming->found = warming->missing_n + warming->selection.targets_bytes / sizeof *warming->missing;
+    api->warm_contents += warming->found;
+    return api->warm_contents <= STRANGERS_MAX;
+}
+
+static void on_not_held(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    const struct warming *warming = context;
+    /* What is to be pinned is held for safety only, and who may not pin must not keep others from it. */
+    if (code != 0 && (code != REPLICA_E_BUSY || !warming->pins))
+        api_call_fail_answer(call, warming->name, code, result, n);
+}
+
+/* Protects one path and its targets from eviction until the call ends. The keeper's paths are pinned already: their
+ * pins get the targets that the links have now. */
+static void hold(struct warming *warming, size_t index)
+{
+    const struct api_selection *selection = &warming->selection;
+    const bool is_keeper = !replica_id_is_zero(&warming->call->kept);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
+                                                .volume = selection->volume,
+                                                .path = selection->paths[index].path,
+                                                .targets = &selection->targets[index],
+                                                .held = !is_keeper,
+                                                .updates = is_keeper};
+    api_request(warming->call, &request, on_not_held, warming);
+}
+
+/* True: FINDING runs again. */
+static bool hold_targets(struct warming *warming)
+{
+    struct api_selection *selection = &warming->selection;
+    warming->holds_targets = true;
+    for (size_t i = 0; i < selection->n; i++)
+        if (selection->targets[i].n > 0 || !replica_id_is_zero(&warming->call->kept))
+            hold(warming, i);
+    if (selection->targets_bytes == 0)
+        return false;
+    warming->files = warming->bytes = warming->missing_n = 0;
+    api_selection_rewind(selection);
+    return true;
+}
+
+static void on_found(struct warming *warming)
+{
+    struct api_call *call = warming->call;
+    const bool is_keeper = !replica_id_is_zero(&call->kept);
+    if (!is_keeper && warming->files == 0 && warming->selection.broken_links > 0) {
+        api_call_fail(call, REPLICA_E_NOTFOUND, "%s: there are no files to fetch: %s", warming->name,
+                      warming->selection.first_broken);
+        return;
+    }
+    sort_missing(warming);
+    if (is_keeper)
+        api_pin_keeper_searched(call->api, &call->kept);
+    warming->space_from_ms = node_now_ms();
+    look_for_space(call);
+}
+
+static void find(struct api_call *call)
+{
+    struct warming *warming = call->state;
+    int rv = REPLICA_E_AGAIN;
+    for (int i = 0; i < API_SELECTION_TURN && rv == REPLICA_E_AGAIN; i++)
+        rv = api_selection_step(call, &warming->selection, visit, warming);
+    if (!update_share(warming))
+        rv = REPLICA_E_BUSY;
+    if (rv == 0 && !warming->holds_targets && hold_targets(warming))
+        rv = REPLICA_E_AGAIN;
+    if (!api_call_goes_on(call))
+        return; /* There was no memory for a request. */
+    if (rv == REPLICA_E_AGAIN) {
+        if (node_now_ms() >= warming->report_at_ms)
+            api_call_progress_steps(call, warming->files);
+        warming->report_at_ms = node_now_ms() + REPORT_MS;
+        api_call_later(call, API_SELECTION_MS, find);
+    } else if (rv == REPLICA_E_TOOBIG) {
+        api_call_fail(call, rv, "%s: more than %u files are not cached; warm one directory at a time",
+                      warming->name, MISSING_MAX);
+    } else if (rv == REPLICA_E_BUSY) {
+        api_call_fail(call, rv, "%s: the node is prefetching too many files for other calls; try again later",
+                      warming->name);
+    } else if (rv != 0) {
+        api_selection_fail(call, rv);
+    } else {
+        on_found(warming);
+    }
+}
+
+/* Beginning */
+
+static int read_params(struct warming *warming, const struct replica_view_version *version)
+{
+    struct api_call *call = warming->call;
+    const struct replica_id *volume = &warming->selection.volume;
+    const struct gossip_volume *entry = gossip_control_volume(gossip_peer_control(api_peer(call)), volume);
+    struct replica_id id = *volume;
+    int code;
+    if (entry != NULL)
+        version_word_format(entry->name, version, warming->name);
+    warming->waits = true;
+    warming->pins = strcmp(call->method->name, "volume.pin") == 0;
+    code = api_params_get_bool(call, "wait", &warming->waits);
+    if (code != 0)
+        return code;
+    if (replica_id_is_zero(&call->kept))
+        return api_selection_read(call, &id, version, &warming->selection);
+    code = api_selection_of_pins(call, &id, &warming->selection);
+    if (code != 0)
+        api_call_fail(call, code, NULL);
+    return code;
+}
+
+static void on_refreshed(struct api_call *call, int code)
+{
+    const struct replica_id id = *api_volume_refresh_of(call);
+    const struct replica_view_version version = *api_volume_refresh_version_of(call);
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &id);
+    struct warming *warming;
+    if (code != 0 || volume == NULL) {
+        api_volume_refresh_fail(call, code);
+        return;
+    }
+    warming = api_call_new_state(call, sizeof *warming, free_warming); /* in the place of the refresh's */
+    if (warming == NULL)
+        return;
+    warming->call = call;
+    warming->is_strangers = replica_id_is_zero(&call->kept) && !api_is_own(call);
+    warming->selection.volume = id;
+    warming->seq = replica_volume_state(volume)->applied_seq;
+    if (read_params(warming, &version) != 0)
+        return;
+    if (replica_id_is_zero(&call->kept)) /* what is pinned need not be held */
+        for (size_t i = 0; i < warming->selection.n; i++)
+            hold(warming, i);
+    if (api_call_goes_on(call)) /* there was memory for all of it */
+        find(call);
+}
+
+void api_volume_warm(struct api_call *call)
+{
+    api_volume_refresh_version(call, on_refreshed);
+}

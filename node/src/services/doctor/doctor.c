@@ -1,0 +1,269 @@
+#include "services/doctor/doctor.h"
+
+#include "backends/credential/credential.h"
+#include "backends/store/store.h"
+#include "backends/store/vault.h"
+#include "daemon/shell/node.h"
+#include "fs/mount/hidden.h"
+#include "fs/mount/served.h"
+#include "fs/mountd/client.h"
+#include "replica/error.h"
+#include "replica/pack.h"
+#include "replica/plural.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <sys/timex.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+
+#define TEXT_MAX 1024
+#define MIB      ((uint64_t)1 << 20)
+/* Fewer free inodes than that are a warning: even small volumes need some thousands. */
+#define INODES_MIN 10000
+/* As docs/operations.md advises, for 1024 links on each channel. */
+#define DESCRIPTORS_WELL 8192
+
+void doctor_report_init(struct doctor_report *report)
+{
+    replica_buffer_init(&report->items);
+    report->n = 0;
+}
+
+void doctor_report_close(struct doctor_report *report)
+{
+    replica_buffer_close(&report->items);
+}
+
+void doctor_say(struct doctor_report *report, const char *check, enum doctor_state state, const char *advice,
+                const char *format, ...)
+{
+    static const char *const STATES[] = {"well", "warning", "wrong"};
+    struct replica_buffer *out = &report->items;
+    char text[TEXT_MAX];
+    va_list arguments;
+    assert(state == DOCTOR_WELL || advice[0] != '\0'); /* what is wrong comes with what to do */
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    replica_pack_map(out, 4);
+    replica_pack_cstr(out, "check");
+    replica_pack_cstr(out, check);
+    replica_pack_cstr(out, "state");
+    replica_pack_cstr(out, STATES[state]);
+    replica_pack_cstr(out, "text");
+    replica_pack_cstr(out, text);
+    replica_pack_cstr(out, "advice");
+    replica_pack_cstr(out, state == DOCTOR_WELL ? "" : advice);
+    report->n++;
+}
+
+/* The key */
+
+static void look_at_key(struct doctor_report *report, const struct node_config *config)
+{
+    struct gossip_principal principal;
+    struct node_keyring *keyring;
+    char *message = NULL;
+    uint64_t expires_ms, hours, now_ms = node_wall_ms();
+    if (config->key == NULL) {
+        doctor_say(report, "key", DOCTOR_WELL, "",
+                   "no key is set, so this is a single-node cluster on loopback");
+        return;
+    }
+    if (node_keys_read(config, &keyring, &principal, &message) != 0) {
+        doctor_say(report, "key", DOCTOR_WRONG, "set --key to a file from `remora keygen`, with mode 0600",
+                   "%s", message != NULL ? message : "out of memory");
+        free(message);
+        return;
+    }
+    expires_ms = node_keyring_expires(keyring);
+    hours = expires_ms > now_ms ? (expires_ms - now_ms) / 3600000 : 0;
+    if (expires_ms != 0 && expires_ms <= now_ms)
+        doctor_say(
+            report, "key", DOCTOR_WRONG,
+            "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
+            "the credential in %s has expired, so peers refuse this node", config->key);
+    else if (expires_ms != 0 && expires_ms - now_ms < NODE_KEY_SOON_MS)
+        doctor_say(
+            report, "key", DOCTOR_WARNING,
+            "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
+            "the credential in %s expires in %llu %s", config->key, (unsigned long long)hours,
+            replica_plural(hours, "hour", "hours"));
+    else
+        doctor_say(report, "key", DOCTOR_WELL, "", "%s is valid (%zu %s)", config->key,
+                   node_keyring_count(keyring), replica_plural(node_keyring_count(keyring), "key", "keys"));
+    node_keyring_destroy(&keyring);
+}
+
+/* The store and its disk */
+
+static void look_at_store(struct doctor_report *report, const char *path, bool runs)
+{
+    char *message = NULL;
+    int rv = node_store_examine(path, &message);
+    if (rv == REPLICA_E_BUSY && runs)
+        rv = 0;
+    if (rv == REPLICA_E_NOTFOUND)
+        doctor_say(report, "store", DOCTOR_WELL, "",
+                   "%s does not exist yet; the node creates it at its first start", path);
+    else if (rv != 0)
+        doctor_say(report, "store", DOCTOR_WRONG,
+                   node_vault_exists(path) ? "see docs/encryption.md"
+                                           : "see docs/troubleshooting.md, \"A damaged store\"",
+                   "%s", message != NULL ? message : replica_error_text(rv));
+    else
+        doctor_say(report, "store", DOCTOR_WELL, "",
+                   "%s has a supported format and a valid identity; the log is checked when the node starts",
+                   path);
+    free(message);
+}
+
+static void look_at_file_system(struct doctor_report *report, const char *path)
+{
+    static const struct {
+        unsigned long type;
+        const char *name, *why;
+    } BAD[] = {
+        {0x01021994, "tmpfs", "its data is lost at a reboot"},
+        {0x858458f6, "ramfs", "its data is lost at a reboot"},
+        {0x794c7630, "overlayfs", "it is a container's writable layer, which is deleted with the container"},
+        {0x6969, "NFS", "its locks and syncs are less reliable than those of a local disk"},
+        {0xff534d42, "CIFS", "its locks and syncs are less reliable than those of a local disk"},
+        {0xfe534d42, "SMB", "its locks and syncs are less reliable than those of a local disk"},
+        {0x65735546, "FUSE", "the durability of synced data depends on a user-space program"},
+        {0x01021997, "9p", "its locks and syncs are less reliable than those of a local disk"},
+    };
+    struct statfs disk;
+    if (statfs(path, &disk) != 0)
+        return;
+    for (size_t i = 0; i < sizeof BAD / sizeof BAD[0]; i++)
+        if ((unsigned long)disk.f_type == BAD[i].type) {
+            doctor_say(report, "file system", DOCTOR_WARNING, "set --data to a directory on a local disk",
+                       "%s is on %s: %s", path, BAD[i].name, BAD[i].why);
+            return;
+        }
+    doctor_say(report, "file system", DOCTOR_WELL, "", "%s is on a local disk", path);
+}
+
+static void look_at_disk(struct doctor_report *report, const struct node_config *config)
+{
+    uint64_t floor = node_config_free_space(config), space;
+    struct statvfs disk;
+    char path[PATH_MAX];
+    node_config_disk(config, path);
+    if (statvfs(path, &disk) != 0) {
+        doctor_say(report, "disk", DOCTOR_WRONG, "set --data to another directory", "%s: %s", path,
+                   strerror(errno));
+        return;
+    }
+    space = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (space < floor)
+        doctor_say(
+            report, "disk", DOCTOR_WRONG, "free disk space, or lower --free-space",
+            "%llu MiB are free at %s, and --free-space reserves %llu MiB, so the node accepts no more data",
+            (unsigned long long)(space / MIB), path, (unsigned long long)(floor / MIB));
+    else if (disk.f_files > 0 && disk.f_favail < INODES_MIN)
+        doctor_say(report, "disk", DOCTOR_WARNING, "remove files, or use a file system with more inodes",
+                   "%llu %s free at %s", (unsigned long long)disk.f_favail,
+                   replica_plural(disk.f_favail, "inode is", "inodes are"), path);
+    else
+        doctor_say(report, "disk", DOCTOR_WELL, "",
+                   "%llu MiB are free at %s, of which --free-space reserves %llu MiB",
+                   (unsigned long long)(space / MIB), path, (unsigned long long)(floor / MIB));
+    look_at_file_system(report, path);
+}
+
+/* The machine */
+
+static void look_at_limits(struct doctor_report *report)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    if (limit.rlim_max < DESCRIPTORS_WELL)
+        doctor_say(report, "descriptors", DOCTOR_WARNING,
+                   "set LimitNOFILE=16384 in the systemd unit, or run `ulimit -n 16384`",
+                   "the open file limit is %llu; a limit below %d reduces the number of peer connections",
+                   (unsigned long long)limit.rlim_max, DESCRIPTORS_WELL);
+    else
+        doctor_say(report, "descriptors", DOCTOR_WELL, "", "the open file limit is %llu",
+                   (unsigned long long)limit.rlim_max);
+}
+
+static void look_at_kernel(struct doctor_report *report)
+{
+    struct utsname name;
+    unsigned major = 0, minor = 0;
+    if (uname(&name) != 0 || sscanf(name.release, "%u.%u", &major, &minor) != 2)
+        return;
+    if (major < 5 || (major == 5 && minor < 10))
+        doctor_say(report, "kernel", DOCTOR_WARNING, "use Linux 5.10 or later",
+                   "Linux %s is older than the kernels that Remora is tested with", name.release);
+    else
+        doctor_say(report, "kernel", DOCTOR_WELL, "", "Linux %s on %s", name.release, name.machine);
+}
+
+/* Of the whole machine: what others' clocks say is api/doctor.c's. */
+static void look_at_clock(struct doctor_report *report)
+{
+    struct timex clock = {.modes = 0};
+    int state = adjtimex(&clock);
+    if (state < 0)
+        return; /* a container that may not ask */
+    if (state == TIME_ERROR || (clock.status & STA_UNSYNC) != 0)
+        doctor_say(report, "clock", DOCTOR_WARNING, "run an NTP client (systemd-timesyncd, chrony)",
+                   "the kernel reports that the clock is not synchronised");
+    else
+        doctor_say(report, "clock", DOCTOR_WELL, "", "the clock is synchronised to within %ld ms",
+                   clock.maxerror / 1000);
+}
+
+static void report_hidden(void *report, const char *text)
+{
+    doctor_say(report, "mounts", DOCTOR_WARNING, MOUNT_HIDDEN_ADVICE, "%s", text);
+}
+
+static void report_unserved(void *report, const char *path)
+{
+    doctor_say(report, "mounts", DOCTOR_WARNING, "start the node, or remove the mount with `remora umount`",
+               "no node serves the mount at %s, so calls in it wait or fail", path);
+}
+
+static void look_at_mounts(struct doctor_report *report, const struct node_config *config, const char *store,
+                           bool runs)
+{
+    if (!runs)
+        mount_served_each(store, report_unserved, report);
+    mount_hidden_each(store, report_hidden, report);
+    if (!mountd_client_needs_connection())
+        return;
+    if (config->mountd != NULL)
+        doctor_say(report, "mountd", DOCTOR_WRONG, "start remora-mountd, with --user for the node's user",
+                   "the node is not connected to remora-mountd at %s, so it cannot mount, and its mounts "
+                   "would not survive a restart",
+                   config->mountd);
+    else
+        doctor_say(report, "mountd", DOCTOR_WARNING, "the event mountd in the node's log gives the cause",
+                   "the node has no keeper, so its mounts would not survive a restart");
+}
+
+void doctor_machine(struct doctor_report *report, const struct node_config *config, bool runs)
+{
+    char store[PATH_MAX];
+    look_at_key(report, config);
+    if (doctor_encryption(report, config, runs, store))
+        look_at_store(report, store, runs);
+    look_at_disk(report, config);
+    look_at_mounts(report, config, store, runs);
+    look_at_limits(report);
+    look_at_kernel(report);
+    look_at_clock(report);
+}

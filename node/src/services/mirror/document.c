@@ -1,0 +1,304 @@
+#include "services/mirror/document.h"
+
+#include "platform/process/log.h"
+#include "services/mirror/claim.h"
+#include "services/mirror/refs.h"
+#include "services/mirror/space.h"
+#include "services/mirror/upstream.h"
+#include "services/mirror/usage.h"
+
+#include <jansson.h>
+
+#define WAIT_MS      60000 /* for another node's request, before this node sends its own */
+#define NO_QUORUM_MS 10000
+#define OUTAGE_MS    500 /* An outage is cached for less than a client's pause before its retry. */
+
+struct lookup {
+    struct mirror *mirror;
+    const struct mirror_query *query;
+    struct mirror_path path;
+    struct replica_id key;
+    struct mirror_session session;
+    struct mirror_document *stored;   /* the volume's copy, or NULL */
+    struct mirror_document *document; /* the best so far, or NULL */
+    bool is_unreadable;               /* The volume has a copy whose data this node cannot get. */
+};
+
+static struct mirror_path document_path(const struct mirror_query *query)
+{
+    static const char *const NAMES[] = {[MIRROR_DOCUMENT_PUBLIC] = "public",
+                                        [MIRROR_DOCUMENT_REVISION] = "revision",
+                                        [MIRROR_DOCUMENT_TREE] = "tree",
+                                        [MIRROR_DOCUMENT_REFS] = "refs"};
+    struct mirror_path name = mirror_layout_path("%s-%s.json", NAMES[query->kind], query->revision);
+    for (char *slash = name.text; (slash = strchr(slash, '/')) != NULL;)
+        *slash = ':'; /* No revision contains a colon. */
+    return mirror_layout_path(MIRROR_REPOS "/%s/%s", query->repo->folder, name.text);
+}
+
+static bool is_about_commit(const struct mirror_query *query)
+{
+    return hub_repo_is_hex(query->revision, HUB_SHA1_HEX);
+}
+
+/* How long the best document stays fresh; 0 if it has expired or is missing. */
+static uint64_t fresh_ms(const struct lookup *lookup)
+{
+    const struct mirror_document *document = lookup->document;
+    const uint64_t now_ms = node_wall_ms(), life_ms = lookup->mirror->config->refresh_ms;
+    uint64_t age_ms;
+    if (document == NULL || mirror_failure_is_outage(&document->failure))
+        return 0;
+    if (document->failure.status == 0 && is_about_commit(lookup->query))
+        return UINT64_MAX;
+    age_ms = now_ms > document->fetched_ms ? now_ms - document->fetched_ms : document->fetched_ms - now_ms;
+    return age_ms < life_ms ? life_ms - age_ms : 0;
+}
+
+static bool parse_document(const struct mirror_query *query, struct mirror_document *document)
+{
+    const struct replica_buffer *body = &document->body;
+    bool ok;
+    if (query->kind == MIRROR_DOCUMENT_TREE)
+        return mirror_tree_parse(&document->tree, body->data, body->size, &document->failure);
+    if (query->kind == MIRROR_DOCUMENT_REFS) {
+        json_t *refs = json_loadb((const char *)body->data, body->size, 0, NULL);
+        ok = json_is_array(json_object_get(refs, "branches"));
+        json_decref(refs);
+    } else {
+        ok = hub_answer_revision(body->data, body->size, &document->revision) == 0;
+    }
+    return ok || mirror_failure_set(&document->failure, 502,
+                                    "the upstream's response is not that of a Hub; check --hub-upstream");
+}
+
+/* Takes the reference. */
+static void adopt_document(struct lookup *lookup, struct mirror_document *document)
+{
+    mirror_cache_release(&lookup->document);
+    lookup->document = document;
+}
+
+/* The volume */
+
+static struct mirror_document *read_document(struct lookup *lookup, const struct mirror_stat *stat)
+{
+    struct mirror_document *document = mirror_cache_new_document(stat->mtime_ms);
+    uint8_t *data;
+    if (document == NULL)
+        return NULL;
+    if (stat->size == 0) {
+        mirror_failure_refuse(&document->failure, 404,
+                              lookup->query->kind == MIRROR_DOCUMENT_REVISION ? HUB_REFUSAL_REVISION
+                                                                              : HUB_REFUSAL_REPO);
+        return document;
+    }
+    data = stat->size <= MIRROR_DOCUMENT_MAX ? replica_buffer_reserve(&document->body, stat->size) : NULL;
+    document->body.size = stat->size;
+    if (data == NULL || mirror_session_read(&lookup->session, lookup->path.text, 0, data, stat->size) != 0 ||
+        !parse_document(lookup->query, document))
+        mirror_cache_release(&document);
+    return document;
+}
+
+static bool has_quorum(const struct mirror *mirror)
+{
+    return node_now_ms() >= mirror->no_quorum_until_ms;
+}
+
+static int note_quorum(struct mirror *mirror, int code)
+{
+    if (code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_INDETERMINATE)
+        mirror->no_quorum_until_ms = node_now_ms() + NO_QUORUM_MS;
+    return code;
+}
+
+static void load_stored(struct lookup *lookup, enum remora_reload_mode mode)
+{
+    struct mirror_document *known = lookup->document;
+    struct mirror_stat stat;
+    if (note_quorum(lookup->mirror, mirror_session_reload(&lookup->session, mode)) != 0)
+        return;
+    mirror_cache_release(&lookup->stored);
+    if (mirror_session_stat(&lookup->session, lookup->path.text, &stat) != 0)
+        return;
+    lookup->stored = known && known->fetched_ms == stat.mtime_ms ? mirror_cache_retain(known)
+                                                                 : read_document(lookup, &stat);
+    lookup->is_unreadable = lookup->stored == NULL;
+    if (lookup->stored &&
+        (known == NULL || known->fetched_ms < stat.mtime_ms || mirror_failure_is_outage(&known->failure)))
+        adopt_document(lookup, mirror_cache_retain(lookup->stored));
+}
+
+static void note_moved_branch(const struct lookup *lookup, struct mirror_session *session)
+{
+    const char *commit = lookup->document->revision.commit;
+    if (commit[0] != '\0' && !is_about_commit(lookup->query) &&
+        (lookup->stored == NULL || strcmp(lookup->stored->revision.commit, commit) != 0))
+        mirror_refs_note(session, lookup->query->repo, lookup->query->revision, commit);
+}
+
+static bool commit_document(const struct lookup *lookup, struct mirror_session *session,
+                            struct mirror_failure *ret_failure)
+{
+    const struct replica_buffer *body = &lookup->document->body;
+    int rv = mirror_session_reload(session, REMORA_RELOAD_LOCAL);
+    /* A replacement needs no further space, and may be what closes the repository to the public. */
+    if (rv == 0 && lookup->stored == NULL &&
+        !mirror_space_make(session, &(struct mirror_need){.repo = lookup->query->repo, .bytes = body->size},
+                           ret_failure))
+        return false;
+    if (rv == 0)
+        rv = mirror_session_put(session, lookup->path.text, body->data, body->size,
+                                lookup->document->fetched_ms);
+    if (rv == 0) {
+        note_moved_branch(lookup, session);
+        rv = mirror_session_commit(session);
+    }
+    return mirror_session_check(session, note_quorum(lookup->mirror, rv), ret_failure);
+}
+
+/* After a failure the document is served from memory, and a later lookup tries again. */
+static void store_document(const struct lookup *lookup)
+{
+    struct mirror_session session = {
+        .mirror = lookup->mirror, .writes = true, .timeout_ms = MIRROR_SESSION_SHORT_MS};
+    struct mirror_failure failure;
+    if (lookup->document == lookup->stored ||
+        (lookup->document->failure.status != 0 && lookup->stored == NULL))
+        return;
+    if (!commit_document(lookup, &session, &failure))
+        node_log(NODE_LOG_WARNING, "hub_not_stored", "repository=%s text=\"%s\"", lookup->query->repo->name,
+                 failure.text);
+    mirror_session_close(&session);
+}
+
+/* The Hub */
+
+static bool has_fallback(const struct lookup *lookup)
+{
+    return lookup->stored &&
+           !mirror_cache_is_revoked(lookup->mirror->cache, lookup->key, lookup->stored->fetched_ms);
+}
+
+/* failure: what another node has just been told, or NULL to ask the Hub. */
+static void request_document(struct lookup *lookup, const struct mirror_failure *failure)
+{
+    const struct mirror_query *query = lookup->query;
+    const char *base = lookup->mirror->config->upstream;
+    struct mirror_document *document = mirror_cache_new_document(node_wall_ms());
+    struct replica_buffer url = {0};
+    adopt_document(lookup, document);
+    if (document == NULL)
+        return;
+    if (failure != NULL) {
+        document->failure = *failure;
+        return;
+    }
+    if (query->kind == MIRROR_DOCUMENT_TREE)
+        hub_repo_tree_url(&url, base, query->repo, query->revision);
+    else if (query->kind == MIRROR_DOCUMENT_REFS)
+        hub_repo_api_url(&url, base, query->repo, "refs", NULL);
+    else
+        hub_repo_api_url(&url, base, query->repo, "revision", query->revision);
+    if (mirror_upstream_get(lookup->mirror, &url, query->authorization, has_fallback(lookup), &document->body,
+                            &document->failure))
+        parse_document(query, document);
+}
+
+/* A refusal of one caller's token says nothing about other callers. */
+static bool is_shareable(const struct lookup *lookup)
+{
+    const struct mirror_document *document = lookup->document;
+    return document != NULL && (lookup->query->kind == MIRROR_DOCUMENT_PUBLIC ||
+                                (document->failure.refusal != HUB_REFUSAL_REPO &&
+                                 document->failure.refusal != HUB_REFUSAL_GATED));
+}
+
+/* Waits until the volume has a fresh copy (HELD), or the caller has to get one. */
+static enum mirror_claim_state await_turn(struct lookup *lookup, struct mirror_claim **ret_claim,
+                                          struct mirror_failure *ret_failure)
+{
+    struct mirror *mirror = lookup->mirror;
+    const uint64_t until_ms = node_now_ms() + (lookup->stored ? MIRROR_SESSION_SHORT_MS : WAIT_MS);
+    for (bool has_waited = false; has_quorum(mirror) && node_now_ms() < until_ms; has_waited = true) {
+        const uint64_t seen = mirror->changes;
+        const enum mirror_claim_state state =
+            mirror_claim_try(&lookup->session, lookup->path.text, has_waited, ret_claim, ret_failure);
+        if (state == MIRROR_CLAIM_HELD && !mirror_await_change(mirror, seen, MIRROR_POLL_MS))
+            break;
+        load_stored(lookup, state == MIRROR_CLAIM_HELD ? REMORA_RELOAD_LOCAL : REMORA_RELOAD_QUORUM);
+        if (state != MIRROR_CLAIM_HELD || fresh_ms(lookup) > 0)
+            return state;
+    }
+    return MIRROR_CLAIM_ERROR;
+}
+
+static void refresh_document(struct lookup *lookup)
+{
+    struct mirror_claim *claim = NULL;
+    struct mirror_failure failure;
+    const enum mirror_claim_state state = await_turn(lookup, &claim, &failure);
+    if (fresh_ms(lookup) == 0)
+        request_document(lookup, state == MIRROR_CLAIM_FAILED ? &failure : NULL);
+    if (is_shareable(lookup) && !mirror_failure_is_outage(&lookup->document->failure)) {
+        /* The commit may fail, and the volume would then still call the repository public. */
+        const bool may_be_public =
+            lookup->stored ? lookup->stored->revision.is_public : lookup->is_unreadable;
+        if (lookup->query->kind == MIRROR_DOCUMENT_PUBLIC && may_be_public &&
+            !lookup->document->revision.is_public)
+            mirror_cache_revoke(lookup->mirror->cache, lookup->key,
+                                lookup->stored ? lookup->stored->fetched_ms + 1
+                                               : lookup->document->fetched_ms);
+        if (claim != NULL && has_quorum(lookup->mirror))
+            store_document(lookup);
+    }
+    mirror_claim_release(&claim, is_shareable(lookup) ? &lookup->document->failure : NULL);
+}
+
+/* Even a fresh document is compared with the volume now and then, because its repository may have been evicted. */
+static void revalidate(struct lookup *lookup)
+{
+    struct mirror *mirror = lookup->mirror;
+    uint64_t valid_ms = mirror_usage_period_ms(mirror);
+    load_stored(lookup, REMORA_RELOAD_LOCAL);
+    if (fresh_ms(lookup) == 0 || lookup->document != lookup->stored)
+        refresh_document(lookup);
+    if (!is_shareable(lookup))
+        return;
+    if (!mirror_failure_is_outage(&lookup->document->failure)) {
+        const uint64_t left_ms = fresh_ms(lookup);
+        valid_ms = left_ms < valid_ms ? left_ms : valid_ms;
+    } else if (has_fallback(lookup)) {
+        node_log(NODE_LOG_WARNING, "hub_stale", "repository=%s text=\"%s\"", lookup->query->repo->name,
+                 lookup->document->failure.text);
+        mirror->counters.stale_answers++;
+        adopt_document(lookup, mirror_cache_retain(lookup->stored));
+    } else {
+        valid_ms = OUTAGE_MS < valid_ms ? OUTAGE_MS : valid_ms;
+    }
+    mirror_cache_put(mirror->cache, lookup->key, lookup->document, valid_ms);
+}
+
+struct mirror_document *mirror_document_get(struct mirror *mirror, const struct mirror_query *query,
+                                            struct mirror_failure *ret_failure)
+{
+    struct lookup lookup = {.mirror = mirror,
+                            .query = query,
+                            .path = document_path(query),
+                            .session = {.mirror = mirror, .timeout_ms = MIRROR_SESSION_SHORT_MS}};
+    bool is_valid;
+    lookup.key = mirror_cache_key(mirror->cache, lookup.path.text);
+    lookup.document = mirror_cache_get(mirror->cache, lookup.key, &is_valid);
+    if (!is_valid)
+        revalidate(&lookup);
+    mirror_cache_release(&lookup.stored);
+    mirror_session_close(&lookup.session);
+    if (lookup.document == NULL) {
+        mirror_failure_no_memory(ret_failure);
+    } else if (lookup.document->failure.status != 0) {
+        *ret_failure = lookup.document->failure;
+        mirror_cache_release(&lookup.document);
+    }
+    return lookup.document;
+}

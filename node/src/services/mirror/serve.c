@@ -1,0 +1,170 @@
+#include "services/mirror/serve.h"
+
+#include "platform/http/format.h"
+#include "platform/process/http.h"
+#include "services/mirror/access.h"
+#include "services/mirror/route.h"
+#include "services/mirror/upstream.h"
+#include "services/mirror/usage.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct call {
+    struct mirror *mirror;
+    struct mirror_exchange *exchange;
+    struct mirror_route route;
+    struct mirror_access access;
+};
+
+static struct mirror_document *get_document(struct call *call, enum mirror_document_kind kind,
+                                            const char *revision)
+{
+    const struct mirror_query query = {kind, &call->route.repo, revision, call->access.authorization};
+    return mirror_document_get(call->mirror, &query, &call->exchange->failure);
+}
+
+static struct mirror_document *get_revision(struct call *call)
+{
+    struct mirror_document *known = call->access.main;
+    const char *revision = call->route.revision;
+    if (known != NULL && (strcmp(revision, "main") == 0 || strcmp(revision, known->revision.commit) == 0))
+        return mirror_cache_retain(known);
+    return get_document(call, MIRROR_DOCUMENT_REVISION, revision);
+}
+
+/* Takes the document, which is NULL after a failure. */
+static bool serve_document(struct call *call, struct mirror_document *document)
+{
+    if (document == NULL)
+        return false;
+    replica_buffer_append(&call->exchange->json, document->body.data, document->body.size);
+    mirror_cache_release(&document);
+    return true;
+}
+
+static bool resolve_commit(struct call *call)
+{
+    struct mirror_document *info = NULL;
+    if (!hub_repo_is_hex(call->route.revision, HUB_SHA1_HEX) && (info = get_revision(call)) == NULL)
+        return false;
+    memcpy(call->exchange->commit, info ? info->revision.commit : call->route.revision, HUB_SHA1_HEX);
+    mirror_cache_release(&info);
+    return true;
+}
+
+static bool select_range(struct mirror_exchange *exchange, uint64_t total, uint64_t *ret_first)
+{
+    exchange->size = total;
+    if (exchange->range[0] == '\0' ||
+        (exchange->if_range[0] != '\0' && strcmp(exchange->if_range, exchange->etag) != 0))
+        return true;
+    if (!node_http_range_parse(exchange->range, total, ret_first, &exchange->size)) {
+        snprintf(exchange->content_range, sizeof exchange->content_range, "bytes */%" PRIu64, total);
+        return mirror_failure_set(&exchange->failure, 416, "the range lies outside the file");
+    }
+    if (total > 0)
+        snprintf(exchange->content_range, sizeof exchange->content_range,
+                 "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, *ret_first, *ret_first + exchange->size - 1,
+                 total);
+    return true;
+}
+
+static bool serve_file(struct call *call, const struct hub_entry *entry)
+{
+    struct mirror_exchange *exchange = call->exchange;
+    struct mirror_file file = {.repo = call->route.repo, .size = entry->size};
+    const char *dash = strchr(exchange->range, '-');
+    struct mirror_range range = {.is_open_ended = dash != NULL && dash[1] == '\0'};
+    strcpy(file.commit, exchange->commit);
+    strcpy(file.path, call->route.path);
+    strcpy(file.checksum, entry->checksum);
+    snprintf(exchange->etag, sizeof exchange->etag, "\"%s\"", file.checksum);
+    if (!select_range(exchange, file.size, &range.first))
+        return false;
+    range.end = range.first + exchange->size;
+    if (strcmp(exchange->method, "HEAD") == 0 && file.size > 0) /* Clients send no GET for an empty file. */
+        return true;
+    exchange->body =
+        mirror_body_open(call->mirror, &file, call->access.authorization, range, &exchange->failure);
+    if (exchange->body == NULL)
+        exchange->content_range[0] = '\0';
+    return exchange->body != NULL;
+}
+
+static bool serve_from_tree(struct call *call, const struct mirror_tree *tree)
+{
+    struct mirror_exchange *exchange = call->exchange;
+    const struct mirror_route *route = &call->route;
+    const struct hub_entry *entry = mirror_tree_find(tree, route->path);
+    if (route->kind == MIRROR_ROUTE_FILE && entry != NULL && !entry->is_directory)
+        return serve_file(call, entry);
+    if (route->kind == MIRROR_ROUTE_PATHS_INFO)
+        mirror_tree_write_selection(tree, (char *)exchange->form.data, &exchange->json);
+    else if (route->kind == MIRROR_ROUTE_TREE && (entry ? entry->is_directory : route->path[0] == '\0'))
+        mirror_tree_write_listing(tree, route->path, exchange->is_recursive, &exchange->json);
+    else
+        return mirror_failure_refuse(&exchange->failure, 404, HUB_REFUSAL_ENTRY);
+    return true;
+}
+
+static bool serve_route(struct call *call)
+{
+    struct mirror_document *listing;
+    bool ok;
+    switch (call->route.kind) {
+    case MIRROR_ROUTE_AUTH_CHECK:
+        http_format(&call->exchange->json, "\"OK\"");
+        return true;
+    case MIRROR_ROUTE_REVISION:
+        return serve_document(call, get_revision(call));
+    case MIRROR_ROUTE_REFS:
+        return serve_document(call, get_document(call, MIRROR_DOCUMENT_REFS, "all"));
+    default:
+        listing =
+            resolve_commit(call) ? get_document(call, MIRROR_DOCUMENT_TREE, call->exchange->commit) : NULL;
+        ok = listing != NULL && serve_from_tree(call, &listing->tree);
+        mirror_cache_release(&listing);
+        return ok;
+    }
+}
+
+static bool parse_request(struct mirror_exchange *exchange, struct mirror_route *ret_route)
+{
+    const bool is_known = mirror_route_parse(exchange->target, ret_route);
+    const bool is_form = is_known && ret_route->kind == MIRROR_ROUTE_PATHS_INFO;
+    if (is_form ? strcmp(exchange->method, "POST") != 0
+                : strcmp(exchange->method, "GET") != 0 && strcmp(exchange->method, "HEAD") != 0)
+        return mirror_failure_set(
+            &exchange->failure, 405,
+            "Remora's Hub endpoint is read-only; unset HF_ENDPOINT to write to the Hub");
+    if (!is_known)
+        return mirror_failure_set(
+            &exchange->failure, 404,
+            "Remora's Hub endpoint serves only the files and listings of models and data sets");
+    if (exchange->form.failed || strlen(exchange->authorization) > MIRROR_AUTHORIZATION_MAX)
+        return mirror_failure_set(&exchange->failure, 413, "the request's body or token is too long");
+    return true;
+}
+
+bool mirror_serve(struct mirror *mirror, struct mirror_exchange *exchange)
+{
+    struct call call = {.mirror = mirror, .exchange = exchange};
+    bool ok = parse_request(exchange, &call.route) &&
+              mirror_access_check(mirror, &call.route.repo, exchange->authorization, &call.access,
+                                  &exchange->failure);
+    if (ok && (exchange->usage = mirror_usage_begin(mirror, &call.route.repo)) == NULL)
+        ok = mirror_failure_set(&exchange->failure, 429,
+                                "too many repositories are in use on this node; try again");
+    ok = ok && serve_route(&call);
+    mirror_cache_release(&call.access.main);
+    return ok;
+}
+
+void mirror_serve_close(struct mirror *mirror, struct mirror_exchange *exchange)
+{
+    mirror_body_destroy(&exchange->body);
+    mirror_usage_end(mirror, &exchange->usage);
+    replica_buffer_close(&exchange->form);
+    replica_buffer_close(&exchange->json);
+}

@@ -1,0 +1,294 @@
+#include "services/mirror/session.h"
+
+#include "platform/http/format.h"
+#include "platform/process/loop.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define LIST_PAGE     64
+#define WATCH_WAIT_MS 20000 /* within the client's timeout */
+#define NS_PER_MS     1000000
+
+static void close_streamed(struct mirror_session *session)
+{
+    if (session->open_path != NULL && session->open_fd >= 0)
+        close(session->open_fd);
+    free(session->open_path);
+    session->open_path = NULL;
+}
+
+void mirror_session_close(struct mirror_session *session)
+{
+    close_streamed(session);
+    if (session->remora == NULL)
+        return;
+    pthread_mutex_lock(&session->mirror->lock);
+    LIST_REMOVE(session, link);
+    pthread_mutex_unlock(&session->mirror->lock);
+    if (session->fd >= 0)
+        close(session->fd);
+    remora_close(&session->remora);
+    session->has_view = false;
+}
+
+void mirror_session_interrupt_all(struct mirror *mirror)
+{
+    for (struct mirror_session *session = LIST_FIRST(&mirror->sessions); session;
+         session = LIST_NEXT(session, link))
+        shutdown(session->fd, SHUT_RDWR);
+}
+
+static int connect_once(struct mirror_session *session)
+{
+    struct mirror *mirror = session->mirror;
+    int rv;
+    if (session->remora != NULL && !remora_is_lost(session->remora))
+        return 0;
+    mirror_session_close(session);
+    rv = remora_connect(mirror->socket, 0, &session->remora, NULL);
+    if (rv != 0)
+        return rv;
+    if (session->timeout_ms != 0)
+        remora_set_timeout(session->remora, session->timeout_ms);
+    session->fd = fcntl(session->remora->fd, F_DUPFD_CLOEXEC, 0);
+    pthread_mutex_lock(&mirror->lock);
+    LIST_INSERT_HEAD(&mirror->sessions, session, link);
+    pthread_mutex_unlock(&mirror->lock);
+    if (session->fd >= 0 && !mirror->is_stopping)
+        return 0;
+    mirror_session_close(session);
+    return REPLICA_E_UNAVAILABLE;
+}
+
+bool mirror_session_check(const struct mirror_session *session, int code, struct mirror_failure *ret_failure)
+{
+    return code == 0 || mirror_failure_set(ret_failure, code == REPLICA_E_NOSPACE ? 507 : 503,
+                                           "Remora volume %s: %s", session->mirror->config->volume,
+                                           session->remora ? remora_error(session->remora)
+                                                           : "the node does not accept connections");
+}
+
+struct replica_buffer mirror_session_params(const struct mirror_session *session, size_t more)
+{
+    struct replica_buffer params = {0};
+    replica_pack_map(&params, 1 + more);
+    client_pack_path(&params, "name", session->mirror->config->volume);
+    return params;
+}
+
+int mirror_session_call(struct mirror_session *session, const char *method, struct replica_buffer *params,
+                        struct client_result *ret_result)
+{
+    const int rv = connect_once(session);
+    *ret_result = (struct client_result){0};
+    if (rv == 0)
+        return client_result_of_call(session->remora, method, params, ret_result);
+    replica_buffer_close(params);
+    return rv;
+}
+
+int mirror_session_watch(struct mirror_session *session, struct replica_buffer *cursor)
+{
+    struct replica_buffer params = mirror_session_params(session, cursor->size > 0 ? 2 : 0);
+    struct replica_pack_reader value;
+    struct client_result result;
+    const char *text;
+    size_t n;
+    int rv;
+    if (cursor->size > 0) {
+        client_pack_path(&params, "cursor", http_format_text(cursor));
+        client_pack_key(&params, "wait_ms");
+        replica_pack_uint(&params, WATCH_WAIT_MS);
+    }
+    rv = mirror_session_call(session, "volume.watch", &params, &result);
+    replica_buffer_clear(cursor);
+    if (rv == 0 && client_result_find(&result, "cursor", &value) &&
+        replica_pack_read_str(&value, result.n, &text, &n) == 0)
+        http_format_bytes(cursor, text, n);
+    client_result_close(&result);
+    return rv;
+}
+
+/* History would keep evicted files and the pieces of downloads, and a bucket would store them. */
+static int create_volume(struct mirror_session *session)
+{
+    struct replica_buffer params = mirror_session_params(session, 3);
+    struct client_result result;
+    int rv;
+    client_pack_key(&params, "if_missing");
+    replica_pack_bool(&params, true);
+    client_pack_key(&params, "history_ms");
+    replica_pack_uint(&params, 0);
+    client_pack_key(&params, "bucket");
+    replica_pack_bool(&params, false);
+    rv = mirror_session_call(session, "volume.create", &params, &result);
+    client_result_close(&result);
+    return rv;
+}
+
+static int open_view(struct mirror_session *session, enum remora_reload_mode mode)
+{
+    const unsigned flags =
+        (session->writes ? 0u : REMORA_READ_ONLY) | (mode == REMORA_RELOAD_LOCAL ? REMORA_LOCAL : 0u);
+    const int rv =
+        remora_view_open(session->remora, session->mirror->config->volume, NULL, NULL, flags, &session->view);
+    session->has_view = rv == 0;
+    return rv;
+}
+
+int mirror_session_reload(struct mirror_session *session, enum remora_reload_mode mode)
+{
+    struct remora_reload reload = {0};
+    int rv = connect_once(session);
+    if (rv != 0)
+        return rv;
+    if (session->has_view) {
+        rv = remora_reload(session->remora, &session->view, mode, NULL, &reload);
+        remora_reload_free(&reload);
+        return rv;
+    }
+    rv = open_view(session, mode);
+    if ((rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DELETED) && (rv = create_volume(session)) == 0)
+        rv = open_view(session, mode);
+    return rv;
+}
+
+int mirror_session_commit(struct mirror_session *session)
+{
+    struct remora_commit commit = {0};
+    struct remora_reload reload = {0};
+    int rv = remora_commit(session->remora, &session->view, &commit);
+    /* Afterwards, the other sessions of this node see the commit too. */
+    if (rv == 0 && commit.paths > 0)
+        rv = remora_reload(session->remora, &session->view, REMORA_RELOAD_AT_LEAST, commit.token, &reload);
+    remora_reload_free(&reload);
+    remora_commit_free(&commit);
+    return rv;
+}
+
+bool mirror_session_is_own(const struct remora_entry *entry)
+{
+    for (size_t i = 0; i < entry->xattrs_n; i++)
+        if (strcmp(entry->xattrs[i].name, MIRROR_XATTR) == 0)
+            return true;
+    return false;
+}
+
+int mirror_session_stat(struct mirror_session *session, const char *path, struct mirror_stat *ret_stat)
+{
+    struct remora_entry entry;
+    const int rv = remora_stat(session->remora, &session->view, path, &entry);
+    if (rv != 0)
+        return rv;
+    *ret_stat = (struct mirror_stat){entry.size, (uint64_t)entry.mtime_ns / NS_PER_MS,
+                                     mirror_session_is_own(&entry), entry.complete};
+    remora_entry_free(&entry);
+    return 0;
+}
+
+bool mirror_session_has(struct mirror_session *session, const char *path)
+{
+    return mirror_session_stat(session, path, &(struct mirror_stat){0}) == 0;
+}
+
+int mirror_session_read(struct mirror_session *session, const char *path, uint64_t offset, void *data,
+                        size_t n)
+{
+    size_t read_n = 0;
+    const int rv = remora_read(session->remora, &session->view, path, offset, data, n, &read_n);
+    return rv == 0 && read_n < n ? client_fail(session->remora, REPLICA_E_CORRUPT, "%s is truncated", path)
+                                 : rv;
+}
+
+static void open_streamed(struct mirror_session *session, const char *path)
+{
+    struct mirror_stat stat;
+    close_streamed(session);
+    session->open_path = strdup(path);
+    session->open_fd = -1;
+    if (session->open_path != NULL && session->hashes && mirror_session_stat(session, path, &stat) == 0 &&
+        stat.is_local && stat.size > CLIENT_DATA_MAX)
+        remora_open(session->remora, &session->view, path, &session->open_fd, &stat.size, NULL);
+}
+
+int mirror_session_stream(struct mirror_session *session, const char *path, uint64_t offset, void *data,
+                          size_t n)
+{
+    if (session->open_path == NULL || strcmp(session->open_path, path) != 0)
+        open_streamed(session, path);
+    if (session->open_fd >= 0 && pread(session->open_fd, data, n, (off_t)offset) == (ssize_t)n)
+        return 0;
+    return mirror_session_read(session, path, offset, data, n);
+}
+
+int mirror_session_list(struct mirror_session *session, const char *path, const char *after,
+                        int (*visit)(void *context, const struct remora_entry *entry), void *context)
+{
+    struct mirror_path last = mirror_layout_path("%s", after);
+    int rv = 0;
+    for (bool more = true; more && rv == 0;) {
+        struct remora_entry *entries;
+        size_t n;
+        rv = remora_list(session->remora, &session->view, path, last.text[0] ? last.text : NULL, LIST_PAGE,
+                         &entries, &n, &more);
+        if (rv != 0)
+            return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        if (n > 0)
+            last = mirror_layout_path("%s", entries[n - 1].path);
+        for (size_t i = 0; i < n; i++) {
+            rv = rv == 0 ? visit(context, &entries[i]) : rv;
+            remora_entry_free(&entries[i]);
+        }
+        free(entries);
+    }
+    return rv < 0 ? rv : 0;
+}
+
+static int put_marked(struct mirror_session *session, const char *path, struct remora_entry entry,
+                      uint64_t mtime_ms)
+{
+    struct remora_xattr mark = {(char *)MIRROR_XATTR, (uint8_t *)"1", 1};
+    entry.path = (char *)path;
+    entry.kind = entry.target ? REMORA_SYMLINK : REMORA_FILE;
+    entry.mode = entry.target ? 0777 : 0644;
+    entry.uid = geteuid();
+    entry.gid = getegid();
+    entry.mtime_ns = (int64_t)mtime_ms * NS_PER_MS;
+    entry.xattrs = &mark;
+    entry.xattrs_n = 1;
+    return remora_put(session->remora, &session->view, &entry, 1, true);
+}
+
+int mirror_session_put(struct mirror_session *session, const char *path, const void *data, size_t n,
+                       uint64_t mtime_ms)
+{
+    int fd, rv;
+    if (n <= CLIENT_DATA_MAX)
+        return put_marked(session, path,
+                          (struct remora_entry){.data = n > 0 ? data : "", .size = n, .fd = -1}, mtime_ms);
+    fd = memfd_create("remora-hub", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd >= 0 && write(fd, data, n) == (ssize_t)n &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) == 0)
+        rv = put_marked(session, path, (struct remora_entry){.size = n, .fd = fd}, mtime_ms);
+    else
+        rv = client_fail(session->remora, REPLICA_E_NOMEM, "out of memory or file descriptors");
+    if (fd >= 0)
+        close(fd);
+    return rv;
+}
+
+int mirror_session_put_link(struct mirror_session *session, const char *path, const char *target)
+{
+    return put_marked(session, path, (struct remora_entry){.target = (char *)target, .fd = -1},
+                      node_wall_ms());
+}
+
+int mirror_session_touch(struct mirror_session *session, const char *directory, const char *name)
+{
+    return mirror_session_put(session, mirror_layout_path("%s/%s", directory, name).text, NULL, 0,
+                              node_wall_ms());
+}

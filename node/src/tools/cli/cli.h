@@ -1,0 +1,214 @@
+/* cli: the command line. Every verb but `remora node` is a client of a node's local API (remora/remora.h) and
+ * nothing more.
+ *
+ * A verb is a row of the table in verbs.c and a function that gets a struct cli and returns an exit code.
+ * What failed has been said on standard error by then. Single-threaded. */
+#ifndef CLI_CLI_H
+#define CLI_CLI_H
+
+#include "remora/remora.h"
+#include "replica/error.h"
+#include "replica/pack.h"
+#include "tools/cli/args.h"
+#include "tools/cli/output/format.h"
+#include "tools/cli/output/progress.h"
+#include "tools/cli/paths/path.h"
+
+#include <stdio.h>
+
+enum cli_exit {
+    CLI_DONE = 0,
+    CLI_FAILED = 1,
+    CLI_REFUSED = 2, /* usage, or refused: it exists */
+    CLI_UNAVAILABLE = 3,
+    CLI_INDETERMINATE = 4,
+    CLI_NO_SPACE = 5,
+    CLI_BUSY = 6,
+    CLI_DENIED = 7,
+    CLI_INTERRUPTED = 130,
+};
+
+#define CLI_CONNECT_MS 10000 /* how long verbs wait for a node that is starting */
+#define CLI_TIMEOUT_MS 30000
+
+/* See cli/patience.h. */
+struct cli_patience {
+    bool is_waiting;             /* a call that may last is under way */
+    bool told;                   /* once is enough */
+    uint64_t bytes;              /* that it had done at the last look */
+    int64_t since_ms, looked_ms; /* when that changed, and when the node was asked last */
+};
+
+struct cli {
+    struct cli_args args;
+    const struct cli_verb *verbs;
+    size_t verbs_n;
+    bool json, quiet;
+    bool terminal; /* standard output is one */
+    /* Standard error is one. Found out at the start: right before a commit a signal would come too late. */
+    bool errors_on_terminal;
+    uint32_t timeout_ms;
+    struct remora *remora; /* NULL: not connected */
+    struct remora_view view;
+    bool view_open;
+    struct cli_progress progress;
+    struct cli_patience patience;
+};
+
+/* argv as main has it; returns the exit code. */
+int cli_main(int argc, char **argv);
+/* `remora node …`, argv as main has it: does not return, or an exit code. */
+int cli_become_node(char **argv);
+
+/* Options of the verb in course. */
+bool cli_flag(const struct cli *cli, const char *option);
+const char *cli_text(const struct cli *cli, const char *option); /* NULL: not given */
+uint64_t cli_number(const struct cli *cli, const char *option, uint64_t otherwise);
+
+/* "remora: …" on standard error; returns code, so that a verb can end with it. */
+int cli_fail(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void cli_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* A word about success, on standard error; nothing with --quiet or --json. */
+void cli_say(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+int cli_no_memory(void);
+/* For verbs that write a file's own bytes to standard output. 0, or CLI_REFUSED after saying so. */
+int cli_refuse_json(const struct cli *cli);
+
+/* "QUESTION NAME? [y/N]", unless -y was given. 0: go on, or CLI_REFUSED after saying so. Who cannot be asked has to
+ * say -y. */
+int cli_confirm(const struct cli *cli, const char *question, const char *name);
+
+/* The exit code that an error of the API stands for. */
+int cli_exit_of(int error);
+int cli_exit_of_errno(int error); /* of a local call */
+/* Says what the last call of remora.h complained of, and returns the exit code of `error`. about: the thing,
+ * or NULL. */
+int cli_call_fail(struct cli *cli, int error, const char *about);
+/* Whether the node's message for the last failed call names a symbolic link as the cause. */
+bool cli_call_blames_link(const struct cli *cli);
+
+/* Interrupts: SIGINT and SIGTERM set a flag once a node is connected; before that they just end the process.
+ */
+void cli_catch_interrupts(void);
+bool cli_interrupted(void);
+bool cli_terminated(void); /* by SIGTERM: asked to stop in good order */
+/* Interrupts system calls that wait, as often; 0: no longer. Nothing is set, and nothing else happens. */
+void cli_wake_every(uint32_t ms);
+
+/* Before another program is started: it gets the limits that this one was given, since some do work for each
+ * descriptor that they may have. */
+void cli_restore_limits(void);
+
+/* A connection, within the time that verbs wait for a node. 0 or an exit code. */
+int cli_connect(struct cli *cli);
+void cli_connect_prepare(struct cli *cli); /* what a new connection in cli->remora needs */
+/* Connects if need be and opens a private view: of the newest commit, unless --local was given. 0 or an exit
+ * code. */
+int cli_connect_view(struct cli *cli, const char *volume, unsigned flags);
+/* Commits what was done in the view and tells of it: one line, or with --json the documented object. count:
+ * of what was put, or NULL. 0 or an exit code. */
+int cli_commit(struct cli *cli, const char *what, const struct cli_count *count);
+/* The same in steps, for a verb that may make several commits. ret_commit is for remora_commit_free. 0 or an exit
+ * code. */
+int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit);
+void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *count,
+                     const struct remora_commit *commit);
+/* Adds the next one to all before it ({0} at first): sums, and the token of the last one. Both are to be freed
+ * as before. 0 or an exit code. */
+int cli_commit_join(struct remora_commit *all, struct remora_commit *next);
+void cli_disconnect(struct cli *cli);
+
+/* Any method; params is taken. result is closed by cli_result_close either way. 0 or an exit code. */
+struct cli_result {
+    void *data;
+    size_t size;
+};
+int cli_call(struct cli *cli, const char *method, struct replica_buffer *params, const char *about,
+             struct cli_result *ret_result);
+void cli_result_close(struct cli_result *result);
+void cli_result_reader(const struct cli_result *result, struct replica_pack_reader *ret_reader);
+
+/* Values of a result's map, which comes from a node that may be newer: what is missing reads as nothing. */
+bool cli_result_find(const struct replica_pack_reader *map, const char *key,
+                     struct replica_pack_reader *ret_reader);
+void cli_result_text(const struct replica_pack_reader *map, const char *key, char *ret_text,
+                     size_t size); /* cut to size */
+/* The same for what is printed, such as names that other nodes gave themselves: without control characters. */
+void cli_result_label(const struct replica_pack_reader *map, const char *key, char *ret_text, size_t size);
+uint64_t cli_result_number(const struct replica_pack_reader *map, const char *key);
+bool cli_result_bool(const struct replica_pack_reader *map, const char *key);
+/* Says so if a listing did not fit into the answer. what: "volumes" */
+void cli_result_warn_more(const struct replica_pack_reader *map, const char *what);
+/* Enters the array under key: its number of items, with ret_reader at the first; 0 if there is none. */
+size_t cli_result_array(const struct replica_pack_reader *map, const char *key,
+                        struct replica_pack_reader *ret_reader);
+
+/* How many nodes are to vote, as an option said. 0, or CLI_REFUSED after saying why not. */
+int cli_voters_check(const char *option, uint64_t n);
+
+/* The verbs, one file for each family. */
+int cli_verb_help(struct cli *cli);
+int cli_verb_version(struct cli *cli);
+int cli_verb_keygen(struct cli *cli);
+int cli_verb_key_list(struct cli *cli);
+int cli_verb_key_revoke(struct cli *cli);
+int cli_verb_wait(struct cli *cli);
+int cli_verb_doctor(struct cli *cli);
+int cli_verb_bench(struct cli *cli);
+int cli_verb_bucket_check(struct cli *cli);
+int cli_verb_volume_create(struct cli *cli);
+int cli_verb_volume_clone(struct cli *cli);
+int cli_verb_volume_recover(struct cli *cli);
+int cli_verb_volume_list(struct cli *cli);
+int cli_verb_volume_info(struct cli *cli);
+int cli_verb_volume_set(struct cli *cli);
+int cli_verb_volume_bucket(struct cli *cli);
+int cli_verb_volume_rename(struct cli *cli);
+int cli_verb_volume_delete(struct cli *cli);
+int cli_verb_volume_undelete(struct cli *cli);
+int cli_verb_volume_voters(struct cli *cli);
+int cli_verb_volume_verify(struct cli *cli);
+int cli_verb_volume_fsck(struct cli *cli);
+int cli_verb_volume_gc(struct cli *cli);
+int cli_verb_cluster_init(struct cli *cli);
+int cli_verb_cluster_leave(struct cli *cli);
+int cli_verb_cluster_recover(struct cli *cli);
+int cli_verb_cluster_members(struct cli *cli);
+int cli_verb_cluster_status(struct cli *cli);
+int cli_verb_cluster_transfers(struct cli *cli);
+int cli_verb_dashboard(struct cli *cli);
+int cli_verb_top(struct cli *cli);
+int cli_verb_ls(struct cli *cli);
+int cli_verb_stat(struct cli *cli);
+int cli_verb_cat(struct cli *cli);
+int cli_verb_du(struct cli *cli);
+int cli_verb_mkdir(struct cli *cli);
+int cli_verb_mv(struct cli *cli);
+int cli_verb_rm(struct cli *cli);
+int cli_verb_cp(struct cli *cli);
+int cli_verb_diff(struct cli *cli);
+int cli_verb_put(struct cli *cli);
+int cli_verb_get(struct cli *cli);
+int cli_verb_checkout(struct cli *cli);
+int cli_verb_import(struct cli *cli);
+int cli_verb_export(struct cli *cli);
+int cli_views_commit(struct cli *cli);
+int cli_views_reload(struct cli *cli);
+int cli_views_hold(struct cli *cli);
+int cli_verb_log(struct cli *cli);
+int cli_verb_show_commit(struct cli *cli);
+int cli_verb_mount(struct cli *cli);
+int cli_verb_mounts(struct cli *cli);
+int cli_verb_watch(struct cli *cli);
+int cli_verb_umount(struct cli *cli);
+int cli_verb_run(struct cli *cli);
+int cli_views_discard(struct cli *cli);
+int cli_verb_restore(struct cli *cli);
+int cli_verb_purge(struct cli *cli);
+int cli_verb_tag(struct cli *cli);
+int cli_verb_warm(struct cli *cli);
+int cli_verb_pin(struct cli *cli);
+int cli_verb_unpin(struct cli *cli);
+int cli_verb_evict(struct cli *cli);
+
+#endif

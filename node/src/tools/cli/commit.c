@@ -1,0 +1,167 @@
+/* The one commit at the end of a verb that writes, and what is told of it. */
+#include "replica/plural.h"
+#include "tools/cli/cli.h"
+#include "tools/cli/files/lost.h"
+#include "tools/cli/mount/mount.h"
+#include "tools/cli/output/json.h"
+#include "tools/cli/patience.h"
+#include "tools/cli/view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define MOUNT_LABEL "mount:" /* how the labels of mounts begin */
+
+/* Nothing was to be committed: there is no id. */
+static bool is_nothing(const struct remora_commit *commit)
+{
+    return strspn(commit->commit, "0") == strlen(commit->commit);
+}
+
+static void print_paths(struct cli_json *json, const char *key, char *const *paths, size_t n)
+{
+    cli_json_key(json, key);
+    cli_json_begin(json, '[');
+    for (size_t i = 0; i < n; i++)
+        cli_json_text(json, paths[i], strlen(paths[i]));
+    cli_json_end(json, ']');
+}
+
+static void print_commit(const struct remora_commit *commit, const struct cli_count *count)
+{
+    struct cli_json json;
+    cli_json_init(&json, stdout);
+    cli_json_begin(&json, '{');
+    cli_json_pair_text(&json, "token", commit->token);
+    cli_json_key(&json, "commit");
+    if (is_nothing(commit))
+        cli_json_null(&json);
+    else
+        cli_json_text(&json, commit->commit, strlen(commit->commit));
+    cli_json_pair_uint(&json, "paths", commit->paths);
+    cli_json_pair_uint(&json, "bytes", commit->bytes);
+    if (count != NULL) {
+        cli_json_pair_uint(&json, "files", count->files);
+        cli_json_pair_uint(&json, "directories", count->directories);
+        cli_json_pair_uint(&json, "excluded", count->excluded);
+    }
+    print_paths(&json, "lost", commit->lost, commit->lost_n);
+    print_paths(&json, "unseen", commit->unseen, commit->unseen_n);
+    cli_json_end(&json, '}');
+    cli_json_close(&json);
+}
+
+static void say_commit(const struct cli *cli, const char *what, const struct cli_count *count,
+                       const struct remora_commit *commit)
+{
+    char counted[CLI_COUNT_TEXT + 1] = "", excluded[48] = "";
+    if (count != NULL) {
+        counted[0] = ' ';
+        cli_format_count(count, counted + 1);
+    }
+    if (count != NULL && count->excluded > 0)
+        snprintf(excluded, sizeof excluded, "; %llu excluded", (unsigned long long)count->excluded);
+    if (is_nothing(commit))
+        cli_say(cli, "%s%s: nothing to commit, already up to date%s", what, counted, excluded);
+    else
+        cli_say(cli, "%s%s: %llu %s, commit %s%s", what, counted, (unsigned long long)commit->paths,
+                replica_plural(commit->paths, "path", "paths"), commit->commit, excluded);
+}
+
+int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
+{
+    int error;
+    if (cli_interrupted()) /* at whatever moment it was */
+        return cli_fail(CLI_INTERRUPTED, "interrupted before the commit");
+    cli_progress_begin(&cli->progress, "commit", 0,
+                       cli->progress.shown); /* copies on their way to the voters */
+    cli_patience_begin(cli);
+    error = remora_commit(cli->remora, &cli->view, ret_commit);
+    cli_patience_end(cli);
+    cli_progress_hide(&cli->progress);
+    if (error == REPLICA_E_CANCELLED)
+        return cli_fail(CLI_INTERRUPTED, "interrupted; nothing was committed");
+    if (error == REPLICA_E_INDETERMINATE && cli_interrupted())
+        return cli_fail(
+            CLI_INTERRUPTED,
+            "interrupted during the commit, which the node continues; see `remora log` for the outcome");
+    if (error == REPLICA_E_INDETERMINATE)
+        return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for the outcome", remora_error(cli->remora));
+    return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
+}
+
+void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *count,
+                     const struct remora_commit *commit)
+{
+    if (cli->json)
+        print_commit(commit, count);
+    say_commit(cli, what, count, commit);
+    if (is_nothing(commit) && cli_flag(cli, "message"))
+        cli_warn("the message was not recorded, because there was nothing to commit%s",
+                 cli->args.verb->run == cli_views_commit
+                     ? "; if a background commit came first, mount with `--commit manual`"
+                     : "");
+    cli_lost_tell(cli, commit);
+    for (size_t i = 0; i < commit->unseen_n; i++)
+        cli_warn(
+            "%s was renamed or removed, but other writers have committed files in it that this view had not "
+            "seen, and those stay there; %s",
+            commit->unseen[i],
+            cli_flag(cli, "group") ? "rename or remove a shared directory after the commit, not before it"
+                                   : "run `remora reload` before you rename or remove a shared directory, or "
+                                     "do that after a group commit");
+}
+
+/* `remora commit VOL` takes the only view that there is, and that may be what a failed `remora run` has left: whoever
+ * did not mean that one learns which it was. A mount is no surprise. */
+static void tell_origin(struct cli *cli)
+{
+    struct cli_view_state state;
+    if (cli->quiet || cli->json || cli->args.verb->run != cli_views_commit || cli_flag(cli, "label") ||
+        cli_mount_is_path(cli->args.words[0]))
+        return;
+    if (cli_view_find(cli->remora, &cli->view, &state) == 0 && state.label[0] != '\0' &&
+        strncmp(state.label, MOUNT_LABEL, strlen(MOUNT_LABEL)) != 0)
+        cli_say(cli, "it was written under the label %s, by `remora run` or another program", state.label);
+}
+
+int cli_commit(struct cli *cli, const char *what, const struct cli_count *count)
+{
+    struct remora_commit commit;
+    int code = cli_commit_part(cli, &commit);
+    if (code != 0)
+        return code;
+    cli_commit_tell(cli, what, count, &commit);
+    if (!is_nothing(&commit))
+        tell_origin(cli);
+    remora_commit_free(&commit);
+    return 0;
+}
+
+/* Moves the paths of `next` behind those of `all`. False: out of memory. */
+static bool move_paths(char ***all, size_t *all_n, char **next, size_t *next_n)
+{
+    char **paths = realloc(*all, (*all_n + *next_n + 1) * sizeof *paths);
+    if (paths == NULL)
+        return false;
+    *all = paths;
+    if (*next_n > 0)
+        memcpy(paths + *all_n, next, *next_n * sizeof *paths);
+    *all_n += *next_n;
+    *next_n = 0;
+    return true;
+}
+
+int cli_commit_join(struct remora_commit *all, struct remora_commit *next)
+{
+    if (!move_paths(&all->lost, &all->lost_n, next->lost, &next->lost_n) ||
+        !move_paths(&all->unseen, &all->unseen_n, next->unseen, &next->unseen_n))
+        return cli_no_memory();
+    if (all->token[0] == '\0' || !is_nothing(next)) {
+        memcpy(all->token, next->token, sizeof all->token);
+        memcpy(all->commit, next->commit, sizeof all->commit);
+    }
+    all->paths += next->paths;
+    all->bytes += next->bytes;
+    return 0;
+}

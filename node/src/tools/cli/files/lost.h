@@ -1,0 +1,11 @@
+/* lost: paths that another writer changed at the same time as a commit, and whose version of them is there now. */
+#ifndef CLI_LOST_H
+#define CLI_LOST_H
+
+#include "tools/cli/cli.h"
+
+/* Warns of each path that the answer to a commit names: which version has won, whose the other one is, and how that comes
+ * back. The view that was committed is cli->view. */
+void cli_lost_tell(struct cli *cli, const struct remora_commit *commit);
+
+#endif

@@ -1,0 +1,92 @@
+/* remora ls */
+#include "tools/cli/files/show.h"
+#include "tools/cli/paths/entry.h"
+#include "tools/cli/paths/walk.h"
+
+struct ls {
+    struct cli *cli;
+    struct cli_json json;
+    bool details;
+};
+
+static void begin_list(struct ls *ls)
+{
+    cli_json_begin(&ls->json, '{');
+    cli_json_key(&ls->json, "entries");
+    cli_json_begin(&ls->json, '[');
+}
+
+static void end_list(struct ls *ls)
+{
+    cli_json_end(&ls->json, ']');
+    cli_json_end(&ls->json, '}');
+    cli_json_close(&ls->json);
+}
+
+static void print_long(const struct ls *ls, const struct remora_entry *entry)
+{
+    char mode[CLI_MODE_TEXT], size[CLI_SIZE_TEXT], time[CLI_TIME_TEXT];
+    cli_show_mode(entry, mode);
+    cli_show_time(entry, time);
+    if (entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK)
+        snprintf(size, sizeof size, "%u, %u", entry->major & 0xffff, entry->minor & 0xffff);
+    else if (cli_flag(ls->cli, "human-readable"))
+        cli_format_size_short(entry->size, size);
+    else if (ls->cli->terminal)
+        cli_format_size(entry->size, size);
+    else
+        snprintf(size, sizeof size, "%llu", (unsigned long long)entry->size % 1000000000000000ull);
+    printf("%s %3u %5u %5u %12s  %s  ", mode, entry->links, entry->uid, entry->gid, size, time);
+}
+
+static int list_entry(void *context, enum cli_walk_when when, const char *path,
+                      const struct remora_entry *entry)
+{
+    struct ls *ls = context;
+    if (when == CLI_WALK_LEAVE)
+        return 0;
+    if (ls->cli->json) {
+        cli_show_entry(&ls->json, path, entry);
+        return 0;
+    }
+    if (ls->details)
+        print_long(ls, entry);
+    cli_show_name(ls->cli, path);
+    if (ls->cli->terminal && entry->kind == REMORA_DIRECTORY)
+        putchar('/');
+    if ((ls->details || ls->cli->terminal) && entry->kind == REMORA_SYMLINK && entry->target != NULL) {
+        fputs(" -> ", stdout);
+        cli_show_name(ls->cli, entry->target);
+    }
+    cli_show_end(ls->cli);
+    return 0;
+}
+
+static int list(struct ls *ls, const struct cli_path *path)
+{
+    struct remora_entry entry;
+    int code = cli_entry_stat_written(ls->cli, path, &entry);
+    if (code != 0)
+        return code;
+    if (ls->cli->json)
+        begin_list(ls);
+    if (entry.kind == REMORA_DIRECTORY)
+        code = cli_walk(ls->cli, path->text, cli_flag(ls->cli, "recursive"), list_entry, ls);
+    else
+        code = list_entry(ls, CLI_WALK_ENTRY, path->text, &entry);
+    if (ls->cli->json)
+        end_list(ls);
+    remora_entry_free(&entry);
+    return code;
+}
+
+int cli_verb_ls(struct cli *cli)
+{
+    struct ls ls = {.cli = cli, .details = cli_flag(cli, "long")};
+    struct cli_path path;
+    int code = cli_show_open(cli, &path);
+    if (code != 0)
+        return code;
+    cli_json_init(&ls.json, stdout);
+    return list(&ls, &path);
+}

@@ -1,0 +1,84 @@
+/* source: where an import reads from: the Hub (source_hub.c), a bucket (source_s3.c) or a URL (source_url.c).
+ *
+ * The code is sequential. Requests run on the threads of the HTTP client, and the main thread runs the event loop only while it
+ * waits for one of them. Functions that return int return 0, or an exit code after printing the reason. */
+#ifndef CLI_IMPORT_SOURCE_H
+#define CLI_IMPORT_SOURCE_H
+
+#include "platform/s3/client.h"
+#include "tools/cli/import/checksum.h"
+#include "tools/cli/import/turn.h"
+
+#define IMPORT_RANGE_SIZE   ((uint64_t)4 << 20)
+#define IMPORT_HTTP_THREADS 2 /* for TLS; together they are faster than one core can hash */
+
+struct import_source;
+
+/* One request. It starts zeroed, and is borrowed from `start` until `release`. */
+struct import_request {
+    const struct import_item *item; /* NULL: the request is not for file data */
+    uint64_t offset;
+    struct http_data sink;
+
+    /* private to the source */
+    struct import_source *source;
+    bool is_running;
+    uint64_t ended_ms;
+    struct replica_buffer address;  /* the URL or key */
+    struct replica_buffer shortcut; /* web.h: where the URL is known to redirect */
+    union {
+        struct http_request http;
+        struct s3_request s3;
+    };
+};
+
+struct import_source_type {
+    size_t size;          /* of the struct that begins with a struct import_source */
+    unsigned connections; /* requests in flight at most */
+    /* Reads the address and the settings, and sets `endpoint`. Sends nothing. */
+    int (*init)(struct import_source *source);
+    void (*close)(struct import_source *source); /* also after init has failed */
+    /* Pins the revision, sets the listing's root, and offers all names. */
+    int (*list)(struct import_source *source, struct import_listing *listing);
+    /* Optional; called before the first request for a file. */
+    int (*open)(struct import_source *source, struct import_item *item);
+    int (*start)(struct import_source *source, struct import_request *request);
+    /* Waits until the request has filled its sink with data of the listed version. */
+    int (*finish)(struct import_source *source, struct import_request *request);
+    /* Cancels the request if it is running, and frees what it holds. */
+    void (*release)(struct import_request *request);
+    /* Optional; changes a MISMATCH to UNVERIFIED if the version turns out not to be a checksum. `last` has finished the file. */
+    int (*review)(struct import_source *source, const struct import_request *last,
+                  enum import_verdict *verdict);
+};
+
+extern const struct import_source_type IMPORT_SOURCE_HUB, IMPORT_SOURCE_S3, IMPORT_SOURCE_URL;
+
+struct import_source {
+    const struct import_source_type *type;
+    struct cli *cli;
+    const struct import_words *words;
+    struct import_turn *turn;
+    char name[IMPORT_SOURCE_TEXT]; /* for messages: valid UTF-8, without secrets */
+    const char *endpoint;          /* the configured server, or "" */
+    struct node_loop *loop;
+    struct node_timer *tick;
+};
+
+/* The arguments are borrowed. *ret_source must be destroyed even after a failure. */
+int import_source_new(const struct import_words *words, struct import_turn *turn,
+                      struct import_source **ret_source);
+void import_source_destroy(struct import_source **source);
+
+/* For the types of sources */
+
+/* Marks the request as ended, from its `done` callback. */
+void import_source_end_request(struct import_request *request);
+/* Waits until the request has ended and the monotonic time is at least until_ms, and draws the progress bar meanwhile. */
+int import_source_wait(struct import_request *request, uint64_t until_ms);
+/* Waits for a request that has ended or was cancelled, and frees its buffers. */
+void import_source_drain(struct import_request *request);
+/* Reports that a file no longer has the listed version. */
+int import_source_fail_changed(struct import_source *source, const struct import_item *item);
+
+#endif

@@ -1,0 +1,280 @@
+/* hf://[datasets/]OWNER/NAME[@REVISION]. The revision is resolved once, and every later request names its commit. */
+#include "tools/cli/import/web.h"
+
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+#include "platform/hub/answer.h"
+
+#include <errno.h>
+#include <sodium.h>
+
+#define TOKEN_MAX  4096
+#define PAGES_MAX  100000 /* of a listing, which ends a server's endless chain of pages */
+#define WHITESPACE " \t\r\n"
+
+struct hub_source {
+    struct import_web web;
+    struct hub_repo repo;
+    char revision[3 * HUB_REVISION_MAX + 1]; /* has room for the percent-encoded form */
+    struct hub_revision pinned;
+    struct replica_buffer bearer;
+    size_t prefix_n; /* of the listing */
+};
+
+/* Settings */
+
+static bool skip_prefix(const char **text, const char *prefix)
+{
+    const bool has_prefix = strncmp(*text, prefix, strlen(prefix)) == 0;
+    *text += has_prefix ? strlen(prefix) : 0;
+    return has_prefix;
+}
+
+static int parse_hub_address(struct hub_source *hub)
+{
+    const char *name = hub->web.source.words->source + strlen("hf://");
+    const bool is_dataset = !skip_prefix(&name, "models/") && skip_prefix(&name, "datasets/");
+    const size_t n = strcspn(name, "@");
+    if (hub_repo_init(&hub->repo, is_dataset, name, n - (n > 0 && name[n - 1] == '/')) != 0)
+        return cli_fail(CLI_REFUSED,
+                        "%s is not a repository: write hf://[datasets/]OWNER/NAME[@REVISION], and select "
+                        "files with --include",
+                        hub->web.source.name);
+    snprintf(hub->revision, sizeof hub->revision, "%s", name[n] == '@' ? name + n + 1 : "main");
+    if (http_url_decode_path(hub->revision) != 0 || !hub_repo_is_revision(hub->revision))
+        return cli_fail(CLI_REFUSED, "%s: the revision must be a branch, a tag or a commit",
+                        hub->web.source.name);
+    return 0;
+}
+
+/* As huggingface_hub finds it. False: no variable leads to a token file. */
+static bool find_token_file(char ret_path[PATH_MAX])
+{
+    static const char *const PLACES[][2] = {{"HF_TOKEN_PATH", ""},
+                                            {"HF_HOME", "/token"},
+                                            {"XDG_CACHE_HOME", "/huggingface/token"},
+                                            {"HOME", "/.cache/huggingface/token"}};
+    const char *home = import_web_variable("HOME");
+    for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
+        const char *value = import_web_variable(PLACES[i][0]);
+        if (value != NULL) {
+            const bool is_in_home = home != NULL && strncmp(value, "~/", 2) == 0;
+            return snprintf(ret_path, PATH_MAX, "%s%s%s", is_in_home ? home : "", value + is_in_home,
+                            PLACES[i][1]) < PATH_MAX;
+        }
+    }
+    return false;
+}
+
+static int set_token(struct hub_source *hub, const char *text, const char *origin)
+{
+    size_t n = 0;
+    (void)skip_prefix(&text, "\xEF\xBB\xBF"); /* a byte order mark */
+    text += strspn(text, WHITESPACE);
+    while (text[n] > ' ' && text[n] <= '~')
+        n++;
+    if (text[n + strspn(text + n, WHITESPACE)] != '\0')
+        return cli_fail(CLI_REFUSED, "%s must hold one token, as ASCII text", origin);
+    if (n == 0)
+        return 0;
+    http_format(&hub->bearer, "Bearer %.*s", (int)n, text);
+    hub->web.authorization = (struct http_header){"Authorization", http_format_text(&hub->bearer)};
+    return hub->bearer.failed ? cli_no_memory() : 0;
+}
+
+static int load_token(struct hub_source *hub)
+{
+    static const char *const VARIABLES[] = {"HF_TOKEN", "HUGGING_FACE_HUB_TOKEN"};
+    char path[PATH_MAX], text[TOKEN_MAX + 1] = "";
+    FILE *file;
+    int code;
+    for (size_t i = 0; i < sizeof VARIABLES / sizeof VARIABLES[0]; i++)
+        if (import_web_variable(VARIABLES[i]) != NULL)
+            return set_token(hub, import_web_variable(VARIABLES[i]), VARIABLES[i]);
+    if (!find_token_file(path))
+        return 0;
+    file = fopen(path, "re");
+    if (file == NULL ? errno != ENOENT : fread(text, 1, TOKEN_MAX, file) == 0 && ferror(file))
+        cli_warn("cannot read %s: %s; continuing without a token", path, strerror(errno));
+    if (file != NULL)
+        fclose(file);
+    code = set_token(hub, text, path);
+    sodium_memzero(text, sizeof text);
+    return code;
+}
+
+static int init_hub(struct import_source *source)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    const char *endpoint = import_web_variable("HF_ENDPOINT");
+    struct http_url url;
+    int code = parse_hub_address(hub);
+    source->endpoint = endpoint != NULL ? endpoint : HUB_DEFAULT_URL;
+    if (code == 0 && http_url_parse(source->endpoint, &url) != 0)
+        code = cli_fail(CLI_REFUSED, "HF_ENDPOINT must be an http:// or https:// URL without a user name");
+    if (code == 0)
+        code = load_token(hub);
+    return code == 0 ? import_web_init(&hub->web) : code;
+}
+
+static void close_hub(struct import_source *source)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    import_web_close(&hub->web);
+    http_format_wipe(&hub->bearer);
+}
+
+/* Requests */
+
+static const char *refusal_hint(const struct hub_source *hub, enum hub_refusal refusal)
+{
+    if (refusal == HUB_REFUSAL_REPO && !hub->repo.is_dataset)
+        return "; a data set is hf://datasets/OWNER/NAME";
+    return refusal == HUB_REFUSAL_GATED && hub->bearer.size > 0 ? "; the Hub has refused your current token"
+                                                                : "";
+}
+
+static int check_hub_response(struct hub_source *hub, const struct import_request *request)
+{
+    const struct http_response *response = &request->http.response;
+    const struct import_source *source = &hub->web.source;
+    const bool is_refused =
+        request->http.failure == HTTP_OK && response->status >= 400 && response->foreign_url == NULL;
+    const enum hub_refusal refusal = is_refused ? hub_answer_refusal(response) : HUB_REFUSAL_OTHER;
+    const bool is_of_repo =
+        request->item == NULL || refusal == HUB_REFUSAL_GATED || refusal == HUB_REFUSAL_REPO;
+    const char *about = is_of_repo ? source->name : request->item->path + hub->prefix_n;
+    const int code = refusal == HUB_REFUSAL_GATED  ? CLI_DENIED
+                     : refusal == HUB_REFUSAL_RATE ? CLI_UNAVAILABLE
+                                                   : CLI_FAILED;
+    if (refusal == HUB_REFUSAL_OTHER)
+        return import_web_check(&hub->web, request, about);
+    return import_report_fail(source->cli, code, "%s: %s%s", about, hub_answer_refusal_text(refusal),
+                              refusal_hint(hub, refusal));
+}
+
+static int finish_hub_request(struct import_source *source, struct import_request *request)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    const int code = import_web_wait(&hub->web, request);
+    return code == 0 ? check_hub_response(hub, request) : code;
+}
+
+static int fetch_document(struct hub_source *hub, struct import_request *request)
+{
+    const int code = import_web_start(&hub->web, request);
+    return code == 0 ? finish_hub_request(&hub->web.source, request) : code;
+}
+
+static void address_file(const struct hub_source *hub, const struct import_item *item,
+                         struct import_request *request)
+{
+    hub_repo_file_url(&request->address, hub->web.source.endpoint, &hub->repo, hub->pinned.commit,
+                      item->path + hub->prefix_n);
+}
+
+/* A probe delays the download by two round trips, which a file of two ranges is not worth. */
+static int open_hub_file(struct import_source *source, struct import_item *item)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    struct import_request request = {0};
+    int code;
+    if (item->size <= 2 * IMPORT_RANGE_SIZE)
+        return 0;
+    address_file(hub, item, &request);
+    code = import_web_probe(&hub->web, &request);
+    if (code == 0)
+        code = check_hub_response(hub, &request);
+    import_web_release(&request);
+    return code;
+}
+
+static int start_hub_request(struct import_source *source, struct import_request *request)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    address_file(hub, request->item, request);
+    return import_web_start(&hub->web, request);
+}
+
+/* Listing */
+
+static int fail_malformed(const struct import_source *source)
+{
+    return cli_fail(CLI_FAILED, "%s: the response of %s is not that of a Hub; check HF_ENDPOINT",
+                    source->name, source->endpoint);
+}
+
+static int pin_revision(struct hub_source *hub)
+{
+    struct import_source *source = &hub->web.source;
+    struct import_request request = {0};
+    const struct replica_buffer *body = &request.http.response.body;
+    int code;
+    hub_repo_api_url(&request.address, source->endpoint, &hub->repo, "revision", hub->revision);
+    code = fetch_document(hub, &request);
+    if (code == 0 &&
+        (hub_answer_revision(body->data, body->size, &hub->pinned) != 0 ||
+         (hub_repo_is_hex(hub->revision, HUB_SHA1_HEX) && strcmp(hub->revision, hub->pinned.commit) != 0)))
+        code = fail_malformed(source);
+    if (code == 0)
+        snprintf(source->name, sizeof source->name, "hf://%s%s@%s", hub->repo.is_dataset ? "datasets/" : "",
+                 hub->repo.name, hub->pinned.commit);
+    import_web_release(&request);
+    return code;
+}
+
+static int offer_hub_entry(void *listing, const struct hub_entry *entry)
+{
+    const struct import_offer offer = {
+        .name = entry->path, .kind = IMPORT_RANGES, .size = entry->size, .version = entry->checksum};
+    return entry->is_directory ? 0 : import_listing_offer(listing, &offer);
+}
+
+static int list_tree(struct hub_source *hub, struct import_listing *listing)
+{
+    struct import_request request = {0};
+    const struct http_response *response = &request.http.response;
+    unsigned pages = 0;
+    int code;
+    hub_repo_tree_url(&request.address, hub->web.source.endpoint, &hub->repo, hub->pinned.commit);
+    do {
+        code = fetch_document(hub, &request);
+        if (code != 0)
+            break;
+        code = hub_answer_tree(response->body.data, response->body.size, offer_hub_entry, listing);
+        if (code < 0 || ++pages > PAGES_MAX)
+            code = fail_malformed(&hub->web.source);
+    } while (code == 0 && hub_answer_next_page(response, &request.address));
+    import_web_release(&request);
+    return code;
+}
+
+static int list_hub(struct import_source *source, struct import_listing *listing)
+{
+    struct hub_source *hub = (struct hub_source *)source;
+    const bool is_cache = source->words->is_hub_cache;
+    char ref[sizeof IMPORT_REFS "/" + sizeof hub->revision];
+    int code = import_listing_set_root(listing, is_cache ? hub->repo.folder : "");
+    if (code != 0 || (code = pin_revision(hub)) != 0)
+        return code;
+    if (is_cache)
+        hub->prefix_n = (size_t)snprintf(listing->prefix, sizeof listing->prefix, IMPORT_SNAPSHOTS "/%s/",
+                                         hub->pinned.commit);
+    code = list_tree(hub, listing);
+    if (code != 0 || !is_cache || listing->n == 0 || strcmp(hub->revision, hub->pinned.commit) == 0)
+        return code;
+    snprintf(ref, sizeof ref, IMPORT_REFS "/%s", hub->revision);
+    return import_listing_add_literal(listing, ref, hub->pinned.commit);
+}
+
+const struct import_source_type IMPORT_SOURCE_HUB = {
+    .size = sizeof(struct hub_source),
+    .connections = 32,
+    .init = init_hub,
+    .close = close_hub,
+    .list = list_hub,
+    .open = open_hub_file,
+    .start = start_hub_request,
+    .finish = finish_hub_request,
+    .release = import_web_release,
+};

@@ -1,0 +1,256 @@
+/* s3://BUCKET/KEY: one object, or all objects below KEY/. Every request demands the ETag of the listing. */
+#include "tools/cli/import/source.h"
+
+#include "platform/http/format.h"
+
+struct bucket_source {
+    struct import_source source;
+    struct s3_settings settings;
+    struct s3_client *client;
+    struct s3_bucket bucket;
+    const char *key;
+    struct replica_buffer prefix; /* the key, with a final slash unless it is empty */
+    struct replica_buffer scope;  /* of import_offer */
+    bool is_single;
+};
+
+static int fail_s3(struct import_source *source, const struct s3_error *error)
+{
+    return import_report_fail(source->cli, cli_exit_of(s3_error_code(error->cause)), "%s%s", error->message,
+                              error->cause == S3_E_NO_CREDENTIALS ? "; --anonymous reads a public bucket"
+                                                                  : "");
+}
+
+static int init_bucket(struct import_source *source)
+{
+    struct bucket_source *bucket = (struct bucket_source *)source;
+    struct s3_settings *settings = &bucket->settings;
+    struct s3_error error;
+    if (s3_address_parse(source->words->source, &bucket->bucket, &bucket->key, &error) != 0 ||
+        s3_settings_load(settings, &error) != 0)
+        return fail_s3(source, &error);
+    settings->is_anonymous |= cli_flag(source->cli, "anonymous");
+    settings->http.connections = source->type->connections;
+    settings->http.threads = IMPORT_HTTP_THREADS;
+    settings->http.stall_ms = source->cli->timeout_ms;
+    source->endpoint = settings->endpoint;
+    http_format(&bucket->prefix, "%s%s", bucket->key, cli_path_last(bucket->key)[0] != '\0' ? "/" : "");
+    http_format(&bucket->scope, "%s/%s", bucket->bucket.name, http_format_text(&bucket->prefix));
+    if (bucket->prefix.failed || bucket->scope.failed)
+        return cli_no_memory();
+    return s3_client_new(source->loop, settings, &bucket->client, &error) == 0 ? 0 : fail_s3(source, &error);
+}
+
+static void close_bucket(struct import_source *source)
+{
+    struct bucket_source *bucket = (struct bucket_source *)source;
+    s3_client_destroy(&bucket->client);
+    replica_buffer_close(&bucket->prefix);
+    replica_buffer_close(&bucket->scope);
+}
+
+/* Requests */
+
+static void on_s3_response(struct s3_request *s3)
+{
+    import_source_end_request(s3->context);
+}
+
+/* Completes request->s3 with the bucket, and with the key and ETag of the item if there is one. */
+static int submit_s3(struct bucket_source *bucket, struct import_request *request)
+{
+    const struct import_item *item = request->item;
+    if (item != NULL) {
+        http_format(&request->address, "%s%s", http_format_text(&bucket->prefix), item->path);
+        request->s3.key = bucket->is_single ? bucket->key : http_format_text(&request->address);
+        request->s3.if_match = item->version[0] != '\0' ? item->version : NULL;
+    }
+    if (request->address.failed)
+        return cli_no_memory();
+    request->s3.bucket = &bucket->bucket;
+    request->s3.done = on_s3_response;
+    request->s3.context = request;
+    request->source = &bucket->source;
+    request->is_running = true;
+    s3_client_submit(bucket->client, &request->s3);
+    return 0;
+}
+
+/* The outcome is in request->s3.error. */
+static int perform_s3(struct bucket_source *bucket, struct import_request *request)
+{
+    const int code = submit_s3(bucket, request);
+    return code == 0 ? import_source_wait(request, 0) : code;
+}
+
+static void release_s3_request(struct import_request *request)
+{
+    s3_client_cancel(&request->s3);
+    import_source_drain(request);
+    s3_client_close_request(&request->s3);
+}
+
+static int start_s3_request(struct import_source *source, struct import_request *request)
+{
+    request->s3 = (struct s3_request){
+        .operation = S3_GET, .data = request->sink, .is_ranged = true, .offset = request->offset};
+    return submit_s3((struct bucket_source *)source, request);
+}
+
+static int finish_s3_request(struct import_source *source, struct import_request *request)
+{
+    const struct s3_request *s3 = &request->s3;
+    const int code = import_source_wait(request, 0);
+    if (code != 0)
+        return code;
+    if (s3->error.cause != S3_OK && s3->error.cause != S3_E_CHANGED)
+        return fail_s3(source, &s3->error);
+    if (s3->error.cause == S3_E_CHANGED || s3->result.size != request->sink.size ||
+        (s3->result.object_size != request->item->size && s3->result.object_size != UINT64_MAX))
+        return import_source_fail_changed(source, request->item);
+    return 0;
+}
+
+/* Multipart ETags. Nearly all uploaders use parts of one size, so only the first part is measured, unless the ETag then
+ * does not match. */
+
+/* *ret_size is 0 if the server does not support the question. */
+static int measure_part(struct bucket_source *bucket, const struct import_item *item, int part,
+                        uint64_t *ret_size)
+{
+    struct import_request request = {.item = item, .s3 = {.operation = S3_HEAD, .part = (unsigned)part}};
+    int code = perform_s3(bucket, &request);
+    if (code == 0 && request.s3.error.cause == S3_E_UNAVAILABLE)
+        code = fail_s3(&bucket->source, &request.s3.error);
+    *ret_size = code == 0 && request.s3.error.cause == S3_OK ? request.s3.result.size : 0;
+    release_s3_request(&request);
+    return code;
+}
+
+static int open_object(struct import_source *source, struct import_item *item)
+{
+    const int parts =
+        source->words->verifies && item->size > 0 ? import_checksum_etag_parts(item->version) : 0;
+    uint64_t size = item->size;
+    const int code = parts > 1 ? measure_part((struct bucket_source *)source, item, 1, &size) : 0;
+    if (parts > 0 && size > 0 && (item->size - 1) / size + 1 == (uint64_t)parts)
+        item->part_size = size;
+    return code;
+}
+
+static int review_mismatch(struct import_source *source, const struct import_request *last,
+                           enum import_verdict *verdict)
+{
+    const int parts = import_checksum_etag_parts(last->item->version);
+    int code = 0;
+    if (last->item->size == 0 || last->s3.result.has_opaque_etag)
+        *verdict = IMPORT_UNVERIFIED;
+    for (int part = 2; code == 0 && *verdict == IMPORT_MISMATCH && part < parts; part++) {
+        uint64_t size;
+        code = measure_part((struct bucket_source *)source, last->item, part, &size);
+        if (size != 0 && size != last->item->part_size)
+            *verdict = IMPORT_UNVERIFIED;
+    }
+    return code;
+}
+
+/* Listing */
+
+/* An empty object whose key ends with a slash marks a directory. */
+static int offer_object(struct bucket_source *bucket, struct s3_entry *entry, struct import_listing *listing)
+{
+    struct import_offer offer = {.kind = IMPORT_RANGES,
+                                 .size = entry->size,
+                                 .version = entry->etag,
+                                 .scope = http_format_text(&bucket->scope)};
+    const size_t n = strlen(entry->key);
+    if (entry->is_prefix || entry->size == IMPORT_SIZE_UNKNOWN ||
+        strncmp(entry->key, http_format_text(&bucket->prefix), bucket->prefix.size) != 0)
+        return import_report_fail(bucket->source.cli, CLI_FAILED,
+                                  "%s: the server's listing has the invalid entry \"%s\"",
+                                  bucket->source.name, entry->key);
+    if (entry->size == 0 && n == bucket->prefix.size)
+        return 0;
+    if (entry->size == 0 && entry->key[n - 1] == '/') {
+        entry->key[n - 1] = '\0';
+        offer.kind = IMPORT_DIRECTORY;
+    }
+    offer.name = entry->key + bucket->prefix.size;
+    return import_listing_offer(listing, &offer);
+}
+
+static int list_prefix(struct bucket_source *bucket, struct import_listing *listing)
+{
+    struct replica_buffer token = {0};
+    int code = import_listing_set_root(listing, "");
+    for (bool has_more = true; code == 0 && has_more;) {
+        struct import_request request = {.s3 = {.operation = S3_LIST,
+                                                .key = http_format_text(&bucket->prefix),
+                                                .token = (const char *)token.data}};
+        const struct s3_page *page = &request.s3.result.page;
+        code = token.failed ? cli_no_memory() : perform_s3(bucket, &request);
+        if (code == 0 && request.s3.error.cause != S3_OK)
+            code = fail_s3(&bucket->source, &request.s3.error);
+        for (size_t i = 0; code == 0 && i < page->entries_n; i++)
+            code = offer_object(bucket, &page->entries[i], listing);
+        has_more = code == 0 && page->next_token != NULL;
+        if (has_more) {
+            replica_buffer_clear(&token);
+            http_format(&token, "%s", page->next_token);
+        }
+        release_s3_request(&request);
+    }
+    replica_buffer_close(&token);
+    return code;
+}
+
+/* A policy that allows only the prefix denies the HEAD, and some tools mark a directory with an empty object of its name. */
+static int list_object_or_prefix(struct bucket_source *bucket, const struct s3_request *head,
+                                 struct import_listing *listing)
+{
+    const enum s3_cause cause = head->error.cause;
+    const bool exists = cause == S3_OK && head->result.object_size != UINT64_MAX;
+    int code = 0;
+    if (cause != S3_OK && cause != S3_E_NO_OBJECT && cause != S3_E_NO_PERMISSION)
+        return fail_s3(&bucket->source, &head->error);
+    if (!exists || head->result.object_size == 0)
+        code = list_prefix(bucket, listing);
+    if (code != 0 || listing->offered > 0)
+        return code;
+    if (!exists)
+        return cause == S3_E_NO_PERMISSION ? fail_s3(&bucket->source, &head->error) : 0;
+    bucket->is_single = true;
+    return import_listing_offer_single(listing,
+                                       (struct import_offer){.name = cli_path_last(bucket->key),
+                                                             .kind = IMPORT_RANGES,
+                                                             .size = head->result.object_size,
+                                                             .version = head->result.etag,
+                                                             .scope = http_format_text(&bucket->scope)});
+}
+
+static int list_bucket(struct import_source *source, struct import_listing *listing)
+{
+    struct bucket_source *bucket = (struct bucket_source *)source;
+    struct import_request head = {.s3 = {.operation = S3_HEAD, .key = bucket->key}};
+    int code;
+    if (strlen(bucket->key) == bucket->prefix.size)
+        return list_prefix(bucket, listing);
+    code = perform_s3(bucket, &head);
+    if (code == 0)
+        code = list_object_or_prefix(bucket, &head.s3, listing);
+    release_s3_request(&head);
+    return code;
+}
+
+const struct import_source_type IMPORT_SOURCE_S3 = {
+    .size = sizeof(struct bucket_source),
+    .connections = 256, /* Only small objects use them all: their speed depends on latency. */
+    .init = init_bucket,
+    .close = close_bucket,
+    .list = list_bucket,
+    .open = open_object,
+    .start = start_s3_request,
+    .finish = finish_s3_request,
+    .release = release_s3_request,
+    .review = review_mismatch,
+};

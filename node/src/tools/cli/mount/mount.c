@@ -1,0 +1,513 @@
+/* remora mount and umount, and how other verbs find the view behind a mounted path. */
+#include "tools/cli/mount/mount.h"
+
+#include "client/socket_path.h"
+#include "fs/mount/mount.h"
+#include "fs/mount/point.h"
+#include "fs/mountd/client.h"
+#include "replica/plural.h"
+#include "tools/cli/output/json.h"
+#include "tools/cli/patience.h"
+#include "tools/cli/view.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <mntent.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Paths */
+
+/* Its last part is not looked at: a mount there may be dead, or never answer. */
+static int resolve_parent(const char *written, char ret_path[PATH_MAX])
+{
+    char parent[PATH_MAX], name[PATH_MAX], directory[PATH_MAX];
+    const char *last;
+    snprintf(parent, sizeof parent, "%s", written);
+    snprintf(name, sizeof name, "%s", written);
+    last = basename(name);
+    if (realpath(dirname(parent), directory) == NULL)
+        return errno;
+    if (strlen(directory) + 1 + strlen(last) >= PATH_MAX)
+        return ENAMETOOLONG;
+    strcpy(ret_path, directory);
+    if (strcmp(directory, "/") != 0)
+        strcat(ret_path, "/");
+    strcat(ret_path, last);
+    return 0;
+}
+
+/* As the node is to know it. */
+static int resolve(const char *written, char ret_path[PATH_MAX])
+{
+    if (realpath(written, ret_path) != NULL)
+        return 0;
+    return errno == ENOTCONN || errno == ECONNABORTED || errno == EIO ? resolve_parent(written, ret_path)
+                                                                      : errno;
+}
+
+/* The attribute cannot be used here: reading it blocks if the node is stalled. gVisor reports every FUSE mount with the
+ * type "fuse" and the source "none". */
+static bool may_be_volume(const struct mntent *entry)
+{
+    const char *source = entry->mnt_fsname;
+    if (strcmp(entry->mnt_type, "fuse") == 0)
+        return strcmp(source, "none") == 0 || strncmp(source, "remora:", strlen("remora:")) == 0;
+    return strcmp(entry->mnt_type, "fuse.remora") == 0;
+}
+
+static bool is_mounted(const char *path)
+{
+    FILE *file = setmntent("/proc/self/mounts", "re");
+    const struct mntent *entry;
+    bool found = false;
+    while (file != NULL && !found && (entry = getmntent(file)) != NULL)
+        found = strcmp(entry->mnt_dir, path) == 0 && may_be_volume(entry);
+    if (file != NULL)
+        endmntent(file);
+    return found;
+}
+
+bool cli_mount_is_path(const char *word)
+{
+    return strchr(word, '/') != NULL || strcmp(word, ".") == 0 || strcmp(word, "..") == 0;
+}
+
+bool cli_mount_warn(const struct cli_result *result)
+{
+    char text[CLI_MESSAGE_MAX];
+    struct replica_pack_reader map;
+    cli_result_reader(result, &map);
+    cli_result_label(&map, "warning", text, sizeof text);
+    if (text[0] != '\0')
+        cli_warn("%s", text);
+    return text[0] != '\0';
+}
+
+int cli_mount_require(struct cli *cli, bool follows, bool verifies)
+{
+    struct replica_pack_reader map;
+    struct replica_buffer params;
+    struct cli_result result;
+    int code;
+    if (!follows && !verifies)
+        return 0;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 0);
+    code = cli_call(cli, "mount.list", &params, NULL, &result);
+    cli_result_reader(&result, &map);
+    if (code == 0 && follows && !cli_result_bool(&map, "can_follow"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts that follow; upgrade it");
+    if (code == 0 && verifies && !cli_result_bool(&map, "can_verify"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts that verify; upgrade it");
+    cli_result_close(&result);
+    return code;
+}
+
+static int try_view(struct cli *cli, const char *volume, unsigned flags)
+{
+    struct remora_view view;
+    int error = remora_view_open(cli->remora, volume, NULL, NULL, REMORA_LOCAL | flags, &view);
+    if (error == 0)
+        (void)remora_view_close(cli->remora, &view);
+    return error;
+}
+
+int cli_mount_fail_denied(struct cli *cli, const char *volume, const char *advice)
+{
+    char text[CLI_MESSAGE_MAX];
+    bool would_do;
+    snprintf(text, sizeof text, "%s", remora_error(cli->remora));
+    /* It may have been denied for another reason, such as the path. */
+    would_do = try_view(cli, volume, 0) == REPLICA_E_DENIED && try_view(cli, volume, REMORA_READ_ONLY) == 0;
+    return cli_fail(CLI_DENIED, "%s%s%s", text, would_do ? "; " : "", would_do ? advice : "");
+}
+
+/* With --json. volume: NULL if it was unmounted. */
+static void print_json(const struct cli *cli, const char *volume, const char *sub, const char *path)
+{
+    struct cli_json json;
+    if (!cli->json)
+        return;
+    cli_json_init(&json, stdout);
+    cli_json_begin(&json, '{');
+    if (volume != NULL) {
+        cli_json_pair_text(&json, "volume", volume);
+        cli_json_pair_text(&json, "sub", sub);
+    }
+    cli_json_pair_text(&json, "path", path);
+    cli_json_end(&json, '}');
+    cli_json_close(&json);
+}
+
+/* mount */
+
+struct target {
+    char volume[PATH_MAX]; /* "VOL[:SUB]", cut at the colon */
+    const char *sub;
+    char path[PATH_MAX];
+    enum node_mount_follow follow;
+    bool is_made; /* the directory was missing */
+};
+
+/* 0 or an exit code. */
+static int read_volume(const struct cli *cli, struct target *target)
+{
+    char *colon;
+    snprintf(target->volume, sizeof target->volume, "%s", cli->args.words[0]);
+    colon = strchr(target->volume, ':');
+    target->sub = colon == NULL ? "" : colon + 1;
+    if (colon != NULL)
+        *colon = '\0';
+    return cli_path_check_target("mount", cli->args.words[0], cli->args.words[1]);
+}
+
+/* 0 or an exit code. */
+static int read_follow(const struct cli *cli, struct target *target)
+{
+    const char *mode = cli_text(cli, "follow");
+    if (mode != NULL && mode[0] != '\0' && strcmp(mode, "warm") != 0)
+        return cli_fail(CLI_REFUSED, "--follow takes no value, or warm, not \"%.200s\"", mode);
+    target->follow = mode == NULL      ? NODE_MOUNT_FOLLOW_OFF
+                     : mode[0] == '\0' ? NODE_MOUNT_FOLLOW_ON
+                                       : NODE_MOUNT_FOLLOW_WARM;
+    return 0;
+}
+
+/* 0 or an exit code. */
+static int make_directory(const struct cli *cli, struct target *target)
+{
+    const char *directory = cli->args.words[1];
+    int error;
+    target->is_made = mkdir(directory, 0755) == 0;
+    if (!target->is_made && errno != EEXIST && errno != ENOTCONN) {
+        const char *advice =
+            errno == EACCES
+                ? "; choose a directory that you own, or use `remora run -v`, which needs no privileges"
+                : "";
+        return cli_fail(cli_exit_of_errno(errno), "%s: %s%s", directory, strerror(errno), advice);
+    }
+    error = resolve(directory, target->path);
+    return error == 0 ? 0 : cli_fail(cli_exit_of_errno(error), "%s: %s", directory, strerror(error));
+}
+
+static void pack_text(struct replica_buffer *params, const char *key, const char *value)
+{
+    replica_pack_cstr(params, key);
+    replica_pack_cstr(params, value);
+}
+
+static void pack_timeout(struct replica_buffer *params, const struct cli *cli)
+{
+    replica_pack_cstr(params, "timeout_ms");
+    replica_pack_uint(params, cli->timeout_ms);
+}
+
+static void pack_owner(struct replica_buffer *params, const struct cli *cli, const char *key)
+{
+    replica_pack_cstr(params, key);
+    if (cli_text(cli, key) != NULL)
+        replica_pack_uint(params, cli_number(cli, key, 0));
+    else
+        replica_pack_nil(params);
+}
+
+static bool is_read_only(const struct cli *cli)
+{
+    return cli_flag(cli, "read-only") || cli_flag(cli, "ro");
+}
+
+/* fd: of a mount that is there already, or -1. An error of remora.h. */
+static int create(struct cli *cli, const struct target *target, int fd)
+{
+    const char *commit = cli_text(cli, "commit");
+    struct cli_result result = {0};
+    struct replica_buffer params;
+    int error;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 10u + (fd >= 0));
+    pack_timeout(&params, cli);
+    pack_text(&params, "volume", target->volume);
+    pack_text(&params, "path", target->path);
+    pack_text(&params, "sub", target->sub);
+    pack_text(&params, "follow", mount_words_follow_name(target->follow));
+    pack_text(&params, "commit", commit != NULL ? commit : "auto");
+    replica_pack_cstr(&params, "read_only");
+    replica_pack_bool(&params, is_read_only(cli));
+    replica_pack_cstr(&params, "verify");
+    replica_pack_bool(&params, cli_flag(cli, "verify"));
+    pack_owner(&params, cli, "uid");
+    pack_owner(&params, cli, "gid");
+    if (fd >= 0) {
+        replica_pack_cstr(&params, "fd");
+        replica_pack_uint(&params, 0);
+    }
+    cli_patience_begin(cli);
+    error = remora_call(cli->remora, "mount.create", params.data, params.size, fd >= 0 ? &fd : NULL, fd >= 0,
+                        &result.data, &result.size, NULL, NULL);
+    cli_patience_end(cli);
+    replica_buffer_close(&params);
+    if (error == 0 && cli_mount_warn(&result) && strcmp(target->sub, "ro") == 0 && !is_read_only(cli))
+        cli_warn("this mount is writable, and \"ro\" is a directory in the volume; for a read-only mount: "
+                 "remora mount --read-only %s %s",
+                 target->volume, target->path);
+    cli_result_close(&result);
+    return error;
+}
+
+/* Root can mount where the node may not, and hand it the session. An error of remora.h. */
+static int create_as_root(struct cli *cli, const struct target *target)
+{
+    int fd, error;
+    mount_point_clear_dead(target->path);
+    if (mount_point_attach(target->path, target->volume, is_read_only(cli), &fd) != 0)
+        return REPLICA_E_DENIED;
+    error = create(cli, target, fd);
+    close(fd);
+    if (error != 0)
+        (void)mount_point_detach(target->path, true);
+    return error;
+}
+
+/* The node knows no such volume: perhaps the two words are in the wrong order. */
+static int fail_missing(struct cli *cli)
+{
+    const char *first = cli->args.words[0], *second = cli->args.words[1];
+    char text[CLI_MESSAGE_MAX];
+    struct stat status;
+    snprintf(text, sizeof text, "%s", remora_error(cli->remora));
+    if (stat(first, &status) == 0 && S_ISDIR(status.st_mode) && try_view(cli, second, REMORA_READ_ONLY) == 0)
+        return cli_fail(CLI_FAILED, "%s; the volume comes first: `remora mount %s %s`", text, second, first);
+    return cli_fail(CLI_FAILED, "%s", text);
+}
+
+/* Whether the node runs in another mount namespace, as in a container or with systemd's PrivateTmp. A path
+ * may then be missing for the node, or name another directory. */
+static bool node_sees_other_paths(struct cli *cli)
+{
+    struct replica_pack_reader map;
+    struct cli_result info = {0};
+    struct stat own;
+    uint64_t other = 0;
+    if (remora_call(cli->remora, "node.info", NULL, 0, NULL, 0, &info.data, &info.size, NULL, NULL) == 0) {
+        cli_result_reader(&info, &map);
+        other = cli_result_number(&map, "mount_namespace");
+    }
+    cli_result_close(&info);
+    return other != 0 && stat("/proc/self/ns/mnt", &own) == 0 && own.st_ino != other;
+}
+
+static bool is_visible(const struct cli *cli, const char *path)
+{
+    char text[CLI_MESSAGE_MAX];
+    struct replica_id view;
+    return is_mounted(path) || cli_mount_probe(path, cli->timeout_ms, &view, text, sizeof text) == 0;
+}
+
+/* Returns 0 or an exit code. */
+static int remove_mount(struct cli *cli, const char *path)
+{
+    struct replica_buffer params;
+    struct cli_result result;
+    int code;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 2);
+    pack_timeout(&params, cli);
+    pack_text(&params, "path", path);
+    code = cli_call(cli, "mount.remove", &params, NULL, &result);
+    cli_result_close(&result);
+    return code;
+}
+
+/* Whether the node's last error says that it cannot find the mount point. */
+static bool is_path_error(struct cli *cli, const struct target *target, int error)
+{
+    return (error == REPLICA_E_NOTFOUND || error == REPLICA_E_NOTDIR) &&
+           strncmp(remora_error(cli->remora), target->path, strlen(target->path)) == 0;
+}
+
+/* Whether the node lacks the permission to mount, or its helper is down. */
+static bool needs_root(struct cli *cli, int error)
+{
+    return error == REPLICA_E_DENIED ||
+           (error == REPLICA_E_UNAVAILABLE && strstr(remora_error(cli->remora), MOUNTD_ABSENT) != NULL);
+}
+
+/* The node goes first, because it restores its own mounts after a restart, and they may propagate to other
+ * containers. If the caller cannot see the result, root mounts in the caller's namespace instead. Returns an
+ * error of remora.h. */
+static int create_across_namespaces(struct cli *cli, const struct target *target)
+{
+    int error = create(cli, target, -1);
+    bool is_hidden = error == 0 && !is_visible(cli, target->path);
+    bool is_unreachable = needs_root(cli, error) || is_path_error(cli, target, error);
+    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path) == 0))) {
+        error = create_as_root(cli, target);
+        if (error == REPLICA_E_DENIED) /* Root in a container may lack the capability. */
+            error = create(cli, target, -1);
+    }
+    if (error == 0 && !is_visible(cli, target->path))
+        cli_warn("%s is mounted only in the node's mount namespace, so files that you write there do not "
+                 "reach the volume; mount as root, or use `remora run -v`",
+                 target->path);
+    return error;
+}
+
+static int fail_unreachable(struct cli *cli)
+{
+    return cli_fail(
+        CLI_FAILED,
+        "the node runs in another mount namespace (a container, or systemd's PrivateTmp), where it "
+        "reports \"%s\"; mount as root, or use `remora run -v`",
+        remora_error(cli->remora));
+}
+
+static int mount_target(struct cli *cli, const struct target *target)
+{
+    int error;
+    if (cli_text(cli, "fuse-fd") != NULL) {
+        error = create(cli, target, (int)cli_number(cli, "fuse-fd", 0));
+    } else if (node_sees_other_paths(cli)) {
+        error = create_across_namespaces(cli, target);
+        if (is_path_error(cli, target, error))
+            return fail_unreachable(cli);
+    } else {
+        error = create(cli, target, -1);
+        if (needs_root(cli, error) && geteuid() == 0)
+            error = create_as_root(cli, target);
+    }
+    if (error == REPLICA_E_DENIED && !is_read_only(cli))
+        return cli_mount_fail_denied(cli, target->volume, "for read-only access, add --read-only");
+    if (error == REPLICA_E_NOTFOUND)
+        return fail_missing(cli);
+    return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
+}
+
+int cli_verb_mount(struct cli *cli)
+{
+    struct target target = {.is_made = false};
+    int code = read_volume(cli, &target);
+    if (code == 0)
+        code = read_follow(cli, &target);
+    if (code == 0)
+        code = cli_connect(cli);
+    if (code == 0)
+        code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"));
+    if (code == 0)
+        code = make_directory(cli, &target);
+    if (code == 0)
+        code = mount_target(cli, &target);
+    if (code != 0 && target.is_made)
+        (void)rmdir(cli->args.words[1]);
+    if (code != 0)
+        return code;
+    cli_say(cli, "%s is mounted at %s", cli->args.words[0], target.path);
+    print_json(cli, target.volume, target.sub, target.path);
+    return 0;
+}
+
+/* umount */
+
+static int refuse_unmounting(const char *path)
+{
+    return cli_fail(CLI_DENIED, "%s: could not be unmounted; try as the user who mounted it, or as root",
+                    path);
+}
+
+/* It goes from its path, and ends when the node goes on. */
+static int unmount_silent(const char *path)
+{
+    if (mount_point_detach(path, true) != 0)
+        return refuse_unmounting(path);
+    cli_warn("%s: its node does not answer. The volume was unmounted anyway; its changes are kept, and "
+             "programs that have files open there wait until the node resumes or exits",
+             path);
+    return 0;
+}
+
+/* The view behind the path, so that it can be said whose majority the last commit waits for. Without it unmounting goes
+ * on all the same. */
+static void note_view(struct cli *cli, const char *path)
+{
+    char text[CLI_MESSAGE_MAX];
+    struct replica_id view;
+    if (cli_mount_probe(path, cli->timeout_ms, &view, text, sizeof text) == 0)
+        memcpy(cli->view.id, view.bytes, sizeof cli->view.id);
+}
+
+#define NO_NODE_MS 2000 /* for a mount to answer if no node listens on the socket; it may be another node's */
+
+static bool has_node(const struct cli *cli)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const char *given = cli_text(cli, "socket") != NULL ? cli_text(cli, "socket") : getenv("REMORA_SOCKET");
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    bool is_absent;
+    if (given != NULL && given[0] != '\0')
+        snprintf(address.sun_path, sizeof address.sun_path, "%s", given);
+    else
+        socket_path_default(address.sun_path, sizeof address.sun_path);
+    is_absent = connect(fd, (struct sockaddr *)&address, sizeof address) != 0 &&
+                (errno == ENOENT || errno == ECONNREFUSED);
+    close(fd);
+    return !is_absent;
+}
+
+static int unmount(struct cli *cli, char path[PATH_MAX])
+{
+    const char *written = cli->args.words[0];
+    int code, error = 0;
+    if (resolve_parent(written, path) != 0 || !is_mounted(path))
+        error = resolve(written, path);
+    else if (mount_point_is_silent(path, has_node(cli) ? cli->timeout_ms : NO_NODE_MS))
+        return unmount_silent(path);
+    if (error != 0) /* it may be the volume's name */
+        return cli_fail(cli_exit_of_errno(error), "%s: %s%s", written, strerror(error),
+                        error == ENOENT && !cli_mount_is_path(written)
+                            ? "; name the directory that the volume is mounted at"
+                            : "");
+    if (mount_point_is_dead(path)) { /* no node knows of it any more */
+        mount_point_clear_dead(path);
+        return mount_point_is_dead(path) ? refuse_unmounting(path) : 0;
+    }
+    code = cli_connect(cli);
+    if (code != 0)
+        return code;
+    note_view(cli, path);
+    code = remove_mount(cli, path);
+    mount_point_clear_dead(path); /* of a mount that root made in the node's place */
+    return code == 0 && mount_point_is_dead(path) ? refuse_unmounting(path) : code;
+}
+
+/* After `--commit manual`, or if the cluster has lost the volume, the only copy of the changes is on this node. */
+static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
+{
+    struct cli_view_state state;
+    if (cli->remora == NULL || cli_view_find(cli->remora, &cli->view, &state) != 0 || state.changes == 0)
+        return;
+    if (state.is_rescued)
+        cli_warn("the cluster has lost the volume, so the changes cannot be committed. `remora get %s / DIR "
+                 "--label \"%s\"` copies the files, and `remora discard %s --label \"%s\"` drops them",
+                 state.volume, state.label, state.volume, state.label);
+    else if (!failed)
+        cli_warn("%llu %s changed but not committed. The changes are kept on this node, and reappear with "
+                 "the next mount of %s at %s; `remora commit %s --label %s` publishes them",
+                 (unsigned long long)state.changes, replica_plural(state.changes, "path was", "paths were"),
+                 state.volume, path, state.volume, state.label);
+}
+
+int cli_verb_umount(struct cli *cli)
+{
+    char path[PATH_MAX];
+    int code = unmount(cli, path);
+    if (code == 0 || code == CLI_FAILED)
+        tell_uncommitted(cli, path, code != 0);
+    if (code == 0)
+        print_json(cli, NULL, NULL, path);
+    return code;
+}

@@ -1,0 +1,69 @@
+#include "tools/cli/put/put_limits.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Of nodes that do not tell: their list of changes, the longest change of a file, and the longest file. */
+#define CHANGES_SIZE ((uint64_t)64 << 20)
+#define CHANGE_SIZE  116
+#define FILE_SIZE    ((uint64_t)1 << 40)
+
+#define SMALL      256 /* bytes of a file that travels in its entry */
+#define NAMED_SIZE 8   /* around a name or a value in a record */
+
+static uint64_t get_limit(const struct replica_pack_reader *map, const char *key)
+{
+    struct replica_pack_reader value;
+    return cli_result_find(map, key, &value) ? cli_result_number(map, key) : UINT64_MAX;
+}
+
+int cli_put_limits(struct cli *cli, struct cli_put_limits *ret_limits)
+{
+    struct replica_pack_reader map;
+    struct replica_buffer params;
+    void *result = NULL;
+    size_t size = 0;
+    int error;
+    *ret_limits =
+        (struct cli_put_limits){CHANGES_SIZE, CHANGE_SIZE, UINT64_MAX, UINT64_MAX, FILE_SIZE, UINT64_MAX};
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 1);
+    replica_pack_cstr(&params, "view");
+    replica_pack_bin(&params, cli->view.id, sizeof cli->view.id);
+    error = params.failed ? REPLICA_E_NOMEM
+                          : remora_call(cli->remora, "view.limits", params.data, params.size, NULL, 0,
+                                        &result, &size, NULL, NULL);
+    replica_buffer_close(&params);
+    if (error == REPLICA_E_INVALID) /* there is no such method */
+        return 0;
+    if (error != 0)
+        return cli_call_fail(cli, error, NULL);
+    replica_pack_reader_init(&map, result, size);
+    *ret_limits = (struct cli_put_limits){
+        .changes_size = get_limit(&map, "changes_size"),
+        .change_size = cli_result_number(&map, "change_size"),
+        .inodes = get_limit(&map, "inodes"),
+        .names = get_limit(&map, "names"),
+        .file_size = get_limit(&map, "file_size"),
+        .bytes = get_limit(&map, "bytes"),
+    };
+    free(result);
+    return 0;
+}
+
+uint64_t cli_put_limits_cost(const struct cli_put_limits *limits, const struct remora_entry *entry)
+{
+    uint64_t cost = limits->change_size + strlen(entry->path);
+    if (entry->target != NULL)
+        cost += strlen(entry->target);
+    for (size_t i = 0; i < entry->xattrs_n; i++)
+        cost += strlen(entry->xattrs[i].name) + entry->xattrs[i].size + 2 * NAMED_SIZE;
+    return entry->kind == REMORA_FILE && entry->size <= SMALL ? cost + entry->size : cost;
+}
+
+uint64_t cli_put_limits_estimate(const struct cli_put_limits *limits, const struct cli_source_item *item,
+                                 size_t target_size)
+{
+    uint64_t cost = limits->change_size + target_size + 1 + strlen(item->path);
+    return S_ISLNK(item->mode) || (S_ISREG(item->mode) && item->size <= SMALL) ? cost + item->size : cost;
+}

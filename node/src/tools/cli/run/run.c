@@ -1,0 +1,442 @@
+/* remora run: a program with volumes at the paths that it expects. Remora discard: what such a program left. */
+#include "client/socket_path.h"
+#include "platform/config/mount_words.h"
+#include "tools/cli/cli.h"
+#include "tools/cli/mount/mount.h"
+#include "tools/cli/patience.h"
+#include "tools/cli/run/command.h"
+#include "tools/cli/run/enclosure.h"
+#include "tools/cli/view.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define PLACES_MAX       32 /* each is a file system of its own, with threads in the node */
+#define RECONNECT_MS     100
+#define LABEL_TEXT       64
+#define SOCKET_PATH_SIZE sizeof((struct sockaddr_un *)0)->sun_path
+
+struct run_place {
+    struct mount_words words;
+    struct enclosure_place place;
+    struct remora_view view;
+    char label[LABEL_TEXT + 8];
+    bool is_open, is_mounted;
+};
+
+struct run {
+    struct cli *cli;
+    char label[LABEL_TEXT];
+    struct run_place *places; /* outer ones before what lies in them */
+    size_t n;
+    bool has_lost;      /* the node ended while the program ran, and not all places are served again */
+    bool is_remounting; /* The next node has not resumed the mounts. */
+};
+
+/* What was asked for */
+
+static int compare_places(const void *a, const void *b)
+{
+    const struct run_place *first = a, *second = b;
+    return strcmp(first->place.path, second->place.path);
+}
+
+/* 0 or an exit code. */
+static int read_place(const char *text, struct run_place *place)
+{
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    const char *path;
+    size_t n;
+    if (mount_words_parse(text, &place->words, message) != 0)
+        return cli_fail(CLI_REFUSED, "--volume %s", message);
+    n = cli_path_after_volume(place->words.volume, &path);
+    if (n > 0)
+        return cli_fail(CLI_FAILED,
+                        "%s is not a volume: select a subdirectory with sub=, as in -v %.*s:%s:sub=%s",
+                        place->words.volume, (int)n, place->words.volume, place->words.directory, path);
+    return enclosure_place_find(place->words.directory, &place->place);
+}
+
+static int read_places(struct run *run)
+{
+    const struct cli_args *args = &run->cli->args;
+    const char *path;
+    int code = 0;
+    run->places = calloc(args->given_n + 1, sizeof *run->places);
+    if (run->places == NULL)
+        return cli_no_memory();
+    for (size_t i = 0; i < args->given_n && code == 0; i++)
+        if (strcmp(args->given[i].option->name, "volume") == 0)
+            code = read_place(args->given[i].text, &run->places[run->n++]);
+    if (code == 0 && run->n == 0 && cli_path_after_volume(args->words[0], &path) > 0 && path[0] == '/')
+        return cli_fail(CLI_REFUSED, "-v is missing: remora run -v %s -- COMMAND", args->words[0]);
+    if (code == 0 && (run->n == 0 || run->n > PLACES_MAX))
+        return cli_fail(CLI_REFUSED, "specify 1 to %d volumes with -v: remora run -v VOL:DIR -- COMMAND",
+                        PLACES_MAX);
+    qsort(run->places, run->n, sizeof *run->places, compare_places);
+    for (size_t i = 1; i < run->n && code == 0; i++)
+        if (compare_places(&run->places[i - 1], &run->places[i]) == 0)
+            code = cli_fail(CLI_REFUSED, "%s: only one volume can be mounted at a directory",
+                            run->places[i].place.path);
+    return code;
+}
+
+/* Its views' name, by which a failed run can be taken up again. 0 or an exit code. */
+static int choose_label(struct run *run)
+{
+    const char *given = cli_text(run->cli, "label");
+    uint32_t random;
+    if (given != NULL && strlen(given) >= sizeof run->label)
+        return cli_fail(CLI_REFUSED, "--label must have at most %d bytes", LABEL_TEXT - 1);
+    if (given == NULL && getrandom(&random, sizeof random, 0) != sizeof random)
+        return cli_fail(CLI_FAILED, "cannot generate a random label; pass --label");
+    if (given != NULL)
+        strcpy(run->label, given);
+    else
+        snprintf(run->label, sizeof run->label, "run-%08x", (unsigned)random);
+    return 0;
+}
+
+/* Views */
+
+/* One that is in several places has several views, which are told apart by a number. */
+static void label_place(const struct run *run, size_t at)
+{
+    struct run_place *place = &run->places[at];
+    size_t earlier = 0;
+    for (size_t i = 0; i < at; i++)
+        earlier += strcmp(run->places[i].words.volume, place->words.volume) == 0;
+    if (earlier == 0)
+        strcpy(place->label, run->label);
+    else
+        snprintf(place->label, sizeof place->label, "%s.%zu", run->label, earlier + 1);
+}
+
+static int open_place(struct run *run, size_t at)
+{
+    struct run_place *place = &run->places[at];
+    unsigned flags = (place->words.read_only ? REMORA_READ_ONLY : 0) |
+                     (place->words.automatic ? REMORA_AUTO : 0) |
+                     (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0);
+    int error =
+        cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF, place->words.verifies);
+    if (error != 0)
+        return error;
+    label_place(run, at);
+    error = cli_view_open(run->cli, place->words.volume, place->words.sub, place->label, flags, &place->view);
+    place->is_open = error == 0;
+    if (error == 0)
+        return 0;
+    if (error == REMORA_E_NOTFOUND && place->words.sub[0] == '\0')
+        return cli_fail(CLI_FAILED, "%s", remora_error(run->cli->remora));
+    if (error == REMORA_E_DENIED && !place->words.read_only)
+        return cli_mount_fail_denied(run->cli, place->words.volume,
+                                     "for read-only access, write -v VOL:DIR:ro");
+    return cli_call_fail(run->cli, error, place->words.volume);
+}
+
+static void pack_view(struct replica_buffer *params, const struct remora_view *view)
+{
+    struct replica_id id;
+    memcpy(id.bytes, view->id, sizeof id.bytes);
+    replica_pack_cstr(params, "view");
+    replica_pack_id(params, &id);
+}
+
+static int serve(void *context, size_t at, int fd, bool is_alone)
+{
+    struct run *run = context;
+    struct run_place *place = &run->places[at];
+    struct cli_result result = {0};
+    struct replica_buffer params;
+    int error;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, is_alone ? 7 : 5);
+    replica_pack_cstr(&params, "verify");
+    replica_pack_bool(&params, place->words.verifies);
+    replica_pack_cstr(&params, "follow");
+    replica_pack_cstr(&params, mount_words_follow_name(place->words.follow));
+    pack_view(&params, &place->view);
+    replica_pack_cstr(&params, "path");
+    replica_pack_cstr(&params, place->place.path);
+    replica_pack_cstr(&params, "fd");
+    replica_pack_uint(&params, 0);
+    /* only this user exists inside: without this, files of others would belong to nobody, and the program
+     * could not write them */
+    if (is_alone) {
+        replica_pack_cstr(&params, "uid");
+        replica_pack_uint(&params, geteuid());
+        replica_pack_cstr(&params, "gid");
+        replica_pack_uint(&params, getegid());
+    }
+    error = remora_call(run->cli->remora, "mount.create", params.data, params.size, &fd, 1, &result.data,
+                        &result.size, NULL, NULL);
+    replica_buffer_close(&params);
+    if (error == 0 && !run->has_lost)
+        cli_mount_warn(&result);
+    cli_result_close(&result);
+    place->is_mounted = error == 0;
+    if (error != 0 && run->has_lost) /* the node may be starting: it is tried again */
+        return cli_exit_of(error);
+    return error == 0 ? 0 : cli_call_fail(run->cli, error, place->words.volume);
+}
+
+static void unmount(struct run *run, struct run_place *place)
+{
+    struct replica_buffer params;
+    void *result = NULL;
+    size_t n;
+    if (!place->is_mounted)
+        return;
+    replica_buffer_init(&params);
+    replica_pack_map(&params, 1);
+    pack_view(&params, &place->view);
+    /* If it fails, the mount has ended with the last program in it. */
+    (void)remora_call(run->cli->remora, "mount.remove", params.data, params.size, NULL, 0, &result, &n, NULL,
+                      NULL);
+    replica_buffer_close(&params);
+    free(result);
+    place->is_mounted = false;
+}
+
+/* When the node restarts */
+
+static bool reconnect(struct run *run)
+{
+    struct remora *next;
+    if (remora_connect(cli_text(run->cli, "socket"), 0, &next, NULL) != 0)
+        return false;
+    remora_close(&run->cli->remora);
+    run->cli->remora = next;
+    cli_connect_prepare(run->cli);
+    (void)remora_set_message(next, cli_text(run->cli, "message")); /* The first connection has accepted it. */
+    return true;
+}
+
+/* Returns an error of remora.h. */
+static int count_served(struct run *run, size_t *ret_n)
+{
+    struct replica_pack_reader map, mounts, value;
+    struct cli_result list = {0};
+    struct replica_id view;
+    const int error =
+        remora_call(run->cli->remora, "mount.list", NULL, 0, NULL, 0, &list.data, &list.size, NULL, NULL);
+    if (error != 0)
+        return error;
+    *ret_n = 0;
+    cli_result_reader(&list, &map);
+    for (size_t n = cli_result_array(&map, "mounts", &mounts); n > 0; n--, replica_pack_skip(&mounts))
+        if (cli_result_find(&mounts, "view", &value) && replica_pack_read_id(&value, &view) == 0)
+            for (size_t i = 0; i < run->n; i++)
+                *ret_n += memcmp(run->places[i].view.id, view.bytes, sizeof view.bytes) == 0;
+    cli_result_close(&list);
+    return 0;
+}
+
+/* The next node normally resumes the mounts. If it cannot, it serves the same views on new mounts. */
+static bool is_to_serve_again(void *context)
+{
+    struct run *run = context;
+    size_t served;
+    if (remora_is_lost(run->cli->remora)) {
+        if (!run->has_lost)
+            cli_warn("the node has exited; the changes are kept under the label %s, and the program's "
+                     "volumes return when the node restarts",
+                     run->label);
+        run->has_lost = true;
+        if (!reconnect(run))
+            return false;
+    }
+    if (!run->has_lost || count_served(run, &served) != 0)
+        return false;
+    if (served == run->n && !run->is_remounting) {
+        cli_warn("the node is back, and has resumed the program's volumes");
+        run->has_lost = false;
+        return false;
+    }
+    run->is_remounting = true;
+    for (size_t i = 0; i < run->n; i++)
+        unmount(run, &run->places[i]);
+    return true;
+}
+
+static void has_served_again(void *context)
+{
+    struct run *run = context;
+    run->has_lost = run->is_remounting = false;
+    cli_warn("the node is back, and the program's volumes are mounted again with all changes; the program "
+             "must reopen its files");
+}
+
+/* The program may end while the node restarts. Without a node, the next call fails and says so. */
+static void wait_for_node(struct run *run)
+{
+    const uint32_t timeout_ms = cli_flag(run->cli, "timeout") ? run->cli->timeout_ms : CLI_CONNECT_MS;
+    for (uint64_t waited_ms = 0;
+         remora_is_lost(run->cli->remora) && !reconnect(run) && waited_ms < timeout_ms && !cli_interrupted();
+         waited_ms += RECONNECT_MS)
+        usleep(RECONNECT_MS * 1000);
+}
+
+/* The end */
+
+/* How many paths of the view are changed and not committed. 0 or an exit code: a view that the node does not tell of
+ * may hold changes, too. */
+static int count_changes(struct run *run, const struct run_place *place, uint64_t *ret_changes)
+{
+    struct cli_view_state state;
+    int error;
+    cli_patience_begin(run->cli);
+    error = cli_view_find(run->cli->remora, &place->view, &state);
+    cli_patience_end(run->cli);
+    if (error == REPLICA_E_NOTFOUND)
+        return cli_fail(
+            CLI_FAILED,
+            "%s: the node did not report whether the program changed anything, so nothing was published",
+            place->words.volume);
+    if (error != 0)
+        return cli_call_fail(run->cli, error, NULL);
+    *ret_changes = state.changes;
+    return 0;
+}
+
+static int publish(struct run *run, const struct run_place *place)
+{
+    char what[sizeof place->words.volume + 16];
+    snprintf(what, sizeof what, "%s: published", place->words.volume);
+    run->cli->view = place->view;
+    return cli_commit(run->cli, what, NULL);
+}
+
+/* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused. Its other
+ * errors, as for a deleted volume, do not concern a program that has written nothing. */
+static int check_refusals(struct run *run, const struct run_place *place)
+{
+    struct remora_commit nothing;
+    const int error = remora_commit(run->cli->remora, &place->view, &nothing);
+    if (error == 0)
+        remora_commit_free(&nothing);
+    return error == REPLICA_E_STALE || error == REPLICA_E_NOSPACE || error == REPLICA_E_IO
+               ? cli_call_fail(run->cli, error, NULL)
+               : 0;
+}
+
+static void tell_kept(const struct run *run, const struct run_place *place)
+{
+    cli_warn("the changes to %s are kept on this node and not published: `remora run --label %s ...` resumes "
+             "with them, `remora commit %s --label %s` publishes them, `remora discard %s --label %s` drops "
+             "them; `remora discard` lists all uncommitted changes",
+             place->words.volume, run->label, place->words.volume, place->label, place->words.volume,
+             place->label);
+}
+
+/* Publishes what is to be published, and lets go of all that holds nothing more. 0 or the first exit code. */
+static int end_places(struct run *run, bool has_succeeded)
+{
+    int first = 0;
+    for (size_t i = 0; i < run->n; i++) {
+        struct run_place *place = &run->places[i];
+        uint64_t changes = 0;
+        const bool is_writable = place->is_open && !place->words.read_only;
+        int code = is_writable ? count_changes(run, place, &changes) : 0;
+        /* an error means that the node is gone, and then the program had no volumes in the end, or that it does
+         * not know the view: that is no success */
+        has_succeeded = has_succeeded && code == 0;
+        first = first == 0 ? code : first;
+        if (changes > 0 && (has_succeeded || place->words.automatic)) {
+            code = publish(run, place);
+            first = first == 0 ? code : first;
+            if (code == 0)
+                changes = 0;
+            else /* A commit that reports a refusal has published the rest. */
+                code = count_changes(run, place, &changes);
+        } else if (is_writable && has_succeeded && first == 0) {
+            first = check_refusals(run, place);
+        }
+        unmount(run, place);
+        /* What is not published is kept in the store, and can be taken up again. */
+        if (changes > 0 || code != 0)
+            tell_kept(run, place);
+        else if (place->is_open)
+            (void)remora_view_close(run->cli->remora, &place->view);
+    }
+    return first;
+}
+
+/* The program's own calls are to reach the node that serves its volumes: a socket that was named for this run
+ * is named for it, too, so that it is found from any directory. */
+static void pass_socket(const struct run *run)
+{
+    const char *given = cli_text(run->cli, "socket");
+    char standard[PATH_MAX], path[PATH_MAX];
+    bool is_given;
+    if (given == NULL)
+        given = getenv("REMORA_SOCKET");
+    is_given = given != NULL && given[0] != '\0';
+    if (!is_given)
+        socket_path_default(standard, sizeof standard);
+    if (realpath(is_given ? given : standard, path) == NULL)
+        return;
+    if (is_given)
+        setenv("REMORA_SOCKET", strlen(path) < SOCKET_PATH_SIZE ? path : given, 1);
+    for (size_t i = 0; i < run->n; i++) {
+        const char *place = run->places[i].place.path;
+        size_t n = strlen(place);
+        if (strncmp(path, place, n) == 0 && path[n] == '/')
+            cli_warn("the volume at %s hides the node's socket %s from the program: it cannot commit or "
+                     "reload; choose another DIR, or give the node another --socket",
+                     place, path);
+    }
+}
+
+static int run_command(struct run *run)
+{
+    struct command_place places[PLACES_MAX];
+    struct command command = {.words = run->cli->args.words,
+                              .words_n = run->cli->args.words_n,
+                              .places = places,
+                              .places_n = run->n,
+                              .serve = serve,
+                              .is_to_serve_again = is_to_serve_again,
+                              .has_served_again = has_served_again,
+                              .context = run};
+    bool has_run;
+    int code, published;
+    for (size_t i = 0; i < run->n; i++) {
+        struct run_place *place = &run->places[i];
+        places[i] = (struct command_place){
+            .path = place->place.path, .source = place->words.volume, .read_only = place->words.read_only};
+        if (!command_place_is_inner(places, i))
+            enclosure_place_make(&place->place);
+    }
+    pass_socket(run);
+    code = command_run(&command, &has_run);
+    if (has_run)
+        wait_for_node(run);
+    published = end_places(run, has_run && code == 0);
+    for (size_t i = run->n; i-- > 0;) /* inner ones first */
+        enclosure_place_leave(&run->places[i].place);
+    return code != 0 ? code : published;
+}
+
+int cli_verb_run(struct cli *cli)
+{
+    struct run run = {.cli = cli};
+    int code;
+    code = read_places(&run);
+    if (code == 0)
+        code = choose_label(&run);
+    if (code == 0)
+        code = cli_connect(cli);
+    for (size_t i = 0; i < run.n && code == 0; i++)
+        code = open_place(&run, i);
+    if (code == 0)
+        code = run_command(&run);
+    else if (cli->remora != NULL)
+        (void)end_places(&run, false);
+    free(run.places);
+    return code;
+}

@@ -1,0 +1,50 @@
+#include "tools/cli/run/witness.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+pid_t witness_begin(void)
+{
+    sigset_t all;
+    pid_t witness = fork();
+    if (witness != 0)
+        return witness;
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, NULL);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    close_range(0, ~0U, 0); /* who reads our output is not to wait for this one */
+    while (getppid() != 1)
+        pause();
+    _exit(0);
+}
+
+void witness_end(pid_t *witness)
+{
+    if (*witness > 0) {
+        kill(*witness, SIGKILL);
+        waitpid(*witness, NULL, 0);
+    }
+    *witness = -1;
+}
+
+uint64_t witness_signals(pid_t witness)
+{
+    static const char KEY[] = "ShdPnd:";
+    char path[32], line[256];
+    uint64_t pending = 0;
+    FILE *status;
+    snprintf(path, sizeof path, "/proc/%d/status", (int)witness);
+    status = witness > 0 ? fopen(path, "re") : NULL;
+    if (status == NULL)
+        return 0;
+    while (pending == 0 && fgets(line, sizeof line, status) != NULL)
+        if (strncmp(line, KEY, sizeof KEY - 1) == 0)
+            pending = strtoull(line + sizeof KEY - 1, NULL, 16);
+    fclose(status);
+    return pending;
+}

@@ -1,0 +1,649 @@
+#include "tools/cli/verbs.h"
+
+#include "tools/cli/audit/audit.h"
+#include "tools/cli/cluster/store.h"
+
+#define END                                                                                                  \
+    {                                                                                                        \
+        0, NULL, CLI_FLAG, NULL, NULL                                                                        \
+    }
+#define LOCAL                                                                                                \
+    {                                                                                                        \
+        0, "local", CLI_FLAG, NULL, "use this node's state, which may be stale, without a quorum"            \
+    }
+
+#define AT                                                                                                   \
+    {                                                                                                        \
+        0, "at", CLI_TEXT, "COMMIT", "use the version that this commit wrote, if the history still has it"   \
+    }
+
+#define MESSAGE                                                                                              \
+    {                                                                                                        \
+        'm', "message", CLI_TEXT, "TEXT", "record this message with the commit"                              \
+    }
+
+/* For verbs whose standard output is not theirs to write. */
+#define NO_JSON(why)                                                                                         \
+    {                                                                                                        \
+        0, "json", CLI_NEVER, NULL, why                                                                      \
+    }
+
+/* A second letter for it, as `ls` has it. */
+#define RECURSIVE_TOO                                                                                        \
+    {                                                                                                        \
+        'R', "recursive", CLI_FLAG, NULL, "alias for the previous option"                                    \
+    }
+
+#define EXCLUDE                                                                                              \
+    {                                                                                                        \
+        0, "exclude", CLI_TEXT, "PATTERN", "skip paths that match this gitignore pattern (repeatable)"       \
+    }
+#define EXCLUDE_FROM                                                                                         \
+    {                                                                                                        \
+        0, "exclude-from", CLI_FILE, "FILE", "read exclude patterns from FILE, one per line"                 \
+    }
+
+static const struct cli_option KEYGEN[] = {
+    {0, "from", CLI_FILE, "FILE", "derive a scoped credential from this key"},
+    {0, "name", CLI_TEXT, "NAME", "the credential's name in `key list` (default: the file's name)"},
+    {0, "role", CLI_TEXT, "ROLE", "the credential's role: voter, cache or client"},
+    {0, "volume", CLI_TEXT, "V[:ro]", "allow access to this volume, read-only with :ro (repeatable)"},
+    {0, "expires", CLI_TEXT, "T", "expiry: 90d, 12h, 30m, or 2027-01-31[T12:00:00Z]"},
+    {0, "encryption", CLI_FLAG, NULL, "create a key that encrypts data directories or buckets"},
+    END,
+};
+
+static const struct cli_option STORE_UNLOCK[] = {
+    {0, "create", CLI_FLAG, NULL, "if DIR is missing or empty, create an encrypted data directory there"},
+    END,
+};
+
+static const struct cli_option PURGE[] = {
+    {'r', "recursive", CLI_FLAG, NULL, "purge a directory and everything that it ever contained"},
+    {'f', "force", CLI_FLAG, NULL, "also purge the tags, clones and other paths that share the data"},
+    {0, "missing", CLI_FLAG, NULL, "accept a path whose history has expired, and erase its remains"},
+    {0, "equal", CLI_FLAG, NULL, "count every file with the same bytes as a copy, in all volumes"},
+    {'n', "dry-run", CLI_FLAG, NULL, "only list what would be purged"},
+    {0, "no-wait", CLI_FLAG, NULL, "do not wait for the nodes to confirm"},
+    {0, "status", CLI_FLAG, NULL, "show which nodes have confirmed the volume's purges"},
+    END,
+};
+
+static const struct cli_option KEY_REVOKE[] = {
+    {0, "from", CLI_FILE, "FILE", "sign with this cluster key, if the node has only a credential"},
+    {'f', "force", CLI_FLAG, NULL, "revoke even if a majority of voters may depend on it"},
+    END,
+};
+
+static const struct cli_option WAIT[] = {
+    {0, "volume", CLI_TEXT, "V", "also wait until this volume is readable"},
+    {0, "mount", CLI_FILE, "DIR", "also wait until a volume is mounted at DIR"},
+    {0, "redundant", CLI_FLAG, NULL,
+     "also wait until this node is current and any other voter may be stopped"},
+    END};
+
+static const struct cli_option BENCH[] = {
+    {0, "seconds", CLI_SECONDS, "S", "duration of each of the six parts, from 0.1 to 30 (default 2)"}, END};
+
+static const struct cli_option VOLUME_SET[] = {
+    {0, "history", CLI_TEXT, "TIME",
+     "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
+    {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full"},
+    {0, "require-encryption", CLI_OPTIONAL, NULL,
+     "allow only nodes with encrypted storage to use the volume; append =off to allow all"},
+    {0, "audit", CLI_OPTIONAL, NULL,
+     "record every access to the volume in the audit log; append =off to stop"},
+    END,
+};
+static const struct cli_option VOLUME_CREATE[] = {
+    {0, "version", CLI_NUMBER, "1|2",
+     "2 (default): no file limit, hard links; 1: at most 500,000 inodes, no hard links"},
+    {0, "if-missing", CLI_FLAG, NULL, "succeed if the volume already exists"},
+    {0, "voters", CLI_NUMBER, "N", "number of replicas; must be odd (default 3)"},
+    {0, "history", CLI_TEXT, "TIME",
+     "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
+    {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full (default on)"},
+    {0, "require-encryption", CLI_OPTIONAL, NULL,
+     "allow only nodes with encrypted storage to use the volume"},
+    {0, "audit", CLI_OPTIONAL, NULL, "record every access to the volume in the audit log"},
+    {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
+    {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},
+    END,
+};
+static const struct cli_option VOLUME_CLONE[] = {
+    {0, "bucket", CLI_TEXT, "URL", "keep the clone's data under s3://BUCKET/PREFIX, which must be empty"},
+    {0, "no-bucket", CLI_FLAG, NULL, "keep the clone's data on its voters"},
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the clone's bucket, even if that of the source is not encrypted"},
+    END,
+};
+static const struct cli_option VOLUME_BUCKET[] = {
+    {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},
+    {0, "wait", CLI_FLAG, NULL, "wait until the bucket has every commit that has returned"},
+    END};
+static const struct cli_option VOLUME_RECOVER[] = {
+    {0, "from", CLI_TEXT, "URL", "the volume's prefix, as s3://BUCKET/PREFIX (required)"},
+    {0, "at", CLI_TEXT, "TIME",
+     "recover the state at this time, such as 20270131T120000Z, and discard later commits"},
+    {0, "allow-unencrypted", CLI_FLAG, NULL,
+     "accept an unencrypted bucket on a node that has a --bucket-key"},
+    {0, "force", CLI_FLAG, NULL,
+     "take the prefix over although its owner is alive, which may fork the volume"},
+    END,
+};
+static const struct cli_option VOLUME_LIST[] = {
+    {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
+static const struct cli_option VOLUME_VOTERS[] = {
+    {0, "set", CLI_TEXT, "NODE,...", "make these nodes the voters; their number must be odd"}, END};
+static const struct cli_option CLUSTER_RECOVER[] = {
+    {'n', "dry-run", CLI_FLAG, NULL, "only show what may be lost"},
+    {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
+    END,
+};
+static const struct cli_option GC[] = {
+    {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"},
+    {0, "history", CLI_TEXT, "NAME", "instead, free the history of this volume on all its voters"},
+    END};
+static const struct cli_option VERIFY[] = {LOCAL, END};
+static const struct cli_option VOLUME_RENAME[] = {{'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
+                                                  END};
+static const struct cli_option VOLUME_DELETE[] = {
+    {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
+    {0, "allow-missing", CLI_FLAG, NULL, "succeed if the volume does not exist"},
+    END,
+};
+static const struct cli_option STATUS[] = {
+    {0, "wait", CLI_FLAG, NULL, "wait, up to --timeout, until all voters are alive and no commit is pending"},
+    END,
+};
+
+static const struct cli_option DASHBOARD[] = {
+    {0, "write", CLI_FLAG, NULL, "allow the link to restore earlier versions"},
+    {0, "hours", CLI_NUMBER, "N", "how long the link is valid (default 12)"},
+    {0, "print", CLI_FLAG, NULL, "print the link instead of opening a browser"},
+    END,
+};
+
+#define NULLS                                                                                                \
+    {                                                                                                        \
+        '0', "null", CLI_FLAG, NULL, "end each name with a NUL, because names can contain newlines"          \
+    }
+#define HUMAN                                                                                                \
+    {                                                                                                        \
+        'h', "human-readable", CLI_FLAG, NULL, "print sizes like 1.5K, 234M and 2.0G, also into a pipe"      \
+    }
+static const struct cli_option LS[] = {
+    {'l', "long", CLI_FLAG, NULL, "also show mode, link count, owner, size and time"},
+    HUMAN,
+    {'r', "recursive", CLI_FLAG, NULL, "list subdirectories recursively"},
+    RECURSIVE_TOO,
+    NULLS,
+    LOCAL,
+    END,
+};
+static const struct cli_option IMPORT[] = {
+    {0, "hub-cache", CLI_FLAG, NULL, "use the layout of HF_HUB_CACHE, for from_pretrained(\"OWNER/NAME\")"},
+    {0, "include", CLI_TEXT, "PATTERN", "import only paths that match a gitignore pattern (repeatable)"},
+    EXCLUDE,
+    {0, "delete", CLI_FLAG, NULL, "delete entries in PATH that the source does not have"},
+    {'n', "dry-run", CLI_FLAG, NULL, "only print what would be added, replaced and removed"},
+    {0, "sha256", CLI_TEXT, "HEX", "the checksum that the file at an https:// URL must have"},
+    {0, "no-checksum", CLI_FLAG, NULL, "do not verify the source's checksums"},
+    {0, "anonymous", CLI_FLAG, NULL, "read a public bucket without credentials"},
+    MESSAGE,
+    END,
+};
+static const struct cli_option EXPORT[] = {
+    EXCLUDE, EXCLUDE_FROM, {'n', "dry-run", CLI_FLAG, NULL, "only print the objects that would be written"},
+    LOCAL,   END,
+};
+static const struct cli_option STAT[] = {AT, LOCAL, END};
+static const struct cli_option DIFF[] = {NULLS, LOCAL, END};
+static const struct cli_option RESTORE[] = {AT, MESSAGE, END};
+static const struct cli_option MV[] = {MESSAGE, END};
+static const struct cli_option CAT[] = {
+    {0, "offset", CLI_SIZE, "N", "start at this byte offset"},
+    {0, "length", CLI_SIZE, "N", "write at most N bytes"},
+    AT,
+    LOCAL,
+    NO_JSON("--json cannot be used when file data is written to standard output"),
+    END,
+};
+static const struct cli_option DU[] = {
+    {'s', "summary", CLI_FLAG, NULL, "print only the total"}, HUMAN, NULLS, LOCAL, END,
+};
+static const struct cli_option MKDIR[] = {
+    {'p', "parents", CLI_FLAG, NULL, "create missing parents; succeed if the directory exists"},
+    MESSAGE,
+    END};
+static const struct cli_option CP[] = {
+    {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"},
+    RECURSIVE_TOO,
+    {0, "delete", CLI_FLAG, NULL, "make DST equal to SRC, and delete entries that SRC does not have"},
+    MESSAGE,
+    END};
+static const struct cli_option RECURSIVE[] = {
+    {'r', "recursive", CLI_FLAG, NULL, "include directories and everything in them"},
+    RECURSIVE_TOO,
+    MESSAGE,
+    END};
+static const struct cli_option PUT[] = {
+    MESSAGE,
+    {'f', "force", CLI_FLAG, NULL, "overwrite existing files"},
+    {'L', "follow-links", CLI_FLAG, NULL, "upload the targets of symbolic links instead of the links"},
+    EXCLUDE,
+    EXCLUDE_FROM,
+    {0, "delete", CLI_FLAG, NULL,
+     "mirror LOCAL: overwrite files, and delete entries that LOCAL does not have"},
+    {'n', "dry-run", CLI_FLAG, NULL, "only print what would be added, replaced and removed"},
+    {0, "in-parts", CLI_FLAG, NULL,
+     "use several commits if one is too small; readers may see a partial upload"},
+    {0, "from-command", CLI_FLAG, NULL,
+     "upload a command's output: put VOL --from-command REMOTE -- COMMAND..."},
+    END,
+};
+#define FOLLOW_LINKS                                                                                         \
+    {                                                                                                        \
+        'L', "follow-links", CLI_FLAG, NULL, "copy the targets of symbolic links instead of the links"       \
+    }
+static const struct cli_option GET[] = {
+    {'f', "force", CLI_FLAG, NULL, "overwrite existing files; nothing else is deleted"},
+    FOLLOW_LINKS,
+    EXCLUDE,
+    EXCLUDE_FROM,
+    AT,
+    LOCAL,
+    {0, "label", CLI_TEXT, "LABEL",
+     "read this view, with its uncommitted changes; `remora discard` lists views"},
+    END,
+};
+static const struct cli_option CHECKOUT[] = {
+    {0, "follow", CLI_FLAG, NULL, "keep running, and switch to each new commit"},
+    FOLLOW_LINKS,
+    {0, "hardlink", CLI_FLAG, NULL,
+     "hard-link the node's files instead of copying; mount DIR read-only for readers"},
+    LOCAL,
+    END,
+};
+static const struct cli_option MOUNT[] = {
+    {0, "read-only", CLI_FLAG, NULL, "reject all writes"},
+    {0, "ro", CLI_FLAG, NULL, "alias for the previous option"},
+    {0, "uid", CLI_NUMBER, "U", "show all files as owned by this user"},
+    {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
+    {0, "commit", CLI_TEXT, "auto|manual",
+     "commit every few seconds and at unmount (default), or only on `remora commit`"},
+    {0, "follow", CLI_OPTIONAL, NULL,
+     "reload after each commit, or when the tag moves; with --follow=warm, once the new files are local"},
+    {0, "verify", CLI_FLAG, NULL, "check every read against the file's hash, which is slower"},
+    {0, "fuse-fd", CLI_NUMBER, "N", "serve this /dev/fuse descriptor, which is already mounted at DIR"},
+    END,
+};
+static const struct cli_option WATCH[] = {
+    {0, "cursor", CLI_TEXT, "CURSOR", "continue after this cursor, which --json has printed on this node"},
+    LOCAL,
+    END};
+static const struct cli_option WARM[] = {
+    {0, "wait", CLI_FLAG, NULL, "wait until all data is local, instead of fetching in the background"},
+    LOCAL,
+    END};
+static const struct cli_option COMMIT[] = {
+    MESSAGE,
+    {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    {0, "group", CLI_TEXT, "NAME", "publish the views of all ranks of this group as one commit"},
+    {0, "size", CLI_TEXT, "N", "the number of ranks in the group (default: WORLD_SIZE)"},
+    {0, "rank", CLI_TEXT, "R", "this rank, from 0 to N - 1 (default: RANK)"},
+    END,
+};
+static const struct cli_option VIEW[] = {
+    {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    END,
+};
+static const struct cli_option HOLD[] = {
+    {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    {0, "release", CLI_FLAG, NULL, "resume background commits"},
+    END,
+};
+static const struct cli_option DISCARD[] = {
+    {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
+    END,
+};
+static const struct cli_option RUN[] = {
+    {'v', "volume", CLI_TEXT, "VOL:DIR[:...]", "mount this volume at DIR (repeatable)"},
+    {0, "label", CLI_TEXT, "LABEL", "resume with the changes that a failed run left under this label"},
+    LOCAL,
+    NO_JSON("--json is not supported, because standard output belongs to the program"),
+    END,
+};
+static const struct cli_option AUDIT[] = {
+    {'n', "limit", CLI_NUMBER, "N", "print only the last N records"},
+    {0, "verify", CLI_FLAG, NULL, "check the hash chain against the heads that the voters have recorded"},
+    {0, "nodes", CLI_FLAG, NULL, "list the nodes whose audit logs the voters know"},
+    {0, "dir", CLI_FILE, "DIR", "use a copy of any node's log instead of this node's log"},
+    END,
+};
+
+static const struct cli_option LOG[] = {
+    {'n', "limit", CLI_NUMBER, "N", "list at most N commits (default: all) or versions (default 1000)"},
+    {0, "lost", CLI_FLAG, NULL, "list the versions that lost a conflict, instead of commits"},
+    LOCAL,
+    END,
+};
+
+static const struct cli_option TAG[] = {
+    {'l', "list", CLI_FLAG, NULL, "list the tags (the default without NAME)"},
+    {'d', "delete", CLI_FLAG, NULL, "delete the tag"},
+    {'f', "force", CLI_FLAG, NULL, "move the tag if it already exists"},
+    LOCAL,
+    END,
+};
+static const struct cli_option SHOW[] = {LOCAL, END};
+
+static const struct cli_option TOP[] = {
+    {0, "interval", CLI_SECONDS, "S", "seconds between refreshes (default 1)"},
+    {0, "once", CLI_FLAG, NULL, "print one screen and exit"},
+    {0, "sort", CLI_TEXT, "KEY", "sort by rate (default), size or name"},
+    END,
+};
+
+const struct cli_verb CLI_VERBS[] = {
+    {"node", "[OPTION...]", "run a node (with no options: a single node on loopback)", NULL, NULL, 0, -1,
+     NULL},
+    {"keygen", "FILE", "create a cluster key, or derive a credential from one",
+     "FILE is created with mode 0600 and is never overwritten. Without --from, it is a new cluster key\n"
+     "with full authority. With --from, it is a credential that is scoped to a role and, if --volume is\n"
+     "given, to those volumes.",
+     KEYGEN, 1, 1, cli_verb_keygen},
+    {"wait", "", "wait until the node responds, or a volume is readable or mounted", NULL, WAIT, 0, 0,
+     cli_verb_wait},
+    {"doctor", "[-- NODE-OPTION...]", "diagnose a node and suggest fixes",
+     "Checks keys, store, disk, limits, clocks, ports, peers and voters, and changes nothing. Exits with 1\n"
+     "if a check fails, and with 0 if there are only warnings; -q hides the checks that pass. If no node\n"
+     "is running, doctor runs the local checks itself: pass the options of `remora node` after \"--\".",
+     NULL, 0, -1, cli_verb_doctor},
+    {"bench", "[PEER]", "measure disk, CPU and network, and name the bottleneck of transfers",
+     "The node measures the link to PEER in both directions, hashing, encryption, and writes and uncached\n"
+     "reads on its store's disk. It then says what limits a transfer, at what rate, and what to do.\n\n"
+     "PEER is a name or store ID from `remora cluster members`. Without PEER, the node picks an online\n"
+     "member, or skips the link if there is none.\n\n"
+     "The test loads the link, all CPUs and the disk in turn, so run it while both nodes are idle. It obeys\n"
+     "rate limits, uses at most a quarter of the free disk space, and leaves no files behind. Exits with 1\n"
+     "if a part could not be measured.",
+     BENCH, 0, 1, cli_verb_bench},
+    {"bucket check", "URL", "test access to an S3 bucket, and name what is missing",
+     "URL is s3://BUCKET or s3://BUCKET/PREFIX. The command lists the prefix, writes two small objects\n"
+     "there, reads them, also through presigned URLs, and deletes them. It prints the endpoint, the region\n"
+     "and the source of the credentials, which come from AWS's variables and files (docs/s3.md). It needs\n"
+     "no node. Exits with 7 if credentials or permissions are missing or wrong, with 3 if the server is\n"
+     "unavailable, and with 5 if the bucket is full.",
+     NULL, 1, 1, cli_verb_bucket_check},
+    {"cluster init", "", "bootstrap a cluster with this node (run once)",
+     "Fails if a cluster already exists.", NULL, 0, 0, cli_verb_cluster_init},
+    {"cluster members", "", "list the nodes of the cluster", NULL, NULL, 0, 0, cli_verb_cluster_members},
+    {"cluster status", "", "show volumes, voters, lag and transfers", NULL, STATUS, 0, 0,
+     cli_verb_cluster_status},
+    {"cluster transfers", "[VOL]", "show active transfers and explain stalls",
+     "Lists the file data in transit to each node, with its sources, its throughput and the minimum number\n"
+     "of copies. For each stalled transfer, it gives the cause and what to do.",
+     NULL, 0, 1, cli_verb_cluster_transfers},
+    {"cluster leave", "", "move this node's replicas to other nodes, then stop it",
+     "Use this command to remove a node permanently; a node that is merely stopped remains a voter. The\n"
+     "command reports what it is waiting for.",
+     NULL, 0, 0, cli_verb_cluster_leave},
+    {"cluster recover", "", "make this node the only voter, after the others were lost permanently",
+     "Run this command on one surviving voter, the one with the newest commits. It shows what may be lost "
+     "and\n"
+     "asks for confirmation. Former voters that return lose their votes, and the commits that only they had.",
+     CLUSTER_RECOVER, 0, 0, cli_verb_cluster_recover},
+    {"dashboard", "[VOLUME]", "open the dashboard in a browser, or print a link to it",
+     "The node must have been started with --http. Anyone who has the link can see what you can see. The\n"
+     "link is valid until it expires or the node stops.",
+     DASHBOARD, 0, 1, cli_verb_dashboard},
+    {"top", "", "watch volumes, nodes and transfers",
+     "Keys: q quits; r, s and n sort by rate, size and name; Tab shows a single table, which the arrow\n"
+     "keys and the space bar scroll. With --json, top prints one line per refresh until it is interrupted,\n"
+     "or a single line with --once.",
+     TOP, 0, 0, cli_verb_top},
+    {"volume create", "NAME", "create a volume",
+     "NAME consists of 1 to 64 letters, digits, \"-\", \"_\" or \".\", and cannot be \".\" or \"..\".",
+     VOLUME_CREATE, 1, 1, cli_verb_volume_create},
+    {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
+    {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
+     cli_verb_volume_info},
+    {"volume set", "NAME", "change a volume's settings",
+     "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
+     "the volume and all members of the control log must run a version of Remora that supports them.",
+     VOLUME_SET, 1, 1, cli_verb_volume_set},
+    {"volume bucket", "NAME [URL]", "give a volume a bucket, or show how far its bucket lags",
+     "URL is s3://BUCKET/PREFIX. The prefix must be empty, and the storage nodes need the bucket's\n"
+     "credentials. The voters upload the volume's data in the background, while reads and writes continue.\n"
+     "A volume keeps its bucket permanently. After --wait, the volume can be recovered from the bucket "
+     "alone.",
+     VOLUME_BUCKET, 1, 2, cli_verb_volume_bucket},
+    {"volume voters", "NAME", "show or change the voters of a volume",
+     "Identify nodes by name or store ID, as shown by `remora cluster members`. With --set, the command\n"
+     "waits until the new voters have copied the volume and taken over. Reads and writes continue\n"
+     "meanwhile.",
+     VOLUME_VOTERS, 1, 1, cli_verb_volume_voters},
+    {"volume verify", "NAME [PATH]", "verify file data and repair corruption",
+     "Verifies the data on this node: all files on a voter, or the cached files on any other node. Prints\n"
+     "each damaged path and whether it was repaired from a peer. Exits with 1 if a file could not be\n"
+     "repaired. If the volume has a bucket, a voter also reads the data in the bucket back, and uploads\n"
+     "missing or wrong objects again from nodes that have the data.",
+     VERIFY, 1, 2, cli_verb_volume_verify},
+    {"volume fsck", "NAME", "check a volume's metadata and file data on this node",
+     "Compares the volume's map with its log, reads the log commit by commit, and then verifies all files\n"
+     "as `volume verify` does. A bucket is listed and compared with the volume, but not read back.",
+     VERIFY, 1, 1, cli_verb_volume_fsck},
+    {"volume gc", "[NAME]", "delete unreferenced data on this node, or in a volume's bucket",
+     "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"
+     "vote for. Evicted data is fetched again when it is next read. With --history, the voters of a\n"
+     "volume free its overwritten and deleted versions now, except for tagged data, lost versions and what\n"
+     "open views show. Freed versions cannot be restored. With NAME, the command instead collects the\n"
+     "garbage in that volume's bucket now, as the voters do periodically.",
+     GC, 0, 1, cli_verb_volume_gc},
+    {"volume clone", "VOL[@X] NEW", "create a volume as a copy of a volume or version, without copying data",
+     "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
+     "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"
+     "If the command fails, the new volume is deleted. If VOL has a bucket, the clone gets a new prefix\n"
+     "beside that of VOL, and the server copies the objects, unless either bucket is encrypted.",
+     VOLUME_CLONE, 2, 2, cli_verb_volume_clone},
+    {"volume rename", "NAME NEW", "rename a volume",
+     "The volume keeps its ID. Asks for confirmation unless -y is given.", VOLUME_RENAME, 2, 2,
+     cli_verb_volume_rename},
+    {"volume delete", "NAME", "delete a volume",
+     "The volume can be undeleted for one day. Asks for confirmation unless -y is given.", VOLUME_DELETE, 1,
+     1, cli_verb_volume_delete},
+    {"volume undelete", "NAME", "restore a deleted volume", NULL, NULL, 1, 1, cli_verb_volume_undelete},
+    {"volume recover", "NAME", "recover a volume from its bucket",
+     "Creates the volume, with its tags and history, from the newest recovery point. File data is fetched "
+     "when it\n"
+     "is read. Run it on a voter that has the bucket's credentials. A former owner of the prefix becomes "
+     "read-only.",
+     VOLUME_RECOVER, 1, 1, cli_verb_volume_recover},
+    {"ls", "VOL [PATH]", "list a directory",
+     "Prints only paths, one per line, if standard output is not a terminal.", LS, 1, 2, cli_verb_ls},
+    {"put", "VOL LOCAL [REMOTE]", "upload a file or directory to a volume, as one commit",
+     "REMOTE defaults to \"/\". If it ends in \"/\", the name of LOCAL is appended; otherwise it is the new\n"
+     "name. LOCAL can be \"-\" for standard input. Directories are uploaded recursively, preserving "
+     "symbolic\n"
+     "and hard links, special files, modes, owners, times, extended attributes and holes. If LOCAL itself\n"
+     "is a symbolic link, it is followed. If any file already exists, nothing is uploaded unless -f is\n"
+     "given. A file replaces a directory only with --delete.\n\n"
+     "Paths that match --exclude, or a .remoraignore file in a parent directory, are neither uploaded nor\n"
+     "deleted.\n\n"
+     "With --from-command, the output of COMMAND becomes the file REMOTE, but only if COMMAND succeeds. A\n"
+     "pipe into `put VOL - REMOTE` cannot tell a producer that failed from one that finished.",
+     PUT, 2, -1, cli_verb_put},
+    {"get", "VOL REMOTE [LOCAL]", "download a file or directory from a volume",
+     "LOCAL defaults to \".\", and can be \"-\" for standard output. If LOCAL is an existing directory, the\n"
+     "download is placed inside it under its own name (the volume's name, for the root); otherwise LOCAL\n"
+     "is the new name. Files are written under a temporary name, verified and renamed. Data that was\n"
+     "fetched before an interruption stays on the node and is not fetched again.",
+     GET, 2, 3, cli_verb_get},
+    {"cat", "VOL PATH...", "write files to standard output", NULL, CAT, 2, -1, cli_verb_cat},
+    {"stat", "VOL PATH...", "show the metadata of paths", NULL, STAT, 2, -1, cli_verb_stat},
+    {"du", "VOL [PATH]", "show the size of each directory", "A file with several hard links counts once.", DU,
+     1, 2, cli_verb_du},
+    {"mkdir", "VOL PATH...", "create directories, as one commit", NULL, MKDIR, 2, -1, cli_verb_mkdir},
+    {"mv", "VOL SRC... DST", "rename, or move into a directory, as one commit", NULL, MV, 3, -1, cli_verb_mv},
+    {"rm", "VOL PATH...", "delete files or directories, as one commit",
+     "If any path is missing, nothing is deleted.", RECURSIVE, 1, -1, cli_verb_rm},
+    {"cp", "VOL SRC... DST", "copy within or between volumes, as one commit",
+     "Symbolic links are copied as links. An existing file is replaced; its other hard links keep the old\n"
+     "data. No file data is copied within a volume.\n\n"
+     "If DST is a directory, SRC is copied into it; SRC/. means all entries of SRC. With --delete, DST\n"
+     "itself becomes the copy, unless it ends in \"/\".\n\n"
+     "`cp SRC[@X]:PATH... DST:PATH` copies from another volume or from a version. The voters of DST fetch\n"
+     "only the file data that they do not have.",
+     CP, 3, -1, cli_verb_cp},
+    {"checkout", "VOL[:SUB] DIR", "copy a volume to a plain read-only tree; needs no privileges",
+     "DIR becomes a symbolic link to a complete generation of the tree, which is stored in .NAME.remora\n"
+     "next to it and is read at disk speed. An atomic rename switches to a new generation, and an old one\n"
+     "is deleted once no program has it open. Share the parent of DIR with other containers, not DIR\n"
+     "itself. Treat the tree as read-only: anything written to it is lost with its generation.",
+     CHECKOUT, 2, 2, cli_verb_checkout},
+    {"import", "VOL SOURCE [PATH]", "download from Hugging Face, S3 or a URL, as one commit",
+     "SOURCE is hf://[datasets/]OWNER/NAME[@REVISION], s3://BUCKET/PREFIX or an https:// URL. Its files go\n"
+     "into the directory PATH (default \"/\"), and replace files of the same name. A single file becomes\n"
+     "PATH, unless that ends in \"/\". The command uses your own credentials: HF_TOKEN or the token file,\n"
+     "HF_ENDPOINT, and those of AWS (docs/models.md).\n\n"
+     "Only files that have changed are downloaded, and an interrupted import resumes. If several processes\n"
+     "in the cluster run the same import, one downloads and the others wait for it.\n\n"
+     "With --hub-cache, --delete removes only the other revisions of this repository.",
+     IMPORT, 2, -1, cli_verb_import},
+    {"export", "VOL[:SUB] URL", "write files to an S3 bucket as plain objects",
+     "URL is s3://BUCKET/PREFIX. A directory's files are written under PREFIX. A single file becomes the\n"
+     "object PREFIX, or keeps its name if URL ends with a slash. VOL@TAG exports an earlier version.\n"
+     "Objects that an earlier export wrote with the same data are skipped, and no object is deleted.\n"
+     "Symbolic links are followed. The command uses your own AWS credentials (docs/export.md).",
+     EXPORT, 2, 3, cli_verb_export},
+    {"warm", "VOL [PATH...]", "prefetch files to this node",
+     "Prefetches the given paths, or the whole volume, as of the latest commit. If the files do not all\n"
+     "fit on this node, the command fails before it fetches anything. Warmed files can be evicted later;\n"
+     "use `remora pin` to keep them. Symbolic links within the volume are followed.",
+     WARM, 1, -1, cli_verb_warm},
+    {"pin", "[VOL [PATH...]]", "protect files from eviction on this node, or list pins",
+     "Prefetches the files at these paths and never evicts them. The same applies to data that later\n"
+     "commits write there. Pins persist across restarts. Without arguments, lists this node's pins and\n"
+     "their sizes. Symbolic links are followed, also after a commit has changed them.",
+     WARM, 0, -1, cli_verb_pin},
+    {"unpin", "VOL [PATH...]", "remove pins",
+     "Removes the pins at and under the given paths, or all pins of the volume if no path is given.", NULL, 1,
+     -1, cli_verb_unpin},
+    {"evict", "VOL [PATH...]", "evict cached data from this node",
+     "Evicts the cached data of a volume or of some of its paths. Data that this node votes for, and data\n"
+     "that is pinned, in use or uncommitted, is kept. While a majority of the voters is offline, nothing\n"
+     "is evicted, because this node may have the only copy. Evicted data is fetched again when it is next\n"
+     "read.",
+     NULL, 1, -1, cli_verb_evict},
+    {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
+     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
+     ":follow=warm, and :verify.\n\n"
+     "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
+     "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
+     "there.\n\n"
+     "When the program succeeds, its changes are published, in one commit per volume. Before that, they\n"
+     "are published only by `remora commit DIR`, or every few seconds with commit=auto. When the program\n"
+     "fails, its changes are kept under a label that the last line of output names.\n\n"
+     "The exit code is the program's: 128 plus the signal number if a signal killed it, or 127 if it was\n"
+     "not found.",
+     RUN, 1, CLI_COMMAND, cli_verb_run},
+    {"discard", "[VOL]", "discard or list the uncommitted changes of views",
+     "Discards uncommitted changes, such as those left by a failed `remora run`. Asks for confirmation\n"
+     "unless -y is given. Without VOL, lists the uncommitted changes on this node, with their size and the\n"
+     "time of the last write.",
+     DISCARD, 0, 1, cli_views_discard},
+    {"mount", "VOL[:SUB] DIR", "mount a volume, or one of its subdirectories",
+     "Any program can use the mount. DIR is created if it does not exist. Other nodes see local changes\n"
+     "after a commit (`remora commit DIR`), and the mount shows their commits after a reload\n"
+     "(`remora reload DIR`), or at once with --follow.",
+     MOUNT, 2, 2, cli_verb_mount},
+    {"mounts", "", "list the mounts that the node serves", NULL, NULL, 0, 0, cli_verb_mounts},
+    {"umount", "DIR", "unmount a volume",
+     "Commits the mount's changes, unless it was mounted with --commit manual. The command also works if\n"
+     "the node that served the mount has exited, or does not respond within --timeout.",
+     NULL, 1, 1, cli_verb_umount},
+    {"commit", "VOL|DIR", "publish the changes in a mount or other view",
+     "VOL selects the volume's view that is mounted on this node or has uncommitted changes. If there are\n"
+     "several, the command fails and shows how to select each one.\n"
+     "\n"
+     "With --group, the command waits for the other ranks, publishes all their changes or none, and reloads\n"
+     "the view. --timeout then limits that wait, and its default is 10 minutes.",
+     COMMIT, 1, 1, cli_views_commit},
+    {"reload", "VOL|DIR", "move a view to the latest commit, and print what changed", NULL, VIEW, 1, 1,
+     cli_views_reload},
+    {"watch", "VOL [PATH]", "print changes as they are committed",
+     "Prints a line for each path that is added (A), modified (M) or deleted (D), until it is interrupted.\n"
+     "For VOL@TAG it prints the differences whenever the tag moves. A line with ! means that changes at or\n"
+     "below its path can no longer be listed. The command continues after a restart of the node.",
+     WATCH, 1, 2, cli_verb_watch},
+    {"hold", "VOL|DIR", "pause a view's background commits while you prepare a set of files",
+     "A mount with --follow does not reload while it is held.", HOLD, 1, 1, cli_views_hold},
+    {"log", "VOL [PATH]", "list the commits, or the versions of a file, newest first",
+     "Fails without a quorum, because newer commits might be missing. --local lists the commits that this\n"
+     "node knows, including pending ones. To read a version, pass `--at COMMIT` to `cat`, `get` or `stat`.\n"
+     "A commit is listed with its time, its node, the paths and bytes that it changed, its ID (COMMIT), its\n"
+     "user, and the first line of its message. VOL@COMMIT is the whole volume as of that commit.",
+     LOG, 1, 2, cli_verb_log},
+    {"show", "VOL [COMMIT]", "show a commit's message and the paths that it changed",
+     "The commit can also be given as VOL@COMMIT, or as VOL@TIME for the last commit up to that time. An ID\n"
+     "can be abbreviated to 4 or more digits.",
+     SHOW, 1, 2, cli_verb_show_commit},
+    {"diff", "VOL[@A] VOL[@B] [PATH]", "list the paths that differ between two versions or volumes",
+     "Each line has a letter and a path: A (added in the second), D (deleted), M (data or type modified),\n"
+     "or U (only mode, owner, time or extended attributes updated). Directories end in \"/\". No file data\n"
+     "is read. The exit code is 0 whether or not there are differences.",
+     DIFF, 2, 3, cli_verb_diff},
+    {"restore", "VOL [PATH...]", "restore a version, or deleted or overwritten files, as one commit",
+     "`restore VOL@X [PATH]` makes the volume, or PATH, equal to version X. This deletes the files that X\n"
+     "does not have. The state before the restore stays in the history.\n\n"
+     "`restore VOL PATH...` restores single paths.\n"
+     "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
+     "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"
+     "again. No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
+     RESTORE, 1, -1, cli_verb_restore},
+    {"purge", "VOL [PATH]", "erase a file and all its versions from all nodes and the bucket",
+     "A purge cannot be undone. If tags, other volumes or other paths have the same data, the command lists\n"
+     "them and needs --force. It waits up to ten minutes, or for --timeout, and exits with 4 unless all\n"
+     "nodes have confirmed and the bucket is clean. Offline nodes purge when they return.",
+     PURGE, 1, 2, cli_verb_purge},
+    {"tag", "VOL[@X] [NAME]", "save a version of a volume under a name, or list or delete tags",
+     "A tag is an immutable copy of the volume's latest committed tree, or of the version X. It copies no\n"
+     "file data, and keeps its data whatever the retention. Read it as VOL@NAME, wherever a volume is "
+     "read.\n\n"
+     "NAME consists of 1 to 128 letters, digits, \".\", \"_\", \"+\" or \"-\", starts with a letter or a "
+     "digit,\n"
+     "and cannot look like a commit ID or a time. The list has only names if standard output is not a\n"
+     "terminal.",
+     TAG, 1, 2, cli_verb_tag},
+    {"key list", "[FILE]", "list the credentials in use, or those in a key file",
+     "The list has the credentials of all nodes, their issuers, and the revoked credentials. With FILE,\n"
+     "the command needs no node.",
+     NULL, 0, 1, cli_verb_key_list},
+    {"key revoke", "ID|FILE", "revoke a credential and all that derive from it",
+     "ID is from `key list`; its first 8 digits are enough for a credential in use. A revocation cannot be\n"
+     "undone. Exits with 1 if a running node is too old to enforce it, and with 4 if a running node has\n"
+     "not confirmed it within ten seconds. Offline nodes get it when they return. FILE is a key file with\n"
+     "one credential.",
+     KEY_REVOKE, 1, 1, cli_verb_key_revoke},
+    {"audit", "[VOL [PATH]]", "print or verify this node's audit log",
+     "`remora volume set VOL --audit` enables auditing. Each node records the accesses that it serves.\n"
+     "Records are printed oldest first, and with --json as one object per line. --verify exits with 1 if\n"
+     "records were edited or removed, and with 3 if no majority of the voters answers.",
+     AUDIT, 0, 2, cli_verb_audit},
+    {"store rekey", "DIR OLD NEW", "rotate the key of an encrypted data directory",
+     "DIR is the node's --data. OLD and NEW are key files from `remora keygen --encryption`. The data is\n"
+     "not rewritten, and the node may keep running. Keep both files until the command has succeeded.",
+     NULL, 3, 3, cli_verb_store_rekey},
+    {"store unlock", "DIR FILE", "make the encrypted data directory of a stopped node readable",
+     "FILE is the node's --encrypt-key. The store is then readable in DIR/encrypted.", STORE_UNLOCK, 2, 2,
+     cli_verb_store_unlock},
+    {"store lock", "DIR", "remove the key of an encrypted data directory from the kernel",
+     "A node does this when it stops gracefully. Use this command after a crash or `store unlock`.", NULL, 1,
+     1, cli_verb_store_lock},
+    {"version", "", "print the version", NULL, NULL, 0, 0, cli_verb_version},
+    {"help", "[COMMAND...]", "show this overview, or the help for a command", NULL, NULL, 0, 2,
+     cli_verb_help},
+};
+const size_t CLI_VERBS_N = sizeof CLI_VERBS / sizeof CLI_VERBS[0];

@@ -1,0 +1,17 @@
+/* The bucket of a volume on the command line: --bucket, --no-bucket and --encrypt, and how the bucket is shown. */
+#ifndef CLI_VOLUME_BUCKET_H
+#define CLI_VOLUME_BUCKET_H
+
+#include "tools/cli/cli.h"
+
+/* Connects, and fails if the options contradict each other or the node would ignore them. Returns 0 or an exit code. */
+int cli_bucket_check_options(struct cli *cli);
+/* Adds the keys `bucket` and `encrypt` to a map of parameters. */
+void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params);
+/* Prints the lines of `volume info` for the bucket of a volume, if it has one. */
+void cli_bucket_print(const struct replica_pack_reader *volume);
+/* Says that the objects of a deleted volume remain, if it has a bucket. */
+void cli_bucket_tell_deleted(const struct cli *cli, const char *name,
+                             const struct replica_pack_reader *volume);
+
+#endif

@@ -1,0 +1,182 @@
+/* Contents that are open for reading. A whole content is read straight from its file, without the store's lock. Everything
+ * else goes through the map. */
+#include "data/store/store.h"
+#include "replica/contents_reader.h"
+
+#include <stdlib.h>
+
+struct replica_contents_reader {
+    struct store *store;
+    struct store_item *item;
+    bool is_base;
+    pthread_rwlock_t lock; /* Held for reading while the handle is used. */
+    int handle;            /* of the own file of a whole content; -1: none */
+    uint64_t epoch;        /* The handle is valid while the item has this epoch. */
+};
+
+static int open_reader(struct replica_contents *contents, const struct replica_content_id *id, bool is_base,
+                       struct replica_contents_reader **ret_reader)
+{
+    struct store *store = store_of(contents);
+    struct replica_contents_reader *reader = malloc(sizeof *reader);
+    struct store_item *item;
+    const int rv = reader == NULL ? REPLICA_E_NOMEM : store_item_enter(store, id, &item);
+    if (rv != 0) {
+        free(reader);
+        return rv;
+    }
+    item->readers++;
+    item->bases += is_base;
+    pthread_mutex_unlock(&store->lock); /* The reader keeps the reference. */
+    *reader =
+        (struct replica_contents_reader){.store = store, .item = item, .is_base = is_base, .handle = -1};
+    pthread_rwlock_init(&reader->lock, NULL);
+    *ret_reader = reader;
+    return 0;
+}
+
+int replica_contents_reader_open(struct replica_contents *contents, const struct replica_content_id *id,
+                                 struct replica_contents_reader **ret_reader)
+{
+    return open_reader(contents, id, false, ret_reader);
+}
+
+int reader_open_base(struct replica_contents *contents, const struct replica_content_id *id,
+                     struct replica_contents_reader **ret_reader)
+{
+    return open_reader(contents, id, true, ret_reader);
+}
+
+/* Takes the handle; -1: none. */
+static void set_handle(struct replica_contents_reader *reader, int handle, uint64_t epoch)
+{
+    struct replica_disk *disk = reader->store->disk;
+    pthread_rwlock_wrlock(&reader->lock);
+    if (reader->handle >= 0)
+        disk->ops->close(disk, reader->handle);
+    reader->handle = handle;
+    reader->epoch = epoch;
+    pthread_rwlock_unlock(&reader->lock);
+}
+
+void replica_contents_reader_rest(struct replica_contents_reader *reader)
+{
+    set_handle(reader, -1, 0);
+}
+
+void replica_contents_reader_close(struct replica_contents_reader **reader)
+{
+    struct replica_contents_reader *gone = *reader;
+    if (gone == NULL)
+        return;
+    replica_contents_reader_rest(gone);
+    pthread_mutex_lock(&gone->store->lock);
+    gone->item->readers--;
+    gone->item->bases -= gone->is_base;
+    store_item_leave(gone->store, gone->item);
+    pthread_rwlock_destroy(&gone->lock);
+    free(gone);
+    *reader = NULL;
+}
+
+const struct replica_content_id *replica_contents_reader_id(const struct replica_contents_reader *reader)
+{
+    return &reader->item->id;
+}
+
+/* Errors: AGAIN (there is no handle), STALE (it has become invalid), and those of the disk. */
+static int read_directly(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset)
+{
+    struct replica_disk *disk = reader->store->disk;
+    int rv = REPLICA_E_AGAIN;
+    pthread_rwlock_rdlock(&reader->lock);
+    if (reader->handle >= 0) {
+        rv = disk->ops->read(disk, reader->handle, data, n, offset);
+        if (atomic_load(&reader->item->epoch) != reader->epoch)
+            rv = REPLICA_E_STALE;
+    }
+    pthread_rwlock_unlock(&reader->lock);
+    return rv;
+}
+
+/* opens: a whole content gets a handle for the next reads. A content of one chunk is always verified once. */
+static int read_by_map(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset,
+                       bool opens)
+{
+    struct store *store = reader->store;
+    struct store_item *item = reader->item;
+    uint64_t epoch;
+    int handle, rv = REPLICA_E_AGAIN;
+    pthread_mutex_lock(&store->lock);
+    epoch = atomic_load(&item->epoch);
+    if (opens && item->id.length > REPLICA_CONTENTS_PACKED_MAX)
+        rv = store_read_open_whole(store, item, false, &handle);
+    if (rv == REPLICA_E_AGAIN || rv == REPLICA_E_ABSENT) {
+        rv = store_read_range(store, item, offset, data, n, false);
+        pthread_mutex_unlock(&store->lock);
+        return rv;
+    }
+    pthread_mutex_unlock(&store->lock);
+    if (rv != 0)
+        return rv;
+    set_handle(reader, handle, epoch);
+    return read_directly(reader, data, n, offset) == 0 ? 0 : read_by_map(reader, data, n, offset, false);
+}
+
+int replica_contents_reader_read(struct replica_contents_reader *reader, void *data, size_t n,
+                                 uint64_t offset, size_t *ret_n)
+{
+    const uint64_t length = reader->item->id.length;
+    int rv = 0;
+    if (offset >= length)
+        n = 0;
+    else if (n > length - offset)
+        n = (size_t)(length - offset);
+    if (n > 0)
+        rv = read_directly(reader, data, n, offset);
+    if (rv != 0 && rv != REPLICA_E_AGAIN)
+        replica_contents_reader_rest(reader);
+    if (rv != 0)
+        rv = read_by_map(reader, data, n, offset, true);
+    if (rv == 0)
+        *ret_n = n;
+    return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
+}
+
+/* Each call returns a new descriptor, because its user may move its offset. */
+int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_fd)
+{
+    const struct replica_content_id *id = &reader->item->id;
+    const int rv = id->length <= REPLICA_CONTENTS_PACKED_MAX
+                       ? REPLICA_E_ABSENT
+                       : replica_contents_open_file(&reader->store->base, id, true, ret_fd);
+    return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
+}
+
+/* The first chunk from `chunk` on that is data, or a hole. Chunks whose ids are unknown count as data. */
+static uint32_t find_chunk(struct store *store, struct store_item *item, uint32_t chunk, bool data)
+{
+    const uint32_t chunks = replica_merkle_chunks(item->id.length);
+    if (item->head.missing + item->head.stored == item->head.known) /* No hole is known. */
+        return data ? chunk : chunks;
+    while (chunk < chunks) {
+        struct store_page *page;
+        const bool is_known = store_item_page(store, item, chunk / REPLICA_PAGE_CHUNKS, &page) == 0;
+        if (data != (is_known && page->places[chunk % REPLICA_PAGE_CHUNKS].flags & STORE_HOLE))
+            return chunk;
+        chunk += is_known ? 1 : REPLICA_PAGE_CHUNKS - chunk % REPLICA_PAGE_CHUNKS;
+    }
+    return chunks;
+}
+
+void replica_contents_reader_seek(struct replica_contents_reader *reader, uint64_t offset, bool data,
+                                  uint64_t *ret_offset)
+{
+    const uint64_t length = reader->item->id.length;
+    uint64_t found;
+    pthread_mutex_lock(&reader->store->lock);
+    found = find_chunk(reader->store, reader->item, (uint32_t)(offset / REPLICA_CHUNK_SIZE), data) *
+            REPLICA_CHUNK_SIZE;
+    pthread_mutex_unlock(&reader->store->lock);
+    *ret_offset = found < offset ? offset : found < length ? found : length;
+}

@@ -1,0 +1,197 @@
+/* The Merkle tree of RFC 9162 over leaves of 64 KiB. Chunks and pages are subtrees of it that are full, but
+ * for the last one, so that their ids are inner nodes of the same tree: whoever has these needs no bytes to
+ * check those above. */
+#include "data/merkle/merkle_pair.h"
+#include "data/merkle/merkle_wide.h"
+
+#include <assert.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LEAVES_PER_CHUNK 16
+_Static_assert(LEAVES_PER_CHUNK == MERKLE_WIDE_LEAVES, "a full chunk is hashed in one pass");
+
+static void digest(EVP_MD_CTX *context, uint8_t prefix, const void *a, size_t a_n, const void *b, size_t b_n,
+                   struct replica_hash *ret_hash)
+{
+    int ok = EVP_DigestInit_ex2(context, EVP_sha256(), NULL) && EVP_DigestUpdate(context, &prefix, 1) &&
+             EVP_DigestUpdate(context, a, a_n) && (b_n == 0 || EVP_DigestUpdate(context, b, b_n)) &&
+             EVP_DigestFinal_ex(context, ret_hash->bytes, NULL);
+    if (!ok)
+        abort(); /* libcrypto without SHA-256 or memory: nothing can be trusted any more */
+}
+
+static EVP_MD_CTX *context_new(void)
+{
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    if (context == NULL)
+        abort();
+    return context;
+}
+
+void replica_merkle_hash_bytes(const void *data, size_t n, struct replica_hash *ret_hash)
+{
+    if (!EVP_Digest(data, n, ret_hash->bytes, NULL, EVP_sha256(), NULL))
+        abort();
+}
+
+/* RFC 9162 §2.1.1 over subtree ids: pairing neighbours level by level and carrying an odd one up splits at
+ * the same places. */
+static void fold_in_place(EVP_MD_CTX *context, struct replica_hash *ids, size_t n)
+{
+    while (n > 1) {
+        size_t half = 0;
+        for (size_t i = 0; i + 1 < n; i += 2)
+            digest(context, 1, ids[i].bytes, REPLICA_HASH_SIZE, ids[i + 1].bytes, REPLICA_HASH_SIZE,
+                   &ids[half++]);
+        if (n % 2 == 1)
+            ids[half++] = ids[n - 1];
+        n = half;
+    }
+}
+
+/* The ids of as many of the first leaves as this processor hashes faster together. Returns how many. */
+static size_t hash_together(const uint8_t *bytes, size_t n, struct replica_hash ret_ids[LEAVES_PER_CHUNK])
+{
+    size_t count = 0;
+    if (n == REPLICA_CHUNK_SIZE && merkle_wide_is_preferred()) {
+        merkle_wide_hash(bytes, ret_ids);
+        count = MERKLE_WIDE_LEAVES;
+    } else if (merkle_pair_is_there()) {
+        for (; (count + 2) * REPLICA_LEAF_SIZE <= n; count += 2)
+            merkle_pair_hash(bytes + count * REPLICA_LEAF_SIZE, bytes + (count + 1) * REPLICA_LEAF_SIZE,
+                             &ret_ids[count]);
+    }
+    return count;
+}
+
+void replica_merkle_chunk(const void *data, size_t n, struct replica_hash *ret_hash)
+{
+    struct replica_hash leaves[LEAVES_PER_CHUNK];
+    EVP_MD_CTX *context = context_new();
+    const uint8_t *bytes = data;
+    size_t count;
+    assert(n >= 1);
+    assert(n <= REPLICA_CHUNK_SIZE);
+    count = hash_together(bytes, n, leaves);
+    for (size_t at = count * REPLICA_LEAF_SIZE; at < n; at += REPLICA_LEAF_SIZE) {
+        size_t size = n - at < REPLICA_LEAF_SIZE ? n - at : REPLICA_LEAF_SIZE;
+        digest(context, 0, bytes + at, size, NULL, 0, &leaves[count++]);
+    }
+    fold_in_place(context, leaves, count);
+    EVP_MD_CTX_free(context);
+    *ret_hash = leaves[0];
+}
+
+void replica_merkle_fold(const struct replica_hash *ids, size_t n, struct replica_hash *ret_hash)
+{
+    struct replica_hash few[64], *work = few;
+    EVP_MD_CTX *context;
+    assert(n >= 1);
+    if (n == 1) {
+        *ret_hash = ids[0];
+        return;
+    }
+    if (n > sizeof few / sizeof few[0]) {
+        work = malloc(n * sizeof *work);
+        if (work == NULL)
+            abort();
+    }
+    memcpy(work, ids, n * sizeof *work);
+    context = context_new();
+    fold_in_place(context, work, n);
+    EVP_MD_CTX_free(context);
+    *ret_hash = work[0];
+    if (work != few)
+        free(work);
+}
+
+/* Of 1 MiB of zeros: a sparse file of a TiB has a million of them. */
+static const struct replica_hash ZERO_CHUNK = {
+    {0xab, 0x99, 0x0c, 0x96, 0x2e, 0xd8, 0x5d, 0x75, 0x40, 0x5b, 0xb9, 0xdc, 0xb5, 0x33, 0x61, 0x1d,
+     0x45, 0xdc, 0xfe, 0x86, 0xf4, 0xe3, 0xe7, 0x79, 0x60, 0x29, 0x89, 0x74, 0x8e, 0x5e, 0xc4, 0xc3}};
+
+void replica_merkle_zero_chunk(size_t n, struct replica_hash *ret_hash)
+{
+    static const uint8_t zeros[REPLICA_LEAF_SIZE];
+    struct replica_hash leaves[LEAVES_PER_CHUNK], full;
+    EVP_MD_CTX *context;
+    size_t count = 0, rest = n % REPLICA_LEAF_SIZE;
+    assert(n >= 1);
+    assert(n <= REPLICA_CHUNK_SIZE);
+    if (n == REPLICA_CHUNK_SIZE) {
+        *ret_hash = ZERO_CHUNK;
+        return;
+    }
+    context = context_new();
+    if (n >= REPLICA_LEAF_SIZE)
+        digest(context, 0, zeros, sizeof zeros, NULL, 0, &full);
+    while (count < n / REPLICA_LEAF_SIZE)
+        leaves[count++] = full;
+    if (rest > 0)
+        digest(context, 0, zeros, rest, NULL, 0, &leaves[count++]);
+    fold_in_place(context, leaves, count);
+    EVP_MD_CTX_free(context);
+    *ret_hash = leaves[0];
+}
+
+void replica_merkle_content(const void *data, size_t n, struct replica_content_id *ret_id)
+{
+    uint32_t chunks = replica_merkle_chunks(n);
+    struct replica_hash *ids, root;
+    if (n == 0) {
+        replica_merkle_hash_bytes("", 0, &root);
+    } else {
+        ids = malloc(chunks * sizeof *ids);
+        if (ids == NULL)
+            abort();
+        for (uint32_t i = 0; i < chunks; i++)
+            replica_merkle_chunk((const uint8_t *)data + i * REPLICA_CHUNK_SIZE,
+                                 replica_merkle_chunk_size(n, i), &ids[i]);
+        replica_merkle_fold(ids, chunks, &root);
+        free(ids);
+    }
+    memcpy(ret_id->root, root.bytes, sizeof ret_id->root);
+    ret_id->length = n;
+}
+
+uint32_t replica_merkle_chunks(uint64_t length)
+{
+    return (uint32_t)((length + REPLICA_CHUNK_SIZE - 1) / REPLICA_CHUNK_SIZE);
+}
+
+uint32_t replica_merkle_pages(uint64_t length)
+{
+    return (uint32_t)((length + REPLICA_PAGE_SIZE - 1) / REPLICA_PAGE_SIZE);
+}
+
+uint32_t replica_merkle_page_chunks(uint64_t length, uint32_t page)
+{
+    uint32_t rest = replica_merkle_chunks(length) - page * REPLICA_PAGE_CHUNKS;
+    return rest < REPLICA_PAGE_CHUNKS ? rest : REPLICA_PAGE_CHUNKS;
+}
+
+uint32_t replica_merkle_chunk_size(uint64_t length, uint32_t chunk)
+{
+    uint64_t rest = length - (uint64_t)chunk * REPLICA_CHUNK_SIZE;
+    return (uint32_t)(rest < REPLICA_CHUNK_SIZE ? rest : REPLICA_CHUNK_SIZE);
+}
+
+static bool folds_to(const uint8_t root[REPLICA_HASH_SIZE], const struct replica_hash *ids, size_t n)
+{
+    struct replica_hash hash;
+    replica_merkle_fold(ids, n, &hash);
+    return memcmp(hash.bytes, root, REPLICA_HASH_SIZE) == 0;
+}
+
+bool replica_merkle_verify_root(const struct replica_content_id *content, const struct replica_hash *ids,
+                                size_t n)
+{
+    return n == replica_merkle_pages(content->length) && n > 0 && folds_to(content->root, ids, n);
+}
+
+bool replica_merkle_verify_page(const struct replica_hash *page_id, const struct replica_hash *ids, size_t n)
+{
+    return n > 0 && n <= REPLICA_PAGE_CHUNKS && folds_to(page_id->bytes, ids, n);
+}

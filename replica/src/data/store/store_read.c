@@ -1,0 +1,235 @@
+/* Reading. A chunk is compared with its id when it is first read after its page was loaded, or at every read if the caller
+ * asks for that. Only a whole content whose file is untouched is read without any check. */
+#include "data/store/store.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+#ifdef REPLICA_XXHASH_DISPATCH
+#include <xxh_x86dispatch.h> /* the same sums, with the widest registers that the CPU has */
+#endif
+
+#define ATTEMPTS 2 /* A chunk is read twice before it is called damaged, because memory errs too. */
+
+enum { TRY_AGAIN = 1 };
+
+uint64_t replica_chunk_checksum(uint32_t index, const void *data, size_t n)
+{
+    return replica_is_zero(data, n) ? 0 : XXH3_64bits_withSeed(data, n, index);
+}
+
+/* Without the lock */
+
+/* Bytes that the disk cannot read count as damaged, because another node's copy can replace them. */
+static int read_place(struct store *store, const struct store_place *place, uint64_t offset, void *data,
+                      size_t n)
+{
+    struct replica_disk *disk = store->disk;
+    int handle, rv = store_file_open(store, place->file, REPLICA_DISK_READ, &handle);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;
+    rv = disk->ops->read(disk, handle, data, n, place->offset + offset);
+    disk->ops->close(disk, handle);
+    return rv == REPLICA_E_IO ? REPLICA_E_CORRUPT : rv;
+}
+
+int store_read_verified(struct store *store, const struct store_place *place, uint32_t chunk,
+                        const struct replica_hash *id, uint8_t *data, size_t n)
+{
+    int rv = REPLICA_E_CORRUPT;
+    for (int attempt = 0; attempt < ATTEMPTS && rv == REPLICA_E_CORRUPT; attempt++) {
+        struct replica_hash found;
+        rv = read_place(store, place, chunk * REPLICA_CHUNK_SIZE, data, n);
+        if (rv != 0)
+            continue;
+        replica_merkle_chunk(data, n, &found);
+        rv = memcmp(&found, id, sizeof found) == 0 ? 0 : REPLICA_E_CORRUPT;
+    }
+    return rv;
+}
+
+/* A part of one chunk, and what is needed to read it without the lock. */
+struct part {
+    uint32_t chunk, size;
+    size_t skip, n;
+    uint8_t *data;
+    struct store_place place;
+    struct replica_hash id;
+    uint64_t checksum; /* of a content of one chunk, which it verifies faster than the id; 0: none */
+};
+
+static int read_checked(struct store *store, const struct part *part)
+{
+    uint8_t *whole = part->n == part->size ? part->data : malloc(part->size);
+    int rv = 0;
+    if (whole == NULL)
+        return REPLICA_E_NOMEM;
+    if (part->checksum == 0 || read_place(store, &part->place, 0, whole, part->size) != 0 ||
+        replica_chunk_checksum(0, whole, part->size) != part->checksum)
+        rv = store_read_verified(store, &part->place, part->chunk, &part->id, whole, part->size);
+    if (whole != part->data) {
+        if (rv == 0)
+            memcpy(part->data, whole + part->skip, part->n);
+        free(whole);
+    }
+    return rv;
+}
+
+/* With the lock, which is released while bytes are read */
+
+static int locate(struct store *store, struct store_item *item, bool verifies, struct part *part)
+{
+    const uint32_t i = part->chunk % REPLICA_PAGE_CHUNKS;
+    struct store_page *page;
+    const int rv = store_item_page(store, item, part->chunk / REPLICA_PAGE_CHUNKS, &page);
+    if (rv != 0 || !store_is_present(&page->places[i]))
+        return rv != 0 ? rv : REPLICA_E_ABSENT;
+    part->place = page->places[i];
+    part->id = page->ids[i];
+    part->checksum = !verifies && item->id.length <= REPLICA_CHUNK_SIZE && item->head.has_checksum
+                         ? item->head.checksum
+                         : 0;
+    return 0;
+}
+
+static int read_part(struct store *store, struct store_item *item, bool verifies, struct part *part)
+{
+    const uint64_t epoch = atomic_load(&item->epoch);
+    struct store_page *page;
+    bool checks;
+    int rv = locate(store, item, verifies, part);
+    if (rv != 0)
+        return rv;
+    if (part->place.file == 0) {
+        memset(part->data, 0, part->n);
+        return 0;
+    }
+    checks = verifies || !(part->place.flags & STORE_VERIFIED);
+    pthread_mutex_unlock(&store->lock);
+    if (!checks)
+        rv = read_place(store, &part->place, part->chunk * REPLICA_CHUNK_SIZE + part->skip, part->data,
+                        part->n);
+    if (checks || rv == REPLICA_E_CORRUPT) /* One failed read is not damage yet. */
+        rv = read_checked(store, part);
+    pthread_mutex_lock(&store->lock);
+    if (atomic_load(&item->epoch) != epoch) /* The bytes may have been punched meanwhile. */
+        return rv == 0 && checks ? 0 : TRY_AGAIN;
+    page = item->pages[part->chunk / REPLICA_PAGE_CHUNKS];
+    if (rv == 0 && page != NULL)
+        page->places[part->chunk % REPLICA_PAGE_CHUNKS].flags |= STORE_VERIFIED;
+    return rv == REPLICA_E_CORRUPT ? store_damage_set_aside(store, item, part->place) : rv;
+}
+
+int store_read_range(struct store *store, struct store_item *item, uint64_t offset, uint8_t *data, size_t n,
+                     bool verifies)
+{
+    assert(offset + n <= item->id.length);
+    while (n > 0) {
+        struct part part = {.chunk = (uint32_t)(offset / REPLICA_CHUNK_SIZE),
+                            .skip = (size_t)(offset % REPLICA_CHUNK_SIZE),
+                            .data = data};
+        int rv;
+        part.size = replica_merkle_chunk_size(item->id.length, part.chunk);
+        part.n = part.size - part.skip < n ? part.size - part.skip : n;
+        do
+            rv = read_part(store, item, verifies, &part);
+        while (rv == TRY_AGAIN);
+        if (rv != 0)
+            return rv;
+        data += part.n;
+        offset += part.n;
+        n -= part.n;
+    }
+    return 0;
+}
+
+int store_read(struct replica_contents *contents, const struct replica_content_id *id, uint64_t offset,
+               void *data, size_t n, size_t *ret_n)
+{
+    struct store *store = store_of(contents);
+    struct store_item *item;
+    int rv = store_item_enter(store, id, &item);
+    if (rv != 0)
+        return rv == REPLICA_E_TOOBIG ? REPLICA_E_ABSENT : rv;
+    rv = store_read_range(store, item, offset, data, n, true);
+    store_item_leave(store, item);
+    if (rv == 0)
+        *ret_n = n;
+    return rv;
+}
+
+int store_read_piece(struct replica_contents *contents, const struct replica_content_id *id,
+                     struct replica_piece piece, struct replica_buffer *ret_data)
+{
+    struct store *store = store_of(contents);
+    uint8_t *chunk;
+    size_t n;
+    int rv;
+    if (!contents_tree_shape(id, piece, &n))
+        return REPLICA_E_INVALID;
+    if (piece.kind != REPLICA_PIECE_CHUNK) {
+        pthread_mutex_lock(&store->lock);
+        rv = store_record_read_ids(store, id, piece);
+        if (rv == 0)
+            rv = replica_buffer_append(ret_data, store->value.data, n);
+        pthread_mutex_unlock(&store->lock);
+        return rv;
+    }
+    chunk = replica_buffer_reserve(ret_data, n);
+    rv = chunk == NULL ? REPLICA_E_NOMEM
+                       : store_read(contents, id, piece.index * REPLICA_CHUNK_SIZE, chunk, n, &n);
+    if (rv == 0)
+        ret_data->size += n;
+    return rv;
+}
+
+/* Whole files */
+
+/* The inode and time of a FILLED content are recorded only by its sync. */
+static int check_file(struct store *store, const struct store_item *item, int handle)
+{
+    const struct store_head *head = &item->head;
+    struct replica_disk_status status;
+    const int rv = store->disk->ops->status(store->disk, handle, &status);
+    if (rv != 0 || status.size != item->id.length)
+        return rv != 0 ? rv : REPLICA_E_CORRUPT;
+    return head->state == REPLICA_CONTENTS_FILLED ||
+                   (status.inode == head->inode && status.mtime_ns == head->mtime_ns)
+               ? 0
+               : REPLICA_E_STALE;
+}
+
+int store_read_open_whole(struct store *store, struct store_item *item, bool hands_out, int *ret_handle)
+{
+    const uint64_t file = item->head.own;
+    int handle, rv;
+    if (!store_is_whole(&item->head))
+        return item->head.state >= REPLICA_CONTENTS_FILLED ? REPLICA_E_AGAIN : REPLICA_E_ABSENT;
+    rv = store_file_open(store, file, REPLICA_DISK_READ, &handle);
+    if (rv == 0) {
+        rv = check_file(store, item, handle);
+        if (rv == 0 && hands_out)
+            rv = store_record_commit(store, store_file_expose(store, file));
+        if (rv != 0)
+            store->disk->ops->close(store->disk, handle);
+    }
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_CORRUPT)
+        return store_damage_set_aside(store, item, (struct store_place){.file = file});
+    if (rv == 0)
+        *ret_handle = handle;
+    return rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;
+}
+
+int replica_contents_open_file(struct replica_contents *contents, const struct replica_content_id *id,
+                               bool hands_out, int *ret_file)
+{
+    struct store *store = store_of(contents);
+    struct store_item *item;
+    int rv = store_item_enter(store, id, &item);
+    if (rv != 0)
+        return rv == REPLICA_E_TOOBIG ? REPLICA_E_ABSENT : rv;
+    rv = store_read_open_whole(store, item, hands_out, ret_file);
+    store_item_leave(store, item);
+    return rv;
+}

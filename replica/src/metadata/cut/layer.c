@@ -1,0 +1,111 @@
+/* The keys of layers, their references, and erasing them. */
+#include "metadata/cut/layer.h"
+
+#include "replica/error.h"
+
+#include <string.h>
+
+#define HEAD        (1 + REPLICA_ID_SIZE) /* A prefix and an id: of a view in the log, of a volume in the map. */
+#define RECORDS_MAX 300                   /* Records that are erased in one step. */
+
+void layer_key(const struct replica_id *view, const void *map_key, size_t n, struct map_key *ret_key)
+{
+    map_key_start(ret_key, 'z', view);
+    map_key_append(ret_key, map_key, n);
+}
+
+bool layer_reference_key(const struct replica_id *view, const uint8_t *key, size_t n,
+                         const struct replica_version *version, struct map_key *ret_key)
+{
+    uint8_t content[REPLICA_CONTENT_ID_SIZE];
+    if (version->entry.kind != REPLICA_KIND_FILE || version->entry.blob.kind != REPLICA_BLOB_CONTENT)
+        return false;
+    replica_content_id_encode(&version->entry.blob.content, content);
+    ret_key->size = 0;
+    map_key_append(ret_key, "Z", 1);
+    map_key_append(ret_key, content, sizeof content);
+    map_key_append(ret_key, key + 1, n - 1 - 8); /* without the prefix and the place */
+    map_key_append(ret_key, view->bytes, sizeof view->bytes);
+    return true;
+}
+
+int replica_layer_refers(struct replica_kv *log, const struct replica_id *volume,
+                         const struct replica_content_id *content, bool *ret_refers)
+{
+    return map_reference_exists(log, 'Z', volume, content, ret_refers);
+}
+
+int replica_layer_each_volume(struct replica_kv *log, const struct replica_content_id *content,
+                              int (*visit)(void *context, const struct replica_id *volume), void *context)
+{
+    return map_reference_owners(log, 'Z', content, visit, context);
+}
+
+int replica_layer_next(struct replica_kv *log, const struct replica_id *after, struct replica_id *ret_view)
+{
+    struct replica_kv_cursor *cursor;
+    struct map_key first;
+    const uint8_t *key;
+    size_t n;
+    int rv = replica_kv_cursor_open(log, &cursor);
+    if (rv != 0)
+        return rv;
+    layer_key(after, LAYER_FENCE LAYER_FENCE, 2, &first);
+    replica_kv_cursor_seek(cursor, first.bytes, first.size);
+    if (replica_kv_cursor_within(cursor, "z", 1, REPLICA_ID_SIZE, &key, &n))
+        memcpy(ret_view->bytes, key + 1, REPLICA_ID_SIZE);
+    else
+        rv = REPLICA_E_NOTFOUND;
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
+static int erase_reference(const struct replica_id *view, const struct replica_kv_cursor *cursor,
+                           struct replica_kv_batch *log)
+{
+    struct replica_version version;
+    struct map_key reference;
+    const uint8_t *key, *value;
+    size_t n, value_n;
+    int rv;
+    replica_kv_cursor_key(cursor, &key, &n);
+    if (key[HEAD] != 'e' || n < 2 * HEAD + MAP_VERSION_SIZE ||
+        n > 2 * HEAD + MAP_TARGET_MAX + MAP_VERSION_SIZE)
+        return 0;
+    replica_kv_cursor_value(cursor, &value, &value_n);
+    replica_version_init(&version);
+    rv = map_version_decode(value, value_n, &version);
+    if (rv == 0 && layer_reference_key(view, key + HEAD, n - HEAD, &version, &reference))
+        replica_kv_batch_delete(log, reference.bytes, reference.size);
+    replica_version_close(&version);
+    return rv;
+}
+
+int replica_layer_erase(struct replica_kv *kv, const struct replica_id *view, struct replica_buffer *position,
+                        size_t *reads, struct replica_kv_batch *log)
+{
+    struct replica_kv_cursor *cursor;
+    struct map_key first;
+    const uint8_t *key;
+    size_t n, left = RECORDS_MAX;
+    int rv = replica_kv_cursor_open(kv, &cursor);
+    if (rv != 0)
+        return rv;
+    layer_key(view, position->data, position->size, &first);
+    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
+         rv == 0 && replica_kv_cursor_within(cursor, first.bytes, HEAD, 1, &key, &n);
+         replica_kv_cursor_next(cursor)) {
+        if (left == 0) {
+            replica_buffer_clear(position);
+            rv = replica_buffer_append(position, key + HEAD, n - HEAD) != 0 ? REPLICA_E_NOMEM
+                                                                            : REPLICA_E_AGAIN;
+            break;
+        }
+        left--;
+        rv = erase_reference(view, cursor, log);
+        replica_kv_batch_delete(log, key, n);
+    }
+    *reads += RECORDS_MAX - left;
+    if (rv == 0)
+        replica_buffer_clear(position);
+    return replica_kv_cursor_end(&cursor, rv);
+}

@@ -1,0 +1,196 @@
+/* Keys, records, raw reads. */
+#include "metadata/map/map.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <string.h>
+
+void map_key_append(struct map_key *key, const void *data, size_t n)
+{
+    assert(key->size + n <= sizeof key->bytes);
+    if (n > 0)
+        memcpy(key->bytes + key->size, data, n);
+    key->size += n;
+}
+
+void map_key_start(struct map_key *key, char prefix, const struct replica_id *volume)
+{
+    key->size = 0;
+    map_key_append(key, &prefix, 1);
+    map_key_append(key, volume->bytes, sizeof volume->bytes);
+}
+
+void map_key_append_inverted(struct map_key *key, uint64_t seq)
+{
+    uint8_t bytes[9] = {0};
+    replica_u64_encode(~seq, bytes + 1);
+    map_key_append(key, bytes, sizeof bytes);
+}
+
+void map_key_append_path(struct map_key *key, struct replica_path parent, struct replica_path name)
+{
+    map_key_append(key, "\x01", 1);
+    map_key_append(key, parent.text, parent.size);
+    map_key_append(key, "", 1);
+    map_key_append(key, name.text, name.size);
+}
+
+void map_key_append_target(struct map_key *key, const struct replica_target_name *name)
+{
+    struct replica_path parent, last;
+    if (name->target == REPLICA_TARGET_OBJECT) {
+        map_key_append(key, "", 1);
+        map_key_append(key, name->object.bytes, sizeof name->object.bytes);
+        return;
+    }
+    replica_path_split(name->path, &parent, &last);
+    map_key_append_path(key, parent, last);
+}
+
+int map_key_exists(const struct replica_map *map, const struct map_key *key, bool *ret_exists)
+{
+    struct replica_buffer value;
+    int rv;
+    replica_buffer_init(&value);
+    rv = replica_kv_get(map->kv, key->bytes, key->size, &value);
+    replica_buffer_close(&value);
+    *ret_exists = rv == 0;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int map_key_parse_target(const uint8_t *bytes, size_t n, char ret_text[REPLICA_PATH_MAX + 1],
+                         struct replica_target_name *ret_name)
+{
+    const uint8_t *split;
+    size_t parent_n, name_n;
+    memset(ret_name, 0, sizeof *ret_name);
+    if (n == 1 + REPLICA_ID_SIZE && bytes[0] == 0) {
+        ret_name->target = REPLICA_TARGET_OBJECT;
+        memcpy(ret_name->object.bytes, bytes + 1, REPLICA_ID_SIZE);
+        return 0;
+    }
+    if (n < 2 || bytes[0] != 1 || (split = memchr(bytes + 1, 0, n - 1)) == NULL)
+        return REPLICA_E_CORRUPT;
+    parent_n = (size_t)(split - (bytes + 1));
+    name_n = n - 2 - parent_n;
+    if (parent_n + 1 + name_n > REPLICA_PATH_MAX)
+        return REPLICA_E_CORRUPT;
+    memcpy(ret_text, bytes + 1, parent_n);
+    ret_name->path.text = ret_text;
+    ret_name->path.size = parent_n;
+    if (parent_n > 0)
+        ret_text[ret_name->path.size++] = '/';
+    memcpy(ret_text + ret_name->path.size, split + 1, name_n);
+    ret_name->path.size += name_n;
+    return 0;
+}
+
+bool map_newest_is(struct map_newest *newest, const uint8_t *key, size_t n, uint64_t seq)
+{
+    const size_t about = n - 8; /* bytes before the place */
+    assert(n >= MAP_VERSION_SIZE);
+    if (~replica_u64_decode(key + about) > seq)
+        return false;
+    if (about == newest->found.size && memcmp(key, newest->found.bytes, about) == 0)
+        return false; /* it had been superseded by then */
+    newest->found.size = 0;
+    map_key_append(&newest->found, key, about);
+    return true;
+}
+
+bool map_newest_find(struct map_newest *newest, struct replica_kv_cursor *cursor,
+                     const struct map_key *prefix, uint64_t seq, const uint8_t **ret_key, size_t *ret_n)
+{
+    for (; replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, ret_key, ret_n) &&
+           *ret_n <= sizeof prefix->bytes;
+         replica_kv_cursor_next(cursor))
+        if (map_newest_is(newest, *ret_key, *ret_n, seq))
+            return true;
+    return false;
+}
+
+void replica_version_init(struct replica_version *version)
+{
+    memset(version, 0, sizeof *version);
+    replica_buffer_init(&version->bytes);
+}
+
+void replica_version_close(struct replica_version *version)
+{
+    replica_buffer_close(&version->bytes);
+    replica_version_init(version);
+}
+
+void map_version_pack(struct replica_buffer *out, const struct replica_apply *apply,
+                      const struct replica_op *op)
+{
+    assert(op->tombstone || op->entry.kind != 0);
+    replica_pack_array(out, 6);
+    replica_pack_bool(out, op->tombstone);
+    replica_pack_stamp(out, &apply->stamp);
+    replica_pack_stamp(out, &op->base);
+    replica_pack_id(out, &apply->node);
+    replica_pack_uint(out, apply->time_ms);
+    if (op->entry.kind != 0)
+        replica_entry_pack(out, &op->entry);
+    else
+        replica_pack_nil(out);
+}
+
+int map_version_decode(const uint8_t *data, size_t n, struct replica_version *version)
+{
+    struct replica_pack_reader reader;
+    size_t items;
+    replica_buffer_clear(&version->bytes);
+    if (replica_buffer_append(&version->bytes, data, n) != 0)
+        return REPLICA_E_NOMEM;
+    version->lost = false;
+    memset(&version->object, 0, sizeof version->object);
+    memset(&version->entry, 0, sizeof version->entry);
+    version->links = 1;
+    replica_pack_reader_init(&reader, version->bytes.data, n);
+    replica_pack_read_array(&reader, 32, &items);
+    replica_pack_read_bool(&reader, &version->tombstone);
+    replica_pack_read_stamp(&reader, &version->stamp);
+    replica_pack_read_stamp(&reader, &version->base);
+    replica_pack_read_id(&reader, &version->node);
+    replica_pack_read_uint(&reader, UINT64_MAX, &version->time_ms);
+    if (replica_pack_peek(&reader) == REPLICA_PACK_NIL)
+        replica_pack_skip(&reader);
+    else
+        replica_entry_read(&reader, &version->entry);
+    return items < 6 || replica_pack_reader_finish(&reader) != 0 ? REPLICA_E_CORRUPT : 0;
+}
+
+int map_get_at(const struct replica_map *map, struct replica_kv_cursor *cursor,
+               const struct replica_target_name *name, uint64_t seq, struct replica_version *ret_version)
+{
+    struct map_key key;
+    const uint8_t *at, *value;
+    size_t prefix, n, value_n;
+    map_key_start(&key, 'e', &map->volume);
+    map_key_append_target(&key, name);
+    prefix = key.size + 1;
+    map_key_append_inverted(&key, seq);
+    replica_kv_cursor_seek(cursor, key.bytes, key.size);
+    if (!replica_kv_cursor_valid(cursor))
+        return REPLICA_E_NOTFOUND;
+    replica_kv_cursor_key(cursor, &at, &n);
+    if (n != prefix + 8 || memcmp(at, key.bytes, prefix) != 0)
+        return REPLICA_E_NOTFOUND;
+    ret_version->apply_seq = ~replica_u64_decode(at + prefix);
+    replica_kv_cursor_value(cursor, &value, &value_n);
+    return map_version_decode(value, value_n, ret_version);
+}
+
+int replica_map_get(const struct replica_map *map, const struct replica_target_name *name, uint64_t apply_seq,
+                    struct replica_version *ret_version)
+{
+    struct replica_kv_cursor *cursor;
+    int rv = replica_kv_cursor_open(map->kv, &cursor);
+    if (rv != 0)
+        return rv;
+    rv = map_get_at(map, cursor, name, apply_seq, ret_version);
+    return replica_kv_cursor_end(&cursor, rv);
+}

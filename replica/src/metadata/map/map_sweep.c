@@ -1,0 +1,329 @@
+/* What the map forgets. Records that end with an inverted place lie together by what they are about, the
+ * newest first: each holds from its place on, up to that of the one before it. Behind the place `seq` only
+ * the newest of them is needed; and one that says "nothing" is needed only before older ones. */
+#include "metadata/map/map.h"
+
+#include "replica/error.h"
+#include "replica/tag.h"
+
+#include <assert.h>
+#include <string.h>
+
+struct sweeping {
+    const struct replica_map *map;
+    struct map_sweep *sweep;
+    struct replica_kv_cursor *cursor, *inner;
+    struct replica_kv_batch *pending;
+    size_t *reads;
+};
+
+/* A directory's tombstone is what its entry is shown by while anything lives below it; an object's, while a
+ * name leads to it. */
+static int is_needed(struct sweeping *sweeping, const uint8_t *key, size_t n, bool *ret_needed)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    int rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+    *ret_needed = false;
+    *sweeping->reads += 2;
+    if (rv != 0)
+        return rv;
+    return name.target == REPLICA_TARGET_OBJECT
+               ? map_show_has_link(sweeping->map, &name.object, MAP_NOW, ret_needed)
+               : map_below_has(sweeping->map, sweeping->inner, name.path, MAP_NOW, ret_needed);
+}
+
+/* Whether the newest version of a target can go: only a removal can. One that keeps an entry stays as long as
+ * history reaches; by then no view is left that has not seen it and could still give the object a name */
+static int sweep_newest(struct sweeping *sweeping, const uint8_t *key, size_t n,
+                        const struct replica_version *version)
+{
+    struct map_sweep *sweep = sweeping->sweep;
+    bool needed = ~replica_u64_decode(key + n - 8) > sweep->contents_seq;
+    int rv = 0;
+    sweep->nothing = version->tombstone && version->stamp.hlc <= sweep->floor;
+    if (!sweep->nothing || version->entry.kind == 0)
+        return 0;
+    if (!needed)
+        rv = is_needed(sweeping, key, n, &needed);
+    sweep->nothing = rv == 0 && !needed;
+    if (sweep->nothing)
+        map_reference_forget(sweeping->map, key, n, version, sweeping->pending);
+    return rv;
+}
+
+/* Whether what came after a version has its bytes: then it takes no space of its own. The record looked at
+ * last is that one, and stays as long as this one. */
+static int shares_bytes(const struct sweeping *sweeping, const struct replica_version *version,
+                        bool *ret_shares)
+{
+    const struct map_key *next = &sweeping->sweep->at;
+    struct replica_version after;
+    struct replica_buffer value;
+    int rv;
+    assert(next->size > 0);
+    replica_buffer_init(&value);
+    replica_version_init(&after);
+    rv = replica_kv_get(sweeping->map->kv, next->bytes, next->size, &value);
+    *sweeping->reads += 1;
+    if (rv == 0)
+        rv = map_version_decode(value.data, value.size, &after);
+    *ret_shares = rv == 0 && !after.tombstone && map_apply_keeps_bytes(&version->entry, &after.entry);
+    replica_version_close(&after);
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A rewind may have made a superseded version the current one again. Both records then share one
+ * reference. */
+static int forget_superseded(struct sweeping *sweeping, const uint8_t *key, size_t n,
+                             const struct replica_version *version)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct replica_version current;
+    bool shared = false;
+    int rv = 0;
+    if (sweeping->sweep->rewound && !version->tombstone) {
+        replica_version_init(&current);
+        rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+        if (rv == 0)
+            rv = replica_map_get(sweeping->map, &name, MAP_NOW, &current);
+        shared = rv == 0 && replica_stamp_compare(&current.stamp, &version->stamp) == 0;
+        *sweeping->reads += 1;
+        replica_version_close(&current);
+    }
+    if (!shared)
+        map_reference_forget(sweeping->map, key, n, version, sweeping->pending);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static bool is_of_tag(const uint8_t *key, size_t n)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    return map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name) == 0 &&
+           replica_tag_is_target(&name);
+}
+
+/* Raises the horizon to the version's successor. For a version that lost on arrival, that is the winner at its place. */
+static int note_expired(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
+                        const struct replica_version *version)
+{
+    const size_t head = 1 + REPLICA_ID_SIZE;
+    struct map_sweep *sweep = sweeping->sweep;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct replica_version winner;
+    uint64_t hlc = sweep->at_hlc;
+    int rv = 0;
+    if (key[0] == 'f') {
+        replica_version_init(&winner);
+        rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+        if (rv == 0)
+            rv = replica_map_get(sweeping->map, &name, superseded, &winner);
+        hlc = rv == 0 ? winner.stamp.hlc : version->stamp.hlc;
+        *sweeping->reads += 1;
+        replica_version_close(&winner);
+    }
+    if (hlc > sweep->expired_hlc)
+        sweep->expired_hlc = hlc;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Adds a version that stays to the size of the history, unless its data is its successor's or was freed early. */
+static int count_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
+                         const struct replica_version *version)
+{
+    bool shares = false, is_kept = true;
+    int rv = key[0] == 'e' ? shares_bytes(sweeping, version, &shares) : 0;
+    if (rv == 0 && superseded <= sweeping->sweep->freed_seq &&
+        version->entry.blob.kind == REPLICA_BLOB_CONTENT) {
+        rv = map_reference_is_kept(sweeping->map, key, n, version, &is_kept);
+        *sweeping->reads += 1;
+    }
+    sweeping->sweep->history_bytes += shares || !is_kept ? 0 : version->entry.size;
+    return rv;
+}
+
+/* Whether a version can go. superseded: the place from which on another one counted; UINT64_MAX: it still
+ * counts */
+static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded,
+                         const struct replica_version *version)
+{
+    const bool has_data = !version->tombstone && version->entry.size > 0;
+    int rv = 0;
+    if (superseded == UINT64_MAX)
+        return sweep_newest(sweeping, key, n, version);
+    if (superseded > sweeping->sweep->contents_seq)
+        return has_data && !is_of_tag(key, n) ? count_version(sweeping, key, n, superseded, version) : 0;
+    if (has_data && version->entry.blob.kind == REPLICA_BLOB_CONTENT)
+        rv = note_expired(sweeping, key, n, superseded, version);
+    return rv != 0 ? rv : forget_superseded(sweeping, key, n, version);
+}
+
+static int sweep_record(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded)
+{
+    struct map_sweep *sweep = sweeping->sweep;
+    struct replica_version version;
+    const uint8_t *value;
+    size_t value_n;
+    int rv = 0;
+    replica_kv_cursor_value(sweeping->cursor, &value, &value_n);
+    if (key[0] == 'e' || key[0] == 'f') {
+        replica_version_init(&version);
+        rv = map_version_decode(value, value_n, &version);
+        if (rv == 0)
+            rv = sweep_version(sweeping, key, n, superseded, &version);
+        sweep->at_hlc = version.stamp.hlc;
+        replica_version_close(&version);
+    } else if (superseded == UINT64_MAX) { /* a count of 0, or a name that is no link any more */
+        static const uint8_t none[8];
+        sweep->nothing = value_n <= sizeof none && memcmp(value, none, value_n) == 0;
+    }
+    if (superseded <= sweep->seq)
+        replica_kv_batch_delete(sweeping->pending, key, n);
+    else if (superseded != UINT64_MAX)
+        sweep->older = true;
+    return rv;
+}
+
+/* Behind the last record about something. */
+static void end_group(struct sweeping *sweeping)
+{
+    struct map_sweep *sweep = sweeping->sweep;
+    assert(!sweep->nothing || sweep->newest.size > 0);
+    if (sweep->nothing && !sweep->older)
+        replica_kv_batch_delete(sweeping->pending, sweep->newest.bytes, sweep->newest.size);
+    sweep->nothing = sweep->older = false;
+    sweep->at.size = 0;
+}
+
+/* All records under one prefix, from where the sweep stands. */
+static int sweep_places(struct sweeping *sweeping, char prefix, size_t *left)
+{
+    struct map_sweep *sweep = sweeping->sweep;
+    struct map_key first;
+    int rv = 0;
+    map_key_start(&first, prefix, &sweeping->map->volume);
+    if (sweep->at.size > 0)
+        replica_kv_cursor_seek(sweeping->cursor, sweep->at.bytes, sweep->at.size);
+    else
+        replica_kv_cursor_seek(sweeping->cursor, first.bytes, first.size);
+    for (; rv == 0 && replica_kv_cursor_valid(sweeping->cursor); replica_kv_cursor_next(sweeping->cursor)) {
+        const uint8_t *key;
+        uint64_t superseded;
+        size_t n;
+        bool same;
+        replica_kv_cursor_key(sweeping->cursor, &key, &n);
+        if (n < first.size + MAP_VERSION_SIZE || memcmp(key, first.bytes, first.size) != 0)
+            break;
+        if (n == sweep->at.size && memcmp(key, sweep->at.bytes, n) == 0)
+            continue; /* the last one of the step before */
+        if (*left == 0)
+            return REPLICA_E_AGAIN;
+        --*left;
+        same = n == sweep->at.size && memcmp(key, sweep->at.bytes, n - 8) == 0;
+        if (!same)
+            end_group(sweeping);
+        superseded = same ? ~replica_u64_decode(sweep->at.bytes + n - 8) : UINT64_MAX;
+        if (prefix == 'f') /* it lost when it came */
+            superseded = ~replica_u64_decode(key + n - 8);
+        rv = sweep_record(sweeping, key, n, superseded);
+        sweep->at.size = 0;
+        map_key_append(&sweep->at, key, n);
+        if (!same)
+            sweep->newest = sweep->at;
+    }
+    if (rv == 0)
+        end_group(sweeping);
+    return rv;
+}
+
+/* Whether the versions of a target that are left can still have met without having seen each other. */
+static int is_conflict(const struct replica_map *map, const uint8_t *target, size_t n, bool *ret_is)
+{
+    struct map_key prefix;
+    struct replica_kv_cursor *cursor;
+    size_t versions = 0;
+    int rv;
+    map_key_start(&prefix, 'f', &map->volume);
+    map_key_append(&prefix, target, n);
+    map_key_append(&prefix, "", 1);
+    rv = replica_kv_has_prefix(map->kv, prefix.bytes, prefix.size, ret_is);
+    if (rv == 0 && !*ret_is)
+        rv = replica_kv_cursor_open(map->kv, &cursor);
+    if (rv != 0 || *ret_is)
+        return rv;
+    prefix.bytes[0] = 'e';
+    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
+         versions < 2 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor), versions++) {
+        const uint8_t *key;
+        size_t key_n;
+        replica_kv_cursor_key(cursor, &key, &key_n);
+        if (key_n != prefix.size + 8 || memcmp(key, prefix.bytes, prefix.size) != 0)
+            break;
+    }
+    *ret_is = versions == 2;
+    return replica_kv_cursor_close(&cursor);
+}
+
+/* Marks of conflicts; prefix j: of the commit that met them, which has an id before the target. */
+static int sweep_marks(struct sweeping *sweeping, char prefix, size_t *left)
+{
+    struct map_sweep *sweep = sweeping->sweep;
+    struct map_key first;
+    size_t head;
+    int rv = 0;
+    map_key_start(&first, prefix, &sweeping->map->volume);
+    head = first.size + (prefix == 'j' ? REPLICA_ID_SIZE : 0);
+    if (sweep->at.size == 0)
+        sweep->at = first;
+    replica_kv_cursor_seek(sweeping->cursor, sweep->at.bytes, sweep->at.size);
+    for (; rv == 0 && replica_kv_cursor_valid(sweeping->cursor); replica_kv_cursor_next(sweeping->cursor)) {
+        const uint8_t *key;
+        size_t n;
+        bool is;
+        replica_kv_cursor_key(sweeping->cursor, &key, &n);
+        if (n <= head || memcmp(key, first.bytes, first.size) != 0)
+            break;
+        sweep->at.size = 0;
+        map_key_append(&sweep->at, key, n);
+        if (*left == 0)
+            return REPLICA_E_AGAIN; /* begins with this one */
+        --*left;
+        *sweeping->reads += 2;
+        rv = is_conflict(sweeping->map, key + head, n - head, &is);
+        if (rv == 0 && !is)
+            replica_kv_batch_delete(sweeping->pending, key, n);
+    }
+    sweep->at.size = 0;
+    return rv;
+}
+
+int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,
+              struct replica_kv_batch *pending)
+{
+    static const char PREFIXES[] = {'d', 'e', 'f', 'n', 'x', 'j'};
+    struct sweeping sweeping = {.map = map, .sweep = sweep, .pending = pending, .reads = reads};
+    size_t left = max;
+    int rv = replica_kv_cursor_open(map->kv, &sweeping.cursor);
+    assert(max > 0); /* else no call comes any further */
+    if (rv != 0)
+        return rv;
+    rv = replica_kv_cursor_open(map->kv, &sweeping.inner);
+    while (rv == 0 && sweep->stage < sizeof PREFIXES) {
+        char prefix = PREFIXES[sweep->stage];
+        rv = prefix == 'x' || prefix == 'j' ? sweep_marks(&sweeping, prefix, &left)
+                                            : sweep_places(&sweeping, prefix, &left);
+        if (rv == 0)
+            sweep->stage++;
+    }
+    *reads += max - left;
+    if (sweeping.inner != NULL)
+        rv = replica_kv_cursor_end(&sweeping.inner, rv);
+    return replica_kv_cursor_end(&sweeping.cursor, rv);
+}

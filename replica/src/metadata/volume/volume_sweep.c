@@ -1,0 +1,154 @@
+/* A sweep: the map forgets, then the known commit ids.
+ *
+ * replica_volume_sweep_begin writes down what is to be forgotten, and replica_volume_sweep does it piece by
+ * piece. A restart in between leaves the sweep unfinished: what it was to forget counts as forgotten, since
+ * some of it is, and the next sweep begins anew. */
+#include "metadata/volume/volume.h"
+#include "replica/error.h"
+#include "replica/history.h"
+#include "replica/mutant.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define RECORDS_MAX 300 /* looked at in one step */
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* What was removed may be forgotten once nothing can be applied again, or come, that is older. */
+static uint64_t removals(const struct replica_volume *volume)
+{
+    const struct replica_volume_state *state = &volume->state;
+    if (REPLICA_MUTANT(FORGET_REMOVALS_AT_ONCE))
+        return state->hlc_high;
+    return replica_vector_covers(&volume->checkpoint, &state->floor_vector) ? state->floor
+                                                                            : state->swept_floor;
+}
+
+bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uint64_t contents_seq,
+                                struct replica_kv_batch *log)
+{
+    struct replica_volume_state *state = &volume->state;
+    uint64_t floor = removals(volume);
+    if (!REPLICA_MUTANT(FORGET_BEFORE_MAP_SYNCED)) /* a restart applies from the checkpoint on */
+        contents_seq = lower(contents_seq, state->checkpoint_seq);
+    seq = lower(seq, contents_seq);
+    if (volume->sweeping || volume->image_seq != 0 ||
+        (seq <= state->swept_seq && contents_seq <= volume->swept_contents_seq &&
+         floor <= state->swept_floor && !volume->sweep_unfinished))
+        return false;
+    state->swept_seq = seq > state->swept_seq ? seq : state->swept_seq;
+    state->swept_floor = floor > state->swept_floor ? floor : state->swept_floor;
+    if (contents_seq > volume->swept_contents_seq)
+        volume->swept_contents_seq = contents_seq;
+    volume->sweeping = true;
+    volume->sweep_unfinished = false;
+    memset(&volume->sweep, 0, sizeof volume->sweep);
+    volume->sweep.seq = state->swept_seq;
+    volume->sweep.contents_seq = volume->swept_contents_seq;
+    volume->sweep.floor = state->swept_floor;
+    volume->sweep_history_before = state->totals.history_bytes;
+    volume->sweep_ids.size = 0;
+    volume_history_write(volume, log);
+    return true;
+}
+
+static bool may_go(const struct replica_volume *volume, const struct volume_known *known, uint64_t ids_hlc)
+{
+    for (size_t i = 0; i < known->n; i++)
+        if (!replica_vector_covers_dot(&volume->state.base, &known->dots[i]))
+            return false; /* its delta is in the log, or will be */
+    return known->hlc <= ids_hlc;
+}
+
+static int sweep_ids(struct replica_volume *volume, uint64_t ids_hlc, size_t *reads,
+                     struct replica_kv_batch *log)
+{
+    static const struct replica_id none;
+    struct replica_log_key first = replica_log_key_commit(&volume->state.id, &none);
+    size_t prefix = first.size - REPLICA_ID_SIZE, left = RECORDS_MAX;
+    struct replica_kv_cursor *cursor;
+    int rv = replica_kv_cursor_open(volume->log, &cursor);
+    assert(volume->sweeping);
+    if (rv != 0)
+        return rv;
+    if (volume->sweep_ids.size == 0)
+        volume->sweep_ids = first;
+    for (replica_kv_cursor_seek(cursor, volume->sweep_ids.bytes, volume->sweep_ids.size);
+         rv == 0 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor)) {
+        struct volume_known known;
+        const uint8_t *key, *value;
+        size_t n, value_n;
+        replica_kv_cursor_key(cursor, &key, &n);
+        if (n != first.size || memcmp(key, first.bytes, prefix) != 0)
+            break;
+        if (left == 0) {
+            memcpy(volume->sweep_ids.bytes, key, n);
+            rv = REPLICA_E_AGAIN;
+            break;
+        }
+        left--;
+        replica_kv_cursor_value(cursor, &value, &value_n);
+        rv = volume_ids_decode(value, value_n, &known);
+        if (rv == 0 && may_go(volume, &known, ids_hlc))
+            replica_kv_batch_delete(log, key, n);
+    }
+    *reads += RECORDS_MAX - left;
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
+/* What it counted, and what came since it began: some of that perhaps twice, until the next sweep. */
+static void count_history(struct replica_volume *volume)
+{
+    uint64_t now = volume->state.totals.history_bytes, before = volume->sweep_history_before;
+    volume->state.totals.history_bytes = volume->sweep.history_bytes + (now > before ? now - before : 0);
+}
+
+uint64_t volume_sweep_reach(const struct replica_volume *volume)
+{
+    return higher(volume->state.swept_seq, volume->swept_contents_seq);
+}
+
+uint64_t replica_volume_whole_from(const struct replica_volume *volume)
+{
+    return higher(volume_sweep_reach(volume), higher(volume->horizon.freed_seq, volume->horizon.voters_seq));
+}
+
+bool replica_volume_is_sweeping(const struct replica_volume *volume)
+{
+    return volume->sweeping;
+}
+
+int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t *reads,
+                         struct replica_kv_batch *log, struct replica_kv_batch *map)
+{
+    int rv;
+    if (!volume->sweeping)
+        return 0;
+    volume->sweep.rewound = volume->state.rewound;
+    volume->sweep.freed_seq = volume->horizon.freed_seq;
+    rv = map_sweep(&volume->map, &volume->sweep, RECORDS_MAX, reads, map);
+    if (volume->sweep.expired_hlc > volume->horizon.expired_hlc) {
+        volume->horizon.expired_hlc = volume->sweep.expired_hlc;
+        volume_horizon_write(volume, log);
+    }
+    if (rv != 0)
+        return rv;
+    if (volume->job.active)
+        return REPLICA_E_AGAIN; /* it has the totals in hand */
+    rv = sweep_ids(volume, ids_hlc, reads, log);
+    if (rv != 0)
+        return rv;
+    count_history(volume);
+    volume->sweeping = false;
+    volume_history_write(volume, log);
+    return 0;
+}

@@ -1,0 +1,116 @@
+/* A replica's durable state of purges, and what makes a pass due. */
+#include "versions/purge/purge.h"
+
+#include "replica/mutant.h"
+
+#define STATE_ITEMS 10
+
+bool replica_purge_has_path(struct replica_path path)
+{
+    return replica_path_is_below(path, PURGE_RECORDS);
+}
+
+bool replica_purge_has_history(const struct replica_volume *volume)
+{
+    return volume_places_are_known(volume) && volume->places.start_seq <= volume->swept_contents_seq;
+}
+
+const struct replica_purge_state *replica_purge_state(const struct replica_volume *volume)
+{
+    return &volume->purge.state;
+}
+
+void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    const struct replica_purge_state *state = &volume->purge.state;
+    const struct replica_log_key key = replica_log_key_purge(&volume->state.id);
+    struct replica_buffer value;
+    replica_buffer_init(&value);
+    replica_pack_array(&value, STATE_ITEMS);
+    replica_pack_uint(&value, state->records_n);
+    replica_pack_id(&value, &state->digest);
+    replica_pack_uint(&value, state->hlc);
+    replica_pack_uint(&value, state->loaded_seq);
+    replica_pack_uint(&value, state->settled_seq);
+    replica_pack_uint(&value, state->erased_seq);
+    replica_pack_bool(&value, state->is_due);
+    replica_pack_bool(&value, state->needs_wipe);
+    replica_pack_uint(&value, state->copies_n);
+    replica_pack_content_id(&value, &state->copy);
+    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
+    log->failed = log->failed || value.failed;
+    replica_buffer_close(&value);
+}
+
+int purge_load(struct replica_volume *volume, const struct replica_buffer *value)
+{
+    struct replica_purge_state *state = &volume->purge.state;
+    struct replica_pack_reader reader;
+    size_t n;
+    replica_pack_reader_init(&reader, value->data, value->size);
+    replica_pack_read_array(&reader, STATE_ITEMS, &n);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->records_n);
+    replica_pack_read_id(&reader, &state->digest);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->hlc);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->loaded_seq);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->settled_seq);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->erased_seq);
+    replica_pack_read_bool(&reader, &state->is_due);
+    replica_pack_read_bool(&reader, &state->needs_wipe);
+    replica_pack_read_uint(&reader, UINT64_MAX, &state->copies_n);
+    replica_pack_read_content_id(&reader, &state->copy);
+    return replica_pack_reader_finish(&reader) != 0 || n != STATE_ITEMS ? REPLICA_E_CORRUPT : 0;
+}
+
+void replica_purge_repeat(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    volume->purge.lowest_hlc = 0;
+    volume->purge.state.is_due = true;
+    purge_save(volume, log);
+}
+
+void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purge,
+                       struct replica_kv_batch *log)
+{
+    if (is_purge || (hlc <= volume->purge.state.hlc && !REPLICA_MUTANT(PURGE_ONLY_ONCE)))
+        replica_purge_repeat(volume, log);
+    else if (hlc < volume->purge.lowest_hlc)
+        volume->purge.lowest_hlc = hlc;
+}
+
+/* The tombstone of a link object has its last entry, which the image's source may not have erased yet. */
+void purge_note_image(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    volume->purge.is_checked = REPLICA_MUTANT(PURGE_BY_LOG_ONLY);
+    if (volume->purge.state.records_n > 0 || volume->purge.state.is_due)
+        replica_purge_repeat(volume, log);
+}
+
+int replica_purge_is_due(const struct replica_volume *volume, bool *ret_is)
+{
+    const struct volume_purge *purge = &volume->purge;
+    uint64_t n = purge->state.records_n;
+    const int rv = purge->is_checked
+                       ? 0
+                       : replica_map_children(&volume->map, PURGE_RECORDS, volume->state.applied_seq, &n);
+    *ret_is = purge->state.is_due || n != purge->state.records_n;
+    return rv;
+}
+
+int replica_purge_check(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    bool is_due;
+    const int rv = replica_purge_is_due(volume, &is_due);
+    if (rv != 0)
+        return rv;
+    if (is_due && !volume->purge.state.is_due)
+        replica_purge_repeat(volume, log);
+    volume->purge.is_checked = true;
+    return 0;
+}
+
+void replica_purge_note_wiped(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    volume->purge.state.needs_wipe = false;
+    purge_save(volume, log);
+}

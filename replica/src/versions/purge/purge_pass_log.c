@@ -1,0 +1,118 @@
+/* Finds the deltas and proposals that have purged versions. They are removed whole and never edited, because a dot must
+ * mean the same ops on every node. */
+#include "versions/purge/purge.h"
+
+#define STEP_DELTAS 8 /* Each has up to PURGE_STEP_RECORDS ops examined. */
+
+enum { OPS_PURGED = 1 };
+
+static void end_ops(struct purge_ops *ops)
+{
+    replica_buffer_clear(&ops->record);
+    replica_buffer_close(&ops->list);
+    ops->offset = 0;
+}
+
+/* Returns OPS_PURGED, 0 or AGAIN. Errors: ABSENT (the op list is not here), CORRUPT, IO, NOMEM. */
+static int examine_ops(struct replica_purge_pass *pass, uint64_t hlc)
+{
+    struct purge_ops *ops = &pass->ops;
+    struct replica_pack_reader reader = {
+        .data = ops->list.data, .size = ops->list.size, .offset = ops->offset};
+    struct replica_op op;
+    int rv = 0;
+    if (hlc > pass->next.hlc)
+        return 0;
+    if (ops->delta.ops != NULL || ops->list.size < ops->delta.ops_content.length)
+        rv = replica_delta_ops_some(&ops->delta, pass->volume->contents, &ops->list, &reader.data,
+                                    &reader.size);
+    for (size_t i = 1; rv == 0 && reader.offset < reader.size && replica_op_read(&reader, &op) == 0; i++) {
+        const struct replica_target_name name = {op.target, op.path, op.object};
+        if (purge_digest_matches(&pass->digests, &name, &op.entry, hlc))
+            rv = OPS_PURGED;
+        else if (i == PURGE_STEP_RECORDS)
+            rv = REPLICA_E_AGAIN;
+    }
+    ops->offset = reader.offset;
+    if (rv == OPS_PURGED && ops->delta.ops == NULL &&
+        purge_pass_add_content(pass, &ops->delta.ops_content) != 0)
+        return REPLICA_E_NOMEM;
+    return rv;
+}
+
+static int examine_place(struct replica_purge_pass *pass)
+{
+    struct purge_ops *ops = &pass->ops;
+    int rv = ops->record.size > 0
+                 ? 0
+                 : volume_places_read(pass->volume, NULL, pass->log_seq, &ops->record, &ops->delta);
+    if (rv == 0)
+        rv = examine_ops(pass, ops->delta.stamp_hlc);
+    if (rv != REPLICA_E_AGAIN)
+        end_ops(ops);
+    /* A missing op list could be fetched again later. */
+    return rv == REPLICA_E_ABSENT ? OPS_PURGED : rv == REPLICA_E_EXPIRED ? REPLICA_E_CORRUPT : rv;
+}
+
+int replica_purge_pass_search_log(struct replica_purge_pass *pass, struct replica_kv_batch *log,
+                                  uint64_t *ret_seq)
+{
+    for (size_t i = 0; pass->log_seq > pass->volume->state.base_seq; i++, pass->log_seq--) {
+        const int rv = i == STEP_DELTAS ? REPLICA_E_AGAIN : examine_place(pass);
+        if (rv < 0)
+            return rv;
+        if (rv == OPS_PURGED) {
+            replica_purge_pass_note_found(pass, log);
+            *ret_seq = pass->log_seq;
+            return 0;
+        }
+    }
+    end_ops(&pass->ops);
+    *ret_seq = 0;
+    return 0;
+}
+
+/* Errors: NOTFOUND (there is no further one), CORRUPT, IO, NOMEM. */
+static int read_next_proposal(struct replica_purge_pass *pass)
+{
+    struct replica_log_key last = replica_log_key_proposal(&pass->volume->state.id, &pass->proposal);
+    struct purge_ops *ops = &pass->ops;
+    struct replica_kv_cursor *cursor;
+    const uint8_t *bytes;
+    size_t n;
+    int rv = replica_kv_cursor_open(pass->volume->log, &cursor);
+    if (rv != 0)
+        return rv;
+    last.bytes[last.size] = 0;
+    replica_kv_cursor_seek(cursor, last.bytes, last.size + 1);
+    if (!replica_kv_cursor_within(cursor, last.bytes, last.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE, &bytes,
+                                  &n))
+        return replica_kv_cursor_end(&cursor, REPLICA_E_NOTFOUND);
+    replica_kv_cursor_value(cursor, &bytes, &n);
+    rv = replica_buffer_append(&ops->record, bytes, n);
+    if (rv == 0 && replica_delta_decode(ops->record.data, n, &ops->delta) != 0)
+        rv = REPLICA_E_CORRUPT;
+    return replica_kv_cursor_end(&cursor, rv);
+}
+
+/* A proposal has no stamp, and its writer's clock may be wrong, so each counts as older than any purge. A later write to a
+ * purged path only delays the pass until it is committed. */
+int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct replica_kv_batch *log,
+                                        struct replica_id *ret_commit, struct replica_id *ret_writer)
+{
+    struct purge_ops *ops = &pass->ops;
+    int rv = ops->record.size > 0 ? 0 : read_next_proposal(pass);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    rv = examine_ops(pass, 0);
+    if (rv < 0 && rv != REPLICA_E_ABSENT)
+        return rv;
+    end_ops(ops);
+    pass->proposal = ops->delta.commit;
+    if (rv != OPS_PURGED)
+        return REPLICA_E_AGAIN;
+    *ret_commit = ops->delta.commit;
+    *ret_writer = ops->delta.node;
+    replica_purge_pass_note_found(pass, log);
+    return REPLICA_E_BUSY;
+}

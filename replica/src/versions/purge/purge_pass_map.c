@@ -1,0 +1,133 @@
+/* Erases purged versions in the map and in layers.
+ *
+ * The numbers of names in directories stay as they are, so those of earlier states may be too high. They only say where
+ * live names may be (map_below.c). */
+#include "versions/purge/purge.h"
+
+#include "metadata/cut/layer.h"
+
+struct erasing {
+    struct replica_purge_pass *pass;
+    struct replica_kv_batch *log, *map;
+    struct replica_id view; /* of a layer */
+};
+
+/* The tombstone of a link object has the entry that was written at its base. */
+static bool is_purged(const struct replica_purge_pass *pass, const struct purge_item *item)
+{
+    const struct replica_version *version = item->version;
+    return purge_digest_matches(&pass->digests, &item->name, &version->entry,
+                                version->tombstone ? version->base.hlc : version->stamp.hlc);
+}
+
+static void put_tombstone(const struct purge_item *item, struct replica_kv_batch *batch)
+{
+    const struct replica_version *version = item->version;
+    const struct replica_apply apply = {
+        .stamp = version->stamp, .node = version->node, .time_ms = version->time_ms};
+    struct replica_buffer value;
+    replica_buffer_init(&value);
+    map_version_pack(&value, &apply, &(struct replica_op){.base = version->base, .tombstone = true});
+    replica_kv_batch_put(batch, item->key, item->key_n, value.data, value.size);
+    batch->failed = batch->failed || value.failed;
+    replica_buffer_close(&value);
+}
+
+/* Stamps are compared, because a rewind can put a version into the map twice, with one reference. */
+static int is_live(const struct replica_purge_pass *pass, const struct purge_item *item, bool *ret_is)
+{
+    struct replica_version winner;
+    int rv;
+    replica_version_init(&winner);
+    rv = replica_map_get(&pass->volume->map, &item->name, pass->seq, &winner);
+    *ret_is =
+        rv == 0 && !winner.tombstone && replica_stamp_compare(&winner.stamp, &item->version->stamp) == 0;
+    replica_version_close(&winner);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static void lower_history(struct replica_totals *totals, uint64_t bytes)
+{
+    totals->history_bytes -= bytes < totals->history_bytes ? bytes : totals->history_bytes;
+}
+
+/* The size of the history excludes a version whose successor has the same bytes, or whose data was freed. */
+static int subtract_history(struct replica_purge_pass *pass, const struct purge_item *item)
+{
+    const struct replica_entry *entry = &item->version->entry;
+    const struct replica_id bytes = purge_digest_of_bytes(entry);
+    bool counts = map_newest_is(&pass->newest, item->key, item->key_n, MAP_NOW) ||
+                  !replica_id_equal(&bytes, &pass->last_erased);
+    int rv = 0;
+    pass->last_erased = bytes;
+    if (counts && entry->blob.kind == REPLICA_BLOB_CONTENT)
+        rv = map_reference_is_kept(&pass->volume->map, item->key, item->key_n, item->version, &counts);
+    if (counts) {
+        lower_history(&pass->volume->state.totals, entry->size);
+        lower_history(&pass->volume->job.totals, entry->size);
+    }
+    return rv;
+}
+
+static int erase_version(void *context, const struct purge_item *item)
+{
+    const struct erasing *erasing = context;
+    struct replica_purge_pass *pass = erasing->pass;
+    const struct replica_entry *entry = &item->version->entry;
+    const bool matches = is_purged(pass, item);
+    bool stays = item->number > pass->seq || !matches;
+    int rv = stays ? 0 : is_live(pass, item, &stays);
+    if (rv != 0 || stays) {
+        pass->next.copies_n += matches || purge_pass_has_data(pass, entry);
+        return rv;
+    }
+    if (!item->version->tombstone && !replica_tag_is_target(&item->name))
+        rv = subtract_history(pass, item);
+    map_reference_forget(&pass->volume->map, item->key, item->key_n, item->version, erasing->map);
+    put_tombstone(item, erasing->map);
+    return rv != 0 ? rv : purge_pass_note_entry(pass, entry, erasing->log);
+}
+
+int replica_purge_pass_erase_map(struct replica_purge_pass *pass, struct replica_kv_batch *log,
+                                 struct replica_kv_batch *map)
+{
+    struct erasing erasing = {.pass = pass, .log = log, .map = map};
+    struct purge_scan scan = {.kv = pass->volume->map.kv, .visit = erase_version, .context = &erasing};
+    int rv;
+    map_key_start(&scan.prefix, pass->is_among_losers ? 'f' : 'e', &pass->volume->state.id);
+    rv = purge_scan_some(&scan, &pass->position, PURGE_STEP_RECORDS);
+    if (rv != 0 || pass->is_among_losers)
+        return rv;
+    pass->is_among_losers = true;
+    return REPLICA_E_AGAIN;
+}
+
+static int erase_in_layer(void *context, const struct purge_item *item)
+{
+    const struct erasing *erasing = context;
+    struct map_key reference;
+    if (!is_purged(erasing->pass, item))
+        return 0;
+    if (layer_reference_key(&erasing->view, item->key + PURGE_KEY_HEAD, item->key_n - PURGE_KEY_HEAD,
+                            item->version, &reference))
+        replica_kv_batch_delete(erasing->log, reference.bytes, reference.size);
+    put_tombstone(item, erasing->log);
+    return purge_pass_note_entry(erasing->pass, &item->version->entry, erasing->log);
+}
+
+int replica_purge_pass_erase_layers(struct replica_purge_pass *pass, struct replica_kv_batch *log)
+{
+    struct erasing erasing = {.pass = pass, .log = log};
+    struct purge_scan scan = {.kv = pass->volume->log, .visit = erase_in_layer, .context = &erasing};
+    struct map_key versions;
+    int rv = replica_layer_next(scan.kv, &pass->layer, &erasing.view);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    map_key_start(&versions, 'e', &pass->volume->state.id);
+    layer_key(&erasing.view, versions.bytes, versions.size, &scan.prefix);
+    rv = purge_scan_some(&scan, &pass->position, PURGE_STEP_RECORDS);
+    if (rv != 0)
+        return rv;
+    pass->layer = erasing.view;
+    return REPLICA_E_AGAIN;
+}

@@ -1,0 +1,154 @@
+/* Erases purged data in the overlays of views.
+ *
+ * A committed record is a version like any other. An uncommitted record is a user's write, and is discarded only if it has
+ * the data of a purged file or changes one, and was made before this store knew of the purge. */
+#include "versions/purge/purge.h"
+
+#include "view/view.h"
+
+struct overlay_scan {
+    struct replica_purge_pass *pass;
+    struct replica_view *view;
+    struct replica_kv_batch *log;
+    struct view_record record;
+    bool has_changed_commit;
+};
+
+static void invalidate_readers(struct replica_view *view, struct replica_kv_batch *log)
+{
+    view->undone++;
+    if (view->move != NULL)
+        view->move->stale = true;
+    view_lookup_forget_all(view);
+    view_save(view, log);
+}
+
+static void erase_record(struct overlay_scan *scan, const struct purge_item *item)
+{
+    const struct view_record tombstone = {
+        .tombstone = true, .base_generation = scan->record.base_generation, .base = scan->record.base};
+    struct replica_buffer value;
+    struct map_key overlay;
+    view_record_key(scan->view, &item->name, &overlay);
+    view_index(scan->view, &overlay, item->number, &scan->record.entry, false, scan->log);
+    view_index(scan->view, &overlay, item->number, &tombstone.entry, true, scan->log);
+    replica_buffer_init(&value);
+    view_record_pack(&value, &tombstone);
+    replica_kv_batch_put(scan->log, item->key, item->key_n, value.data, value.size);
+    scan->log->failed = scan->log->failed || value.failed;
+    replica_buffer_close(&value);
+}
+
+static int scan_overlay(struct overlay_scan *overlay,
+                        int (*visit)(void *context, const struct purge_item *item))
+{
+    struct purge_scan scan = {.kv = overlay->view->views->log, .visit = visit, .context = overlay};
+    int rv;
+    map_key_start(&scan.prefix, 'x', &overlay->view->info.options.id);
+    view_record_init(&overlay->record);
+    rv = purge_scan_some(&scan, &overlay->pass->position, PURGE_STEP_RECORDS);
+    view_record_close(&overlay->record);
+    return rv;
+}
+
+/* In a view that has been reloaded past the purge, a change is deliberate. A following mount reloads without its user. */
+static bool was_unknown(const struct overlay_scan *scan, const struct purge_digest *digest)
+{
+    const struct replica_view_options *options = &scan->view->info.options;
+    return digest != NULL && digest->seq > scan->pass->volume->purge.state.loaded_seq &&
+           (options->snapshot < digest->seq || (options->flags & REPLICA_VIEW_FOLLOWS) != 0);
+}
+
+static bool copies_purged_file(const struct overlay_scan *scan)
+{
+    const struct replica_entry *entry = &scan->record.entry;
+    return (scan->record.kept || entry->blob.kind == REPLICA_BLOB_INLINE) &&
+           was_unknown(scan, purge_digest_find(&scan->pass->digests, purge_digest_of_data(entry)));
+}
+
+/* An edited file still has most of its base. A file without a base is new. */
+static int edits_purged_file(const struct overlay_scan *scan, const struct purge_item *item, bool *ret_edits)
+{
+    const struct view_record *record = &scan->record;
+    const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &item->name);
+    struct replica_stamp base = record->base;
+    int rv = 0;
+    *ret_edits = record->entry.kind == REPLICA_KIND_FILE && (base.hlc > 0 || record->base_generation > 0) &&
+                 was_unknown(scan, &digest);
+    if (*ret_edits && record->base_generation > 0)
+        rv = view_own_stamp(scan->view, record->base_generation, &base);
+    *ret_edits = *ret_edits && base.hlc < digest.hlc;
+    return rv;
+}
+
+static int discard_record(void *context, const struct purge_item *item)
+{
+    struct overlay_scan *scan = context;
+    const bool is_frozen = view_record_is_frozen(scan->view, item->number);
+    bool is_edit = false;
+    int rv;
+    if (is_frozen ? scan->view->info.commit != REPLICA_COMMIT_FROZEN : item->number < scan->view->dirty_low)
+        return 0;
+    rv = view_record_decode(item->value, item->value_n, &scan->record);
+    if (rv == 0)
+        rv = edits_purged_file(scan, item, &is_edit);
+    if (rv != 0 || !(is_edit || copies_purged_file(scan)))
+        return rv;
+    erase_record(scan, item);
+    scan->has_changed_commit = scan->has_changed_commit || is_frozen;
+    return 0;
+}
+
+int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,
+                               struct replica_kv_batch *log, bool *ret_changed)
+{
+    struct overlay_scan scan = {.pass = pass, .view = view, .log = log};
+    const size_t count = log->count;
+    const int rv = scan_overlay(&scan, discard_record);
+    if (log->count > count)
+        invalidate_readers(view, log);
+    *ret_changed = scan.has_changed_commit;
+    return rv;
+}
+
+static bool is_uncommitted_copy(const struct overlay_scan *scan, const struct purge_item *item)
+{
+    return purge_pass_has_data(scan->pass, &scan->record.entry) ||
+           (scan->record.entry.kind == REPLICA_KIND_FILE &&
+            replica_purge_pass_has_path(scan->pass, item->name.path));
+}
+
+static int erase_committed(void *context, const struct purge_item *item)
+{
+    struct overlay_scan *scan = context;
+    const struct replica_view *view = scan->view;
+    const struct replica_entry *entry = &scan->record.entry;
+    const bool is_frozen = view_record_is_frozen(view, item->number);
+    struct replica_stamp stamp =
+        view->info.commit == REPLICA_COMMIT_STAMPED ? view->info.stamp : (struct replica_stamp){0};
+    int rv = view_record_decode(item->value, item->value_n, &scan->record);
+    if (rv != 0 || !purge_digest_matches(&scan->pass->digests, &item->name, entry, 0))
+        return rv;
+    if (is_frozen ? view->info.commit == REPLICA_COMMIT_FROZEN : item->number >= view->dirty_low) {
+        scan->pass->next.copies_n += is_uncommitted_copy(scan, item);
+        return 0;
+    }
+    if (!is_frozen)
+        rv = view_own_stamp(view, item->number, &stamp);
+    if (rv != 0 || !purge_digest_matches(&scan->pass->digests, &item->name, entry, stamp.hlc))
+        return rv;
+    if (is_frozen)
+        return REPLICA_E_BUSY;
+    erase_record(scan, item);
+    return purge_pass_note_entry(scan->pass, entry, scan->log);
+}
+
+int replica_purge_pass_erase_view(struct replica_purge_pass *pass, struct replica_view *view,
+                                  struct replica_kv_batch *log)
+{
+    struct overlay_scan scan = {.pass = pass, .view = view, .log = log};
+    const int rv = scan_overlay(&scan, erase_committed);
+    if (rv == 0 && pass->volume->purge.state.needs_wipe)
+        invalidate_readers(view, log);
+    return rv;
+}

@@ -1,0 +1,330 @@
+#include "replica/purge_plan.h"
+
+#include "versions/purge/purge.h"
+#include "view/view.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct replica_purge_plan {
+    struct replica_id volume;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    bool includes_equal;
+    /* The link objects that the path has referenced, and the bytes and origins of its versions. */
+    struct purge_digests found;
+    struct replica_purge_totals totals;
+};
+
+static bool contains(const struct purge_digests *digests, struct replica_id id)
+{
+    return purge_digest_find(digests, id) != NULL;
+}
+
+static int insert(struct purge_digests *digests, struct replica_id id)
+{
+    return digests->n >= REPLICA_PURGE_DIGESTS_MAX
+               ? REPLICA_E_TOOBIG
+               : purge_digest_add(digests, (struct purge_digest){.id = id});
+}
+
+/* Visits all versions of the paths or of the link objects, the winners first. */
+static int each_version(const struct replica_map *map, enum replica_target target,
+                        int (*visit)(void *context, const struct purge_item *item), void *context)
+{
+    struct purge_scan scan = {.kv = map->kv, .visit = visit, .context = context};
+    struct map_key position = {.size = 0};
+    int rv = 0;
+    for (const char *prefix = "ef"; rv == 0 && *prefix != '\0'; prefix++) {
+        map_key_start(&scan.prefix, *prefix, &map->volume);
+        map_key_append(&scan.prefix, target == REPLICA_TARGET_PATH ? "\x01" : "", 1);
+        rv = purge_scan_some(&scan, &position, SIZE_MAX);
+    }
+    return rv;
+}
+
+/* The path as users see it, and its tag's tree or zero. False: the path is bookkeeping. */
+static bool locate(struct replica_path path, struct replica_id *ret_tree, struct replica_path *ret_path)
+{
+    *ret_tree = (struct replica_id){{0}};
+    *ret_path = path;
+    return !replica_tag_is_reserved(path) || replica_tag_of_tree(path, ret_tree, ret_path);
+}
+
+static bool is_within(const struct replica_purge_plan *plan, struct replica_path path)
+{
+    return replica_bytes_compare(path.text, path.size, plan->path.text, plan->path.size) == 0 ||
+           replica_path_is_below(path, plan->path);
+}
+
+/* Collecting */
+
+static int collect_entry(struct replica_purge_plan *plan, const struct purge_item *item)
+{
+    const struct replica_entry *entry = &item->version->entry;
+    const struct replica_id bytes = purge_digest_of_bytes(entry);
+    int rv;
+    if (entry->kind == REPLICA_KIND_LINK)
+        return insert(&plan->found, purge_digest_of_object(&entry->object));
+    if (entry->kind == 0 || entry->kind == REPLICA_KIND_DIRECTORY)
+        return 0;
+    plan->totals.versions += !item->version->tombstone && !replica_tag_is_target(&item->name);
+    plan->totals.bytes += contains(&plan->found, bytes) ? 0 : entry->size;
+    rv = insert(&plan->found, bytes);
+    return rv != 0 ? rv : insert(&plan->found, purge_digest_of_origin(entry));
+}
+
+static int collect_path(void *context, const struct purge_item *item)
+{
+    struct replica_purge_plan *plan = context;
+    struct replica_path path;
+    struct replica_id tree;
+    if (!locate(item->name.path, &tree, &path) || !is_within(plan, path))
+        return 0;
+    plan->totals.is_known = true;
+    if (path.size > plan->path.size || item->version->entry.kind == REPLICA_KIND_DIRECTORY)
+        plan->totals.is_directory = true;
+    return collect_entry(plan, item);
+}
+
+static int collect_object(void *context, const struct purge_item *item)
+{
+    struct replica_purge_plan *plan = context;
+    return contains(&plan->found, purge_digest_of_object(&item->name.object)) ? collect_entry(plan, item) : 0;
+}
+
+int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
+                           struct replica_purge_plan **ret_plan)
+{
+    const struct replica_map map = view_volume_map(view);
+    struct replica_purge_plan *plan = calloc(1, sizeof *plan);
+    int rv;
+    assert(path.size > 0);
+    assert(path.size <= REPLICA_PATH_MAX);
+    if (plan == NULL)
+        return REPLICA_E_NOMEM;
+    plan->volume = map.volume;
+    plan->includes_equal = includes_equal;
+    memcpy(plan->text, path.text, path.size);
+    plan->path = (struct replica_path){plan->text, path.size};
+    rv = each_version(&map, REPLICA_TARGET_PATH, collect_path, plan);
+    if (rv == 0)
+        rv = each_version(&map, REPLICA_TARGET_OBJECT, collect_object, plan);
+    if (rv != 0)
+        replica_purge_plan_destroy(&plan);
+    else
+        *ret_plan = plan;
+    return rv;
+}
+
+void replica_purge_plan_destroy(struct replica_purge_plan **plan)
+{
+    if (*plan != NULL)
+        free((*plan)->found.slots);
+    free(*plan);
+    *plan = NULL;
+}
+
+struct replica_purge_totals replica_purge_plan_totals(const struct replica_purge_plan *plan)
+{
+    return plan->totals;
+}
+
+/* Building */
+
+struct purge_build {
+    const struct replica_purge_plan *plan;
+    struct replica_map map;
+    bool is_home; /* The volume is the plan's own. */
+    replica_purge_sharer_fn *visit;
+    void *context;
+    struct replica_op_list *ops;
+    struct purge_digests recorded; /* for the new records */
+    struct purge_digests affected; /* link objects with the data in any version; visited sharers */
+    struct purge_digests removed;  /* the link objects whose current version has it */
+    struct purge_digests equal;    /* as `affected`, for what stays */
+    uint64_t earlier_n;            /* about how many digests the volume's records have */
+    bool removes_path;
+    struct map_newest newest;
+    struct replica_id tree;             /* The tag of this tree … */
+    char tag[REPLICA_TAG_NAME_MAX + 1]; /* … has this name; empty: it has none. */
+};
+
+static bool is_winner(struct purge_build *build, const struct purge_item *item)
+{
+    return item->key[0] == 'e' && map_newest_is(&build->newest, item->key, item->key_n, MAP_NOW);
+}
+
+static int add_removal(struct purge_build *build, const struct purge_item *item)
+{
+    struct replica_op op = {.target = item->name.target,
+                            .path = item->name.path,
+                            .object = item->name.object,
+                            .base = item->version->stamp,
+                            .tombstone = true};
+    if (item->version->entry.kind == REPLICA_KIND_DIRECTORY)
+        op.entry = item->version->entry;
+    return replica_op_list_add(build->ops, &op);
+}
+
+/* The entry has the bytes of a purged version. */
+static bool is_derived(const struct purge_build *build, const struct replica_entry *entry)
+{
+    return build->plan->includes_equal || (build->is_home && entry->blob.kind == REPLICA_BLOB_CONTENT) ||
+           contains(&build->plan->found, purge_digest_of_origin(entry)) ||
+           contains(&build->recorded, purge_digest_of_data(entry));
+}
+
+static int record_copy(void *context, const struct purge_item *item)
+{
+    struct purge_build *build = context;
+    const struct replica_entry *entry = &item->version->entry;
+    struct replica_path path = {"", 0};
+    struct replica_id tree;
+    if (!contains(&build->plan->found, purge_digest_of_bytes(entry)) ||
+        (item->name.target == REPLICA_TARGET_PATH && !locate(item->name.path, &tree, &path)))
+        return 0;
+    return is_within(build->plan, path) || is_derived(build, entry)
+               ? insert(&build->recorded, purge_digest_of_data(entry))
+               : 0;
+}
+
+/* A pass erases every version with recorded data. That data must therefore be known before any file is said to stay. */
+static int record_copies(struct purge_build *build)
+{
+    const int rv = each_version(&build->map, REPLICA_TARGET_OBJECT, record_copy, build);
+    return rv != 0 ? rv : each_version(&build->map, REPLICA_TARGET_PATH, record_copy, build);
+}
+
+static int build_object(void *context, const struct purge_item *item)
+{
+    struct purge_build *build = context;
+    const struct replica_id object = purge_digest_of_object(&item->name.object);
+    const bool is_current = is_winner(build, item),
+               is_named = build->is_home && contains(&build->plan->found, object);
+    int rv;
+    if (item->version->entry.kind == 0 ||
+        (!is_named && !contains(&build->plan->found, purge_digest_of_bytes(&item->version->entry))))
+        return 0;
+    if (!is_named && !is_derived(build, &item->version->entry))
+        return insert(&build->equal, object);
+    rv = insert(&build->recorded, purge_digest_of_data(&item->version->entry));
+    if (rv == 0 && is_named)
+        rv = insert(&build->recorded, object);
+    if (rv == 0)
+        rv = insert(&build->affected, object);
+    if (rv == 0 && is_current)
+        rv = insert(&build->removed, object);
+    return rv == 0 && is_current && !item->version->tombstone ? add_removal(build, item) : rv;
+}
+
+/* A tree without a tag is incomplete or deleted, so no user can see it. */
+static int report_sharer(struct purge_build *build, const struct purge_item *item,
+                         const struct replica_id *tree, struct replica_purge_sharer sharer)
+{
+    const struct replica_id name = purge_digest_of_path(item->name.path);
+    const bool is_in_tree = !replica_id_is_zero(tree);
+    struct purge_digests *visited = sharer.stays ? &build->equal : &build->affected;
+    if (is_in_tree && !replica_id_equal(tree, &build->tree)) {
+        const int rv = replica_tag_find_name(&build->map, tree, build->tag);
+        if (rv == REPLICA_E_NOTFOUND)
+            build->tag[0] = '\0';
+        else if (rv != 0)
+            return rv;
+        build->tree = *tree;
+    }
+    if (contains(visited, name) || (is_in_tree && (build->tag[0] == '\0' || !sharer.is_current)))
+        return 0;
+    sharer.tag = is_in_tree ? build->tag : "";
+    build->visit(build->context, &sharer);
+    return insert(visited, name);
+}
+
+/* A clone has replaced the purged version, perhaps by an edit of it. */
+static int report_successor(struct purge_build *build, const struct purge_item *item)
+{
+    const struct replica_purge_sharer sharer = {.path = item->name.path, .is_current = true, .stays = true};
+    struct replica_version winner;
+    int rv;
+    if (contains(&build->affected, purge_digest_of_path(sharer.path)))
+        return 0;
+    replica_version_init(&winner);
+    rv = replica_map_get(&build->map, &item->name, MAP_NOW, &winner);
+    if (rv == 0 && !winner.tombstone)
+        rv = report_sharer(build, item, &(struct replica_id){{0}}, sharer);
+    replica_version_close(&winner);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int build_path(void *context, const struct purge_item *item)
+{
+    struct purge_build *build = context;
+    const struct replica_entry *entry = &item->version->entry;
+    const bool is_link = entry->kind == REPLICA_KIND_LINK;
+    const struct replica_id data =
+        is_link ? purge_digest_of_object(&entry->object) : purge_digest_of_bytes(entry);
+    struct replica_purge_sharer sharer = {.is_current = is_winner(build, item)};
+    struct replica_id tree;
+    bool is_named, has_data;
+    int rv;
+    if (replica_purge_has_path(item->name.path))
+        build->earlier_n += entry->xattrs_size / REPLICA_ID_SIZE;
+    if (item->version->tombstone || !locate(item->name.path, &tree, &sharer.path))
+        return 0;
+    is_named = build->is_home && is_within(build->plan, sharer.path);
+    has_data = contains(is_link ? &build->affected : &build->plan->found, data);
+    sharer.stays = is_link ? !has_data && contains(&build->equal, data)
+                           : has_data && !is_within(build->plan, sharer.path) && !is_derived(build, entry);
+    if (!is_named && (sharer.stays || !has_data))
+        return sharer.stays ? report_sharer(build, item, &tree, sharer) : 0;
+    if (!is_named && is_link && !contains(&build->removed, data))
+        sharer.is_current = false;
+    rv = insert(&build->recorded, purge_digest_of_data(entry));
+    if (rv == 0 && sharer.is_current)
+        rv = add_removal(build, item);
+    else if (rv == 0 && !is_named && is_within(build->plan, item->name.path))
+        rv = report_successor(build, item);
+    if (rv == 0 && (!is_named || !replica_id_is_zero(&tree)))
+        return report_sharer(build, item, &tree, sharer);
+    if (sharer.is_current && sharer.path.size == build->plan->path.size)
+        build->removes_path = true;
+    return rv;
+}
+
+/* The path gets a tombstone even if it has one, so that a write with an earlier stamp that is still in flight loses. */
+static int add_path(struct purge_build *build)
+{
+    const struct replica_op op = {.path = build->plan->path, .tombstone = true};
+    const int rv = insert(&build->recorded, purge_digest_of_path(op.path));
+    return rv != 0 || build->removes_path || build->plan->totals.is_directory
+               ? rv
+               : replica_op_list_add(build->ops, &op);
+}
+
+int replica_purge_plan_build(const struct replica_purge_plan *plan, struct replica_view *view,
+                             const struct replica_id *id, replica_purge_sharer_fn *visit, void *context,
+                             struct replica_op_list *ops)
+{
+    struct purge_build build = {.plan = plan,
+                                .map = view_volume_map(view),
+                                .is_home = replica_id_equal(&view->info.options.volume, &plan->volume),
+                                .visit = visit,
+                                .context = context,
+                                .ops = ops};
+    int rv = build.is_home ? 0 : record_copies(&build);
+    if (rv == 0)
+        rv = each_version(&build.map, REPLICA_TARGET_OBJECT, build_object, &build);
+    if (rv == 0)
+        rv = each_version(&build.map, REPLICA_TARGET_PATH, build_path, &build);
+    if (rv == 0 && build.is_home)
+        rv = add_path(&build);
+    if (rv == 0 && build.recorded.n > 0 && build.earlier_n + build.recorded.n > REPLICA_PURGE_DIGESTS_MAX)
+        rv = REPLICA_E_LIMIT;
+    if (rv == 0)
+        rv = purge_digest_write(&build.recorded, id, ops);
+    free(build.recorded.slots);
+    free(build.affected.slots);
+    free(build.equal.slots);
+    free(build.removed.slots);
+    return rv;
+}

@@ -7,7 +7,7 @@
  * the present queue. A reservation for a later time would leave the resource idle until then. */
 #include "fanout/inside.h"
 
-#define MAPPING_CORES_MIN 5 /* As in replica/src/data/store/store_write.c. */
+#define MAPPING_CORES_MIN 5
 
 static double ns_per_byte(uint64_t rate)
 {

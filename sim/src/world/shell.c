@@ -268,6 +268,8 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     node->evicted_before_step = gossip_cache_status(node->peer).evicted_bytes;
     rv = gossip_peer_step(node->peer, event, &world->update);
     world_mix(world, world->now_ms << 24 | (uint64_t)event->kind << 16 | at);
+    world_mix_bytes(world, world->update.log.bytes.data, world->update.log.bytes.size);
+    world_mix_bytes(world, world->update.map.bytes.data, world->update.map.bytes.size);
     world->steps++;
     if (storage_ends_life(world, at, rv) || life_ends_damaged(world, at, rv))
         return;

@@ -39,7 +39,7 @@ def functions(path):
     """The names of a file's functions: those that other files can use, and its own."""
     shared, own = [], []
     for returned, name in FUNCTION.findall(path.read_text(encoding="utf-8")):
-        (own if "static" in returned.split() else shared).append(name)
+        (own if {"static", "INLINE"} & set(returned.split()) else shared).append(name)
     return shared, own
 
 

@@ -1,4 +1,5 @@
 """Real file systems of a fixed size, to be filled by somebody else than the node on them. Mounting needs root."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -28,19 +29,22 @@ REFUSED = may_mount()
 
 
 def pause_if_idle(node):
-    """Returns whether the node is now stopped in the system call in which its loop waits for events."""
+    """Returns whether the node is now stopped, with every thread in the system call in which it waits for work. An idle loop is not
+    enough: the sync thread may still have a write to do, for which the loop has already checked the free space."""
     def read(name):
-        return pathlib.Path(f"/proc/{node.process.pid}/{name}").read_text()
+        return {task.name: (task / name).read_text() for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()}
 
     waiting = read("syscall")
-    if "poll" not in read("wchan"):
+    if "poll" not in read("wchan")[str(node.process.pid)] or not all("S (sleeping)" in status for status in read("status").values()):
         return False
-    node.pause()
-    remora.wait_for("the node stops", lambda: "T (stopped)" in read("status"))
-    if waiting == read("syscall") != "running\n":
-        return True
-    node.resume()
-    return False
+    with contextlib.ExitStack() as undo:
+        node.pause()
+        undo.callback(node.resume)
+        remora.wait_for("the node stops", lambda: all("T (stopped)" in status for status in read("status").values()))
+        if waiting != read("syscall") or "running\n" in waiting.values():
+            return False
+        undo.pop_all()
+    return True
 
 
 class Disk:

@@ -354,7 +354,9 @@ class Growing(Following):
             for turn, source in enumerate((cache_key, voter_key), 1):
                 os.replace(shutil.copy(source, f"{key}.new"), key)
                 node.process.send_signal(signal.SIGHUP)
-                wait_for("the node reopens its store", lambda: node.tail(1 << 20).count("restarts with the new keys") == turn)
+                # The successor reads the key file again, so the next swap must wait until it has started.
+                wait_for("the node reopens its store", lambda: node.tail(1 << 20).count(" start version=") == turn + 1)
+                self.assertEqual(node.tail(1 << 20).count("restarts with the new keys"), turn)
                 self.assertEqual(os.pread(file.fileno(), 9, 0), b"01")
             wait_for("the node commits again", lambda: node.cli("put", "v", "-", "/log", "--force", input=b"012"))
             self.await_size(file, 3)

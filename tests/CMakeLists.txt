@@ -211,7 +211,7 @@ set(PYTHON /usr/bin/python3 CACHE FILEPATH "The Python that has the system's msg
 file(GLOB INTEGRATION_TESTS CONFIGURE_DEPENDS integration/test_*.py)
 foreach(source ${INTEGRATION_TESTS})
   get_filename_component(name ${source} NAME_WE)
-  add_test(NAME integration.${name} COMMAND ${PYTHON} ${source})
+  add_test(NAME integration.${name} COMMAND ${PYTHON} ${source} -v)
   set_tests_properties(integration.${name} PROPERTIES TIMEOUT 1800 LABELS integration SKIP_RETURN_CODE 77
                        ENVIRONMENT "REMORA=$<TARGET_FILE:remora>;REMORA_PEERS=$<TARGET_FILE_DIR:remora>/../tests/peers;\
 REMORA_NEXT=$<TARGET_FILE_DIR:remora>/../tests/remora-next;REMORA_FAULTY=$<TARGET_FILE_DIR:remora>/../tests/remora-faulty;\
@@ -224,12 +224,12 @@ endforeach()
 file(GLOB BROWSER_TESTS CONFIGURE_DEPENDS browser/test_*.py)
 foreach(source ${BROWSER_TESTS})
   get_filename_component(name ${source} NAME_WE)
-  add_test(NAME browser.${name} COMMAND ${PYTHON} ${source})
+  add_test(NAME browser.${name} COMMAND ${PYTHON} ${source} -v)
   set_tests_properties(browser.${name} PROPERTIES TIMEOUT 1800 LABELS integration
                        ENVIRONMENT "REMORA=$<TARGET_FILE:remora>;REMORA_FAULTY=$<TARGET_FILE_DIR:remora>/../tests/remora-faulty")
 endforeach()
 # The Python package.
-add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
+add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS

@@ -6,7 +6,7 @@ set -eu
 source=$1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-object=replica/CMakeFiles/replica.dir/src/hlc.c.o
+object=replica/CMakeFiles/replica.dir/src/base/hlc.c.o
 
 # builds TYPE: with a compiler that warns of what every file has.
 builds() {

@@ -5,6 +5,7 @@
 #   Python      pyflakes, and mypy where a file py.typed says that there are type annotations
 #   C           clang-tidy, with the checks in .clang-tidy
 #   JavaScript  browser/lint.sh
+#   layers      layers.py: do the dependencies follow the diagram in docs/architecture.md?
 #   names       names.py: does the name of a function lead to its file?
 #   pages       references.py: is what names a page, a heading or a source right?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
@@ -17,6 +18,7 @@ cd "$(dirname "$0")/.."
 grep -rlE --exclude-dir=build --exclude-dir=.git '^#! ?/bin/(ba)?sh|^# shellcheck shell=' . |
     xargs shellcheck --exclude=SC1007,SC1091,SC2012,SC2015
 pyflakes3 tests node
+python3 tests/layers.py
 python3 tests/names.py
 python3 tests/references.py
 python3 tests/terms.py

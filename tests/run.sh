@@ -1,30 +1,34 @@
 #!/bin/sh
 # Installs what the tests need, and runs them. docs/CONTRIBUTING.md describes the parts and the variables.
 #
-#   sh tests/run.sh [PART …]        the short run, which stops at the first failure. Continuous integration runs the default parts
+#   sh tests/run.sh [PART …]        the short run, which stops at the first failure. By default, the part `release`
 #   sh tests/run.sh full [PART …]   the long run, with full sizes. By default, all parts that have not passed on this commit
 #   sh tests/run.sh status          the commit on which each part of the long run last passed
 set -eu
 cd "$(dirname "$0")/.."
 
-SHORT_PARTS="lint release asan tsan"
-ALL_PARTS="$SHORT_PARTS integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
-ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 ecosystem"
+ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
+ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older ecosystem"
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
+log=build/tests.log # the output of all tests of this run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
 
-# build PRESET [NICENESS]
-build() {
+configure() {
     cmake --preset "$1" -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold # each of the hundreds of test programs links most of the code
-    nice -n "${2:-0}" cmake --build --preset "$1"
 }
 
-# Builds for the later parts in the CPU time that waiting tests leave unused. Each part builds again, and so reports its own errors.
+build() {
+    configure "$1"
+    cmake --build --preset "$1"
+}
+
+# Builds for the part `asan` in the CPU time that waiting tests leave unused, until the current part ends.
 build_ahead() {
-    for later in $parts; do
-        case $later in asan | tsan) build "$later" 19 >/dev/null 2>&1 ;; esac
-    done &
-    trap wait EXIT
+    case " $parts " in *" asan "*) ;; *) return ;; esac
+    configure asan >/dev/null
+    nice -n 19 ninja -C build/asan >/dev/null 2>&1 &
+    builder=$!
+    trap 'kill "$builder" 2>/dev/null || true; wait' EXIT
 }
 
 # check PRESET OPTION …: builds a preset, and runs the tests that ctest selects with these options.
@@ -34,7 +38,11 @@ check() {
     build "$preset"
     [ $full = no ] || [ "$preset" != release ] || export REMORA_TEST_LONG=1
     sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
+    [ $full = yes ] || set -- --stop-on-failure "$@"
     ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" "$@"
+    cat "build/$preset/Testing/Temporary/LastTest.log" >>$log
+    [ $full = yes ] || ctest --test-dir "build/$preset" -N -L full |
+        sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>$log
 }
 
 run_part() {
@@ -44,6 +52,7 @@ run_part() {
         sh tests/lint.sh
         ;;
     release)
+        build release
         build_ahead
         if [ $full = yes ]; then check release -LE integration; else check release -LE full; fi
         ;;
@@ -71,6 +80,13 @@ run_part() {
         build release
         printf '%s\n' tests/integration/test_mount*.py tests/integration/test_run.py tests/integration/test_encryption.py:DmCrypt |
             LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
+        ;;
+    older)
+        REMORA_OLDER=${REMORA_OLDER:-$(sh tests/older.sh 72f448f0)}
+        REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh d3faa193)}
+        export REMORA_OLDER REMORA_PREVIOUS
+        full=no # The sizes make no difference to compatibility.
+        check release -R "^integration.($(grep -lwE 'OLDER|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|'))\$"
         ;;
     ecosystem)
         build release
@@ -107,7 +123,7 @@ full)
     parts=${*:-$(for part in $ALL_PARTS; do has_passed "$part" || echo "$part"; done)}
     [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
     ;;
-*) parts=${*:-$SHORT_PARTS} ;;
+*) parts=${*:-release} ;;
 esac
 for part in $parts; do
     case " $ALL_PARTS " in
@@ -123,9 +139,10 @@ done
 # shellcheck disable=SC2086 # words on purpose
 install_packages $BUILD_PACKAGES $TEST_PACKAGES
 command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
-[ -e /dev/fuse ] || echo "$0: there is no /dev/fuse: tests that mount volumes are skipped" >&2
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 rm -rf build/*/seeds build/*/profiles
+mkdir -p build
+: >$log
 
 failed=
 for part in $parts; do
@@ -150,6 +167,8 @@ for part in $parts; do
         echo "$commit on $(date -u +%F), in $seconds s" >"$records/$part"
     fi
 done
+python3 tests/skipped.py $log
+[ "$parts" != release ] || echo "=== skipped: the linters and the sanitizer builds; sh .ci/run adds them"
 [ -z "$failed" ] || {
     echo "=== failed:$failed" >&2
     exit 1

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs one fuzz target for REMORA_FUZZ_SECONDS (5), beginning with the inputs in corpus/. Inputs that it finds stay beside the target for the next
-# run, and so does one that fails.
+# run, and so does one that fails. Without REMORA_SEED, the seed is random.
 # usage: run.sh TARGET [--keep]
 #   --keep  instead: makes corpus/ of these and of what it has, the 24 that together reach most
 set -eu
@@ -21,5 +21,5 @@ if [ "${2:-}" = --keep ]; then
 else
     [ -d "$known" ] || known=
     "$target" -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-5}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
-        "$found" ${known:+"$known"}
+        -seed=$((${REMORA_SEED:-0} % 2147483647)) "$found" ${known:+"$known"}
 fi

@@ -1,6 +1,7 @@
 /* Records of the bulk channel: what goes in comes out, whatever its size; nothing that was changed on the way does;
  * and they are AES-256-GCM with counted nonces, as another library has it. */
 #include "backends/transport/bulk_record.h"
+#include "skip.h"
 
 #include "platform/process/bucket.h"
 #include "replica/error.h"
@@ -166,7 +167,7 @@ static void another_library_reads_them(void **state)
     unsigned long long n;
     (void)state;
     if (!crypto_aead_aes256gcm_is_available())
-        skip();
+        skip_because("needs a CPU with AES instructions");
     for (nonce[11] = 0; nonce[11] < 3; nonce[11]++) {
         assert_int_equal(node_bulk_record_seal(ends.out, "bytes", 5, sealed), 0);
         assert_int_equal(

@@ -3,6 +3,7 @@
 #include "backends/store/store.h"
 #include "power_fixture.h"
 #include "replica/error.h"
+#include "skip.h"
 
 #include <dirent.h>
 #include <glob.h>
@@ -391,7 +392,7 @@ static void test_a_reserve_is_kept_and_given_back(void **state)
     assert_true(node_store_reserve_size(store) <= (uint64_t)64 << 20);
     assert_false(node_store_reserve_is_made(store));
     if (node_store_reserve_make(store, 2 * size) != 0)
-        skip();                                                /* a file system that promises no room */
+        skip_because("needs a file system that can reserve space");
     assert_int_equal(node_store_reserve_make(store, size), 0); /* of a disk that became smaller */
     snprintf(path, sizeof path, "%s/RESERVE", place->data);
     assert_int_equal(stat(path, &status), 0);

@@ -1,6 +1,7 @@
 /* Nodes that share one address: whatever port a setting names is had by whom it was given to, in whichever order they start. The address is
  * none of loopback's, where bulk has another port: so all of this is in a network of its own. */
 #include "parcel_fixture.h"
+#include "skip.h"
 
 #include "backends/transport/transport_internal.h"
 #include "platform/process/http.h"
@@ -136,7 +137,7 @@ static void strangers_drive_no_node_off_its_port(void **state)
     struct end end;
     (void)state;
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     start_at(&end, "tcp://" ADDRESS ":7410");
     assert_false(stranger_gets(7412));
     assert_int_equal(bulk_port(&end), 7412);

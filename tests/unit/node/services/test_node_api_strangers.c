@@ -1,5 +1,6 @@
 /* A node in a user namespace that maps nobody: to it everybody is user 65534, itself included. */
 #include "node_fixture.h"
+#include "skip.h"
 
 #include "platform/config/policy.h"
 #include "platform/process/unmapped.h"
@@ -54,7 +55,7 @@ static void test_a_number_that_many_have(void **state)
     (void)state;
     assert_true(node_user_is_certain(geteuid()) && node_group_is_certain(getegid()));
     if (!run_apart(check_policy))
-        skip();
+        skip_because("needs user namespaces");
 }
 
 /* allow: the node's rules, or NULL. */
@@ -78,7 +79,7 @@ static void test_everybody_is_a_stranger(void **state)
     struct fixture *fixture;
     (void)state;
     if (!run_apart(NULL))
-        skip();
+        skip_because("needs user namespaces");
     fixture = fixture_new();
     start_apart(fixture, "uid:7=v");
     REFUSED(fixture, REMORA_E_DENIED, remora_volume_create(fixture->remora, "v", 2, 0), "namespace");

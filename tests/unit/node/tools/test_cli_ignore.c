@@ -1,5 +1,6 @@
 /* What is left out by patterns: as gitignore(5) says, and as git itself does it where it is installed. */
 #include "scratch_support.h"
+#include "skip.h"
 #include "tools/cli/paths/glob.h"
 #include "tools/cli/paths/ignore.h"
 
@@ -218,7 +219,7 @@ static void as_git_does_it(void **state)
     FILE *answers;
     (void)state;
     if (system("git --version >/dev/null 2>&1") != 0)
-        skip();
+        skip_because("needs git");
     scratch_make(directory);
     snprintf(name, sizeof name, "%s/tree", directory);
     mkdir(name, 0700);

@@ -1,5 +1,6 @@
 /* Small drafts share slabs, and behave like drafts with their own files. */
 #include "draft_fixture.h"
+#include "skip.h"
 
 #include "data/draft/draft_slab.h"
 #include "replica/contents_draft_verified.h"
@@ -249,7 +250,7 @@ static void expect_slab_limit(struct fixture *fixture, rlim_t descriptors, size_
     uint64_t first, beyond;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     if (before.rlim_max < descriptors)
-        skip();
+        skip_because("needs a higher limit of open files");
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){descriptors, before.rlim_max}), 0);
     first = finish(begin_small(fixture, 1));
     for (size_t i = 1; i < slabs * DRAFT_SLAB_SLOTS; i++) { /* One draft keeps each slab open. */

@@ -1,6 +1,7 @@
 /* Contents of which some chunks lie in the files of others: what they take, and that nothing that happens to those others
  * harms them. */
 #include "contents_fixture.h"
+#include "skip.h"
 
 #include "draft_support.h"
 #include "replica/contents_reader.h"
@@ -85,7 +86,7 @@ static void a_small_change_takes_a_chunk(void **state)
     int fd;
     if (clones(fixture)) {
         free(bytes);
-        skip();
+        skip_because("needs a file system without reflinks");
     }
     memcpy(bytes, fixture->bytes, SIZE);
     sync_all(fixture);
@@ -113,7 +114,7 @@ static void a_cache_exceeds_its_capacity_by_one_copy_on_demand(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id base, first, second;
     if (clones(fixture))
-        skip();
+        skip_because("needs a file system without reflinks");
     base = ingest(fixture->contents, fixture->bytes, SIZE);
     sync_all(fixture);
     first = change(fixture, &base, fixture->bytes, 7, "hello", 5);
@@ -145,7 +146,7 @@ static void a_file_of_its_own_needs_room(void **state)
     int fd;
     if (clones(fixture)) {
         free(bytes);
-        skip();
+        skip_because("needs a file system without reflinks");
     }
     fixture->capacity = 2 * SIZE - 1;
     reopen(fixture);
@@ -173,7 +174,7 @@ static void a_removed_version_frees_its_unshared_chunks(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id before = ingest(fixture->contents, fixture->bytes, SIZE), after, found;
     if (clones(fixture))
-        skip();
+        skip_because("needs a file system without reflinks");
     sync_all(fixture);
     after = change(fixture, &before, fixture->bytes, 7, "hello", 5);
     sync_all(fixture);
@@ -233,7 +234,7 @@ static void an_exposed_file_outlives_its_version(void **state)
     int fd;
     if (clones(fixture)) {
         free(bytes);
-        skip();
+        skip_because("needs a file system without reflinks");
     }
     memcpy(bytes, fixture->bytes, SIZE);
     sync_all(fixture);

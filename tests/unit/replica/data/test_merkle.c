@@ -4,6 +4,7 @@
 #include "data/merkle/merkle_wide.h"
 #include "replica/merkle.h"
 #include "replica_support.h"
+#include "skip.h"
 
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -71,7 +72,7 @@ static void leaves_hashed_together_have_their_own_ids(void **state)
     struct replica_hash expected[MERKLE_WIDE_LEAVES], ids[MERKLE_WIDE_LEAVES];
     (void)state;
     if (!merkle_pair_is_there() && !merkle_wide_is_there())
-        skip();
+        skip_because("needs a CPU with SHA or AVX-512 instructions");
     for (size_t offset = 0; offset <= 64; offset += offset + 1) {
         uint8_t *data = malloc(offset + REPLICA_CHUNK_SIZE); /* a sanitizer sees what is read behind it */
         const uint8_t *leaves = data + offset;

@@ -1,5 +1,6 @@
 /* Finding a node: where no path is given, and where nobody listens. */
 #include "client/client.h"
+#include "skip.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -62,7 +63,7 @@ static void test_default_of_another_user(void **state)
 {
     (void)state;
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     assert_int_equal(connect_by_default(USER + 1), REMORA_E_DENIED);
     assert_int_equal(connect_by_default(USER), 0);
     assert_int_equal(connect_by_default(0), 0);

@@ -1,0 +1,82 @@
+"""Nodes of the previous release and of this one work in one cluster, with tags, group commits, a bucket and a purge."""
+import concurrent.futures
+import os
+import unittest
+
+import bucket_cluster
+import buckets
+import remora
+from test_purge import MIB, found, put
+
+PREVIOUS = os.environ.get("REMORA_PREVIOUS")
+
+
+@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+class Previous(unittest.TestCase):
+    def assert_files(self, nodes, version, files):
+        for node in nodes:
+            for path, data in files.items():
+                self.assertTrue(node.cli("cat", version, path).stdout == data, f"{version} {path} on {node.name}")
+
+    def commit_as_group(self, nodes, volume):
+        shards = {f"/{nodes[0].name}-shard-{rank}": os.urandom(100_000) for rank in range(len(nodes))}
+
+        def commit(rank, node, path):
+            with node.api() as api:
+                view = api.view(volume)
+                api.write(view, path, shards[path])
+                return api.call("view.group_commit", view=view, group=nodes[0].name, size=len(nodes), rank=rank)["commit"]
+
+        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+            self.assertEqual(len(set(pool.map(commit, range(len(nodes)), nodes, shards))), 1)
+        return shards
+
+    def work(self, cluster, volume, writer, other, purger):
+        """Returns the files that remain."""
+        files = {f"/{writer.name}-{size}": put(writer, f"/{writer.name}-{size}", size, volume) for size in (100, 5000, 5 * MIB)}
+        files |= self.commit_as_group([writer, other], volume)
+        secret = put(writer, "/secret", 2 * MIB, volume)
+        writer.cli("tag", volume, writer.name)
+        other.cli("tag", volume, writer.name, check=6)
+        self.assert_files(cluster.nodes, f"{volume}@{writer.name}", {**files, "/secret": secret})
+        purger.cli("purge", volume, "/secret", "--force")
+        for node in cluster.nodes:
+            self.assertEqual(found(node, secret), [])
+        return files
+
+    def check(self, majority, minority):
+        server = self.enterContext(buckets.Minio())
+        cluster = bucket_cluster.BucketCluster(server=server)
+        first, second = cluster.add("first"), cluster.add("second")
+        for node, program in zip(cluster.nodes, (majority, majority, minority, majority, minority)):
+            node.program = program
+        first.environment = second.environment = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+        with cluster:
+            cluster[3].cli("volume", "create", "plain")
+            cluster.create("v")
+            for volume in "plain", "v":
+                files = self.work(cluster, volume, first, second, cluster[3]) | self.work(cluster, volume, second, first, cluster[1])
+            for node in cluster[1], cluster[3]:
+                node.cli("volume", "bucket", "v", "--wait")
+                node.cli("volume", "verify", "v")
+            for node in cluster.nodes:
+                if node.program == PREVIOUS:
+                    self.assertEqual(node.stop(), 0)
+                    node.program = remora.REMORA
+                    node.start().wait_cluster()
+            self.assert_files(cluster.nodes, "v@second", files)
+        successor = bucket_cluster.BucketCluster(1, server=server)
+        successor[1].program = minority
+        with successor:
+            successor[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
+            self.assert_files(successor.nodes, "v@second", files)
+
+    def test_one_voter_is_upgraded(self):
+        self.check(PREVIOUS, remora.REMORA)
+
+    def test_one_voter_is_left_to_upgrade(self):
+        self.check(remora.REMORA, PREVIOUS)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -215,7 +215,7 @@ static int take_two_steps(void *context, struct replica_view *view, struct repli
 static void collect_now(struct test_three *three)
 {
     unsigned steps = 0;
-    world_peer(three->world, 0)->collect.at_ms = 1; /* long due */
+    world_peer(three->world, 0)->retention.collect.at_ms = 1; /* long due */
     assert_int_equal(world_edit(three->world, 0, &three->views[0], take_two_steps, &steps), 0);
 }
 
@@ -237,7 +237,7 @@ static void what_goes_while_a_commit_settles_comes_back(void **state)
         world = three.world;
         stray = ingest(world, 0, seed);
         world_run_for(world, PASS_MS); /* found unnamed once */
-        assert_int_equal(world_peer(world, 0)->collect.before_n, 1);
+        assert_int_equal(world_peer(world, 0)->retention.collect.before_n, 1);
         test_fill(bytes, sizeof bytes, seed);
         assert_int_equal(world_edit_put(world, 0, &three.views[0], "file", bytes, sizeof bytes), 0);
         commit = world_view_commit_start(world, 0, &three.views[0]);
@@ -597,14 +597,15 @@ static void slow_batches_leave_half_of_the_time_to_other_work(void **state)
     for (uint64_t seed = 1; seed <= 220; seed++)
         ingest(three.world, 0, seed);
     gossip_update_init(&update);
-    began_ms = now_ms = peer->collect.at_ms;
+    began_ms = now_ms = peer->retention.collect.at_ms;
     do {
         gossip_update_clear(&update);
-        assert_int_equal(retention_collect(peer, (struct gossip_time){.now_ms = now_ms}, &update), 0);
+        assert_int_equal(retention_collect(&peer->retention, (struct gossip_time){.now_ms = now_ms}, &update),
+                         0);
         batches += update.reads > 0;
         now_ms += update.reads > 0 ? slow_ms : 1;
-    } while (peer->collect.pass.begun);
-    assert_int_equal(peer->collect.before_n, 220);
+    } while (peer->retention.collect.pass.begun);
+    assert_int_equal(peer->retention.collect.before_n, 220);
     assert_in_range(now_ms - began_ms, (2 * batches - 1) * slow_ms, 2 * batches * slow_ms);
     gossip_update_close(&update);
     test_three_end(&three);

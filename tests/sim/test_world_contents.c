@@ -52,8 +52,8 @@ static void what_is_named_in_the_step_is_not_collected(void **state)
     assert_int_equal(replica_contents_ingest(peer->contents, bytes, sizeof bytes, &naming.content), 0);
     assert_int_equal(replica_contents_sync(peer->contents), 0);
     world_run_for(world, 70000); /* one pass has found it unnamed, the next one would let go of it */
-    assert_int_equal(peer->collect.before_n, 1);
-    peer->collect.at_ms = world_now(world);
+    assert_int_equal(peer->retention.collect.before_n, 1);
+    peer->retention.collect.at_ms = world_now(world);
     if (world_edit(world, 0, &three.views[0], name_content, &naming) == 0) {
         assert_int_equal(replica_contents_state(peer->contents, &naming.content), REPLICA_CONTENTS_COMPLETE);
         assert_int_equal(world_view_commit(world, 0, &three.views[0]), 0);
@@ -115,7 +115,7 @@ static void a_voter_evicts_nothing_of_its_own(void **state)
         world_run_for(world, 2000);
         world_node_crash(world, node, false);
         world_node_boot(world, node);
-        world_peer(world, node)->evict.limit = 1;
+        world_peer(world, node)->retention.evict.limit = 1;
         test_converge(world, 60000);
         test_sound(world);
         world_destroy(&world);

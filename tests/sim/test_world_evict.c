@@ -88,7 +88,7 @@ static void read_files(struct fixture *f, unsigned first, unsigned n)
         assert_int_equal(fetch_file(f, file, false, false), 0);
         note_read(f, file, false);
     }
-    cache_table_check_invariants(&peer_of(f)->usage.cache.table);
+    cache_table_check_invariants(&peer_of(f)->retention.usage.cache.table);
 }
 
 static unsigned count_stored(const struct fixture *f, unsigned first, unsigned n)
@@ -176,7 +176,8 @@ static void a_held_range_is_busy(void **state)
     while (replica_contents_stored(peer_of(&f)->contents, content, REPLICA_RANGE_ALL) > REPLICA_CHUNK_SIZE)
         assert_int_equal(make_space(&f), 0);
     note_read(&f, 0, true);
-    assert_int_equal(peer_of(&f)->usage.cache.table.n, 1); /* An open counts only for what is stored. */
+    assert_int_equal(peer_of(&f)->retention.usage.cache.table.n,
+                     1); /* An open counts only for what is stored. */
     assert_int_equal(make_space(&f), REPLICA_E_BUSY);
     replica_contents_unhold(&hold);
     assert_int_equal(make_space(&f), 0);
@@ -256,7 +257,7 @@ static void a_cache_shrinks_and_then_sleeps(void **state)
     assert_in_range(count_stored(&f, 8, 8), 7, 8);
     assert_int_equal(count_stored(&f, 0, 8), 0);
     gossip_update_init(&update);
-    assert_int_equal(retention_evict(peer_of(&f), world_time(f.world, CACHE), &update), 0);
+    assert_int_equal(retention_evict(&peer_of(&f)->retention, world_time(f.world, CACHE), &update), 0);
     assert_true(update.wake_ms == UINT64_MAX);
     gossip_update_close(&update);
     test_three_end(&f.three);
@@ -269,10 +270,10 @@ static void untracked_files_are_evicted_too(void **state)
     (void)state;
     begin(&f, 64 * SIZE);
     commit_files(&f, "files", 160, SIZE);
-    peer_of(&f)->usage.cache.entries_max = 32;
+    peer_of(&f)->retention.usage.cache.entries_max = 32;
     read_files(&f, 0, 160);
     assert_in_range(count_stored(&f, 0, 160), 60, 64);
-    assert_in_range(peer_of(&f)->usage.cache.table.n, 1, 34);
+    assert_in_range(peer_of(&f)->retention.usage.cache.table.n, 1, 34);
     test_three_end(&f.three);
 }
 
@@ -282,7 +283,7 @@ static void segments_of_several_chunks_are_evicted_by_use(void **state)
     struct fixture f;
     (void)state;
     begin(&f, (uint64_t)32 << 30);
-    assert_int_equal(cache_segment_chunks(&peer_of(&f)->usage.cache), 2);
+    assert_int_equal(cache_segment_chunks(&peer_of(&f)->retention.usage.cache), 2);
     commit_files(&f, "large", 2, 3 * REPLICA_CHUNK_SIZE);
     world_disk_set_cache_size(f.world, CACHE, 7 * REPLICA_CHUNK_SIZE);
     read_files(&f, 0, 1);
@@ -367,7 +368,7 @@ static void a_committed_checkpoint_goes_before_the_hot_set(void **state)
                      0);
     assert_int_equal(replica_contents_sync(peer_of(&f)->contents), 0);
     read_files(&f, 20, 60);
-    assert_int_equal(peer_of(&f)->usage.cache.table.lists[CACHE_KEPT].n, 30);
+    assert_int_equal(peer_of(&f)->retention.usage.cache.table.lists[CACHE_KEPT].n, 30);
     assert_int_equal(count_stored(&f, 0, 20), 20);
     assert_int_equal(world_view_commit(f.world, CACHE, &f.three.views[CACHE]), 0);
     assert_int_equal(world_view_reload(f.world, CACHE, &f.three.views[CACHE]), 0);
@@ -391,7 +392,7 @@ static void an_oversize_file_is_evicted_first(void **state)
         read_files(&f, 0, 8);
         assert_int_equal(fetch_file(&f, written, false, false), 0);
         gossip_cache_set_limit(peer_of(&f), 40 * SIZE, 16 * SIZE);
-        retention_usage_write(peer_of(&f), &f.three.volume, &f.contents[written]);
+        retention_usage_write(&peer_of(&f)->retention, &f.three.volume, &f.contents[written]);
         assert_false(gossip_cache_is_committing(peer_of(&f), &f.three.views[CACHE]));
         assert_int_equal(make_space(&f), 0);
         assert_int_equal(count_stored(&f, written, 1), !is_oversize);

@@ -290,7 +290,7 @@ static bool is_pinned(struct test_three *three, const struct replica_content_id 
 {
     bool pinned;
     assert_int_equal(world_view_reload(three->world, RIVAL, &three->views[RIVAL]), 0);
-    assert_int_equal(retention_pins_keep(world_peer(three->world, RIVAL), content, &pinned), 0);
+    assert_int_equal(retention_pins_keep(&world_peer(three->world, RIVAL)->retention, content, &pinned), 0);
     return pinned;
 }
 

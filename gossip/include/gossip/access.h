@@ -33,9 +33,6 @@ struct gossip_access {
 typedef int (*gossip_auditor_fn)(void *context, const struct gossip_volume *volume,
                                  const struct gossip_access *access);
 
-struct gossip_peer;
-/* Without an auditor, nothing is recorded. */
-void gossip_peer_set_auditor(struct gossip_peer *peer, gossip_auditor_fn auditor, void *context);
 void gossip_access_set_auditor(struct gossip_control *control, gossip_auditor_fn auditor, void *context);
 
 /* Returns 0 if the request may be served. control may be NULL in tests of single modules. Errors:

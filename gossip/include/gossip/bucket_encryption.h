@@ -5,9 +5,6 @@
 
 #include "gossip/control.h"
 
-#define GOSSIP_BUCKET_SECRET_SIZE 32
-#define GOSSIP_BUCKET_SALT_SIZE   24 /* of an object; random salts of this size never repeat */
-
 /* The public start of every segment of an encrypted object. */
 struct gossip_bucket_header {
     uint8_t magic[7], version;

@@ -22,13 +22,4 @@ void gossip_bucket_status_pack(struct replica_buffer *out, const struct gossip_b
 /* Decodes the answer to GOSSIP_BUCKET_STATUS. Errors: MALFORMED. */
 int gossip_bucket_status_read(struct replica_pack_reader *reader, struct gossip_bucket_status *ret_status);
 
-struct gossip_peer;
-/* The same without a request, between steps; `objects` and `bytes` may be a few seconds old. False: this node is not the
- * voter that archives the volume, or that did so until the volume was fenced. */
-bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct replica_id *volume,
-                               struct gossip_bucket_status *ret_status);
-/* Between steps: the node has begun to shut down, and GOSSIP_BUCKET_STOP will follow its last commits. Other voters that stop
- * meanwhile wait for it. */
-void gossip_peer_bucket_begin_stop(struct gossip_peer *peer);
-
 #endif

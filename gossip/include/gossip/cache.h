@@ -3,17 +3,10 @@
 #ifndef GOSSIP_CACHE_H
 #define GOSSIP_CACHE_H
 
-#include "replica/ids.h"
+#include "gossip/retention.h"
 
 struct gossip_peer;
 
-struct gossip_cache_read {
-    struct replica_content_id content;
-    uint64_t offset, n; /* bytes within the content; n > 0 */
-    /* The file was only opened, and the kernel may serve it from its page cache. This counts as a use of the data that
-     * has been read before. */
-    bool is_open;
-};
 /* Reports a read (borrowed). Report reads before the next step, which may evict. */
 void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_read *read, uint64_t now_ms);
 
@@ -24,13 +17,6 @@ void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t s
  * the view reports it as done. */
 bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view);
 
-/* Since the start, and only for lack of space. */
-struct gossip_cache_status {
-    uint64_t evictions; /* ranges of contents */
-    uint64_t evicted_bytes;
-    /* This rises while the peer answers BUSY because it has more data to examine. A caller should go on waiting then. */
-    uint64_t progress;
-};
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
 
 /* Whether this node votes for a volume that references the content, and need not keep it because the bucket has it. */

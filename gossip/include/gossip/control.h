@@ -12,6 +12,7 @@
 #ifndef GOSSIP_CONTROL_H
 #define GOSSIP_CONTROL_H
 
+#include "gossip/bucket_order.h"
 #include "gossip/configuration.h"
 #include "gossip/member.h"
 #include "replica/proof.h"
@@ -25,14 +26,6 @@
 #define GOSSIP_DELETED_KEPT_MS       (24ull * 3600 * 1000) /* a deleted volume can be undeleted for a day */
 #define GOSSIP_HISTORY_DEFAULT       UINT64_MAX /* as history_ms: each node's own setting applies */
 #define GOSSIP_HISTORY_MS_MAX        (36500ull * 24 * 3600 * 1000) /* 100 years, well within the range of an hlc */
-
-#define GOSSIP_BUCKET_ADDRESS_MAX 511 /* bytes of s3://BUCKET/PREFIX */
-
-/* How the objects of a volume are encrypted. Neither value is secret. */
-struct gossip_bucket_encryption {
-    struct replica_id key;  /* the id of the bucket key; zero: the objects are not encrypted */
-    struct replica_id salt; /* from which the volume's own keys are derived */
-};
 
 /* Where a volume's data lives. The address, the epoch and the encryption are set once. */
 struct gossip_volume_bucket {

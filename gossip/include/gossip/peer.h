@@ -1,15 +1,17 @@
 /* peer: one node's whole protocol. Owns the modules and the volumes, routes events to them and their notes to
- * each other. It also decides which contents and volumes this store lets go of. The node and the simulator
- * both drive exactly this. */
+ * each other. The node and the simulator both drive exactly this. */
 #ifndef GOSSIP_PEER_H
 #define GOSSIP_PEER_H
 
+#include "gossip/access.h"
 #include "gossip/bucket_options.h"
+#include "gossip/bucket_status.h"
 #include "gossip/control.h"
 #include "gossip/quorum.h"
 #include "gossip/replication.h"
+#include "gossip/request.h"
+#include "gossip/space.h"
 #include "gossip/swarm.h"
-#include "replica/path_set.h"
 
 struct gossip_peer_options {
     struct gossip_member_options member;
@@ -41,130 +43,8 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
 void gossip_peer_destroy(struct gossip_peer **peer);
 /* Our own credential is another one from now on. Between steps. */
 void gossip_peer_set_principal(struct gossip_peer *peer, const struct gossip_principal *principal);
-
-enum gossip_peer_request_kind {
-    GOSSIP_PEER_CONTROL, /* control: the volume registry and `cluster init`; its token is set from this one */
-    /* view_options (id may be zero: one is drawn; snapshot and vector are set here, and symbolic links in
-     * sub are resolved; a REPLICA_VIEW_FIXED view is opened as given) → view id, apply_seq */
-    GOSSIP_PEER_VIEW_OPEN,
-    GOSSIP_PEER_VIEW_CLOSE, /* view */
-    /* view, edit: called in a step until it does not return AGAIN; its result is the answer. Edits of one
-     * view are carried out one after the other, in the order of their requests */
-    GOSSIP_PEER_VIEW_EDIT,
-    GOSSIP_PEER_COMMIT, /* view → commit result, and its codes: gossip/quorum.h */
-    /* view: its commit under way is not wanted any more → nothing: it will certainly not happen, ends with
-     * REFUSED, and its drafts are kept. BUSY: somebody may have been asked to mint it, it goes on. NOTFOUND:
-     * none is under way */
-    GOSSIP_PEER_WITHDRAW,
-    GOSSIP_PEER_RELOAD, /* view, mode, at_least → reload result (gossip/quorum.h) */
-    /* volume, offered: contents above GOSSIP_CARRIED_MAX that a commit will name soon start their way to the
-     * voters → nothing, at once. In a volume with a bucket, all written contents are offered, and go there instead;
-     * `content` is the version that they replace, if any */
-    GOSSIP_PEER_OFFER,
-    /* volume, content, first, count (0: all) → when present: nothing, or for a whole content the bytes received
-     * meanwhile. Of a content that is larger than
-     * contents_limit only ranges of a few chunks, and what was read of it goes first. BUSY: all the space is
-     * taken by what others are reading; ask again */
-    GOSSIP_PEER_FETCH,
-    /* volume, content, first: that chunk, which was here, has been read → nothing, at once. What follows is
-     * brought to whoever reads in order */
-    GOSSIP_PEER_WAS_READ,
-    /* bytes: evicts up to so many → nothing, if any were freed. NOSPACE: nothing is only cached; BUSY: it is in use, so
-     * ask again. With is_write, a voter also frees history */
-    GOSSIP_PEER_MAKE_SPACE,
-    /* volume: asks its voters how far back they have the history (replica/horizon.h) → as FREE_HISTORY */
-    GOSSIP_PEER_HORIZON,
-    /* volume: its voters free its history now → for each voter: store, whether it has answered, the bytes that it freed,
-     * and what holds the rest (gossip/space.h). DENIED: the credential may not write to the volume */
-    GOSSIP_PEER_FREE_HISTORY,
-    /* dry_run: lets go of contents that nothing needs here → struct gossip_released; BUSY: not now. Of those
-     * in `offered` only, if there are any; else of those that `volume` names, if it is given */
-    GOSSIP_PEER_RELEASE,
-    /* volume, path: what these names lead to stays, now and after later commits → nothing; NOSPACE: too many.
-     * With `held` only until CANCEL, and no answer before; BUSY: too many are held. `targets` stay as well, and
-     * replace those that the pin had. With `updates`, a path that is not pinned is left so */
-    GOSSIP_PEER_PIN,
-    /* volume, path: ends the pins of it and of what is below → how many; NOTFOUND: there are none */
-    GOSSIP_PEER_UNPIN,
-    GOSSIP_PEER_CANCEL, /* token of an earlier request whose caller has gone; no answer */
-    /* → nothing, if this node is up to date and any other voter may be stopped now. UNAVAILABLE, with the
-     * reason: not yet. BUSY: another check is running. REFUSED: this node is a cache */
-    GOSSIP_PEER_READINESS,
-    /* view_options (only its volume, and its version: a commit or a time), mode, path (empty, or the position of the
-     * previous answer) → array [cut, parts]: that commit, and a page of its changes (replica/cut.h) */
-    GOSSIP_PEER_SHOW,
-    /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
-     * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */
-    GOSSIP_PEER_FOLLOW,
-    GOSSIP_PEER_TAKE_OVER, /* dry_run: gossip/takeover.h */
-    GOSSIP_PEER_BUCKET,    /* volume, bucket: gossip/bucket.h */
-};
-
-struct gossip_peer_request {
-    enum gossip_peer_request_kind kind;
-    uint64_t token; /* unique among those not yet finally answered; not 0 */
-    struct gossip_control_request control;
-    struct replica_view_options view_options; /* its sub-path: borrowed for the step */
-    struct replica_id view;
-    struct replica_id volume;
-    struct gossip_group_call group; /* COMMIT */
-    /* COMMIT: if not NULL, this finished list is committed (borrowed for the step). The view must have no uncommitted
-     * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
-     * being deleted, for example with an open view that shows it. Only the module bucket commits a list without a view, in `volume` */
-    const struct replica_op_list *ops;
-    enum gossip_reload_mode mode;
-    struct gossip_token at_least;
-    /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies
-     * the commits, leaves the view alone, and answers with nothing. The second has mode LOCAL and `up_to` (borrowed for
-     * the step): a state that the volume has had since, to which the view moves */
-    bool stays;
-    const struct gossip_snapshot *up_to;
-    uint32_t timeout_ms; /* CONTROL, VIEW_OPEN, COMMIT, RELOAD: without progress; 0: the module's default */
-    struct replica_content_id content;
-    uint32_t first, count;
-    bool
-        is_prefetch; /* FETCH: nobody waits for it, so it displaces no data in use, and a range may be shortened */
-    bool
-        is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
-    bool is_warm; /* FETCH: the data is kept as if it had been reused */
-    uint64_t bytes;
-    bool is_write; /* MAKE_SPACE */
-    bool dry_run;  /* RELEASE, TAKE_OVER: only reports */
-    const struct replica_content_id
-        *offered; /* OFFER, RELEASE (at most GOSSIP_RELEASE_MAX): borrowed for the step */
-    size_t offered_n;
-    struct replica_path path; /* PIN, UNPIN: borrowed for the step */
-    /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
-    const struct replica_path_set *targets;
-    const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
-    bool held, updates;
-    int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
-    void *context; /* borrowed until the final answer */
-    /* EDIT: the answer waits until what was written is synced, contents that are filled included */
-    bool durable;
-    struct replica_message
-        message; /* COMMIT: if several requests share a commit, the first message is kept. */
-};
-
-#define GOSSIP_RELEASE_MAX 50 /* contents that one request names: a few reads each */
-
-/* What RELEASE has come to: as an array in this order. */
-struct gossip_released {
-    uint64_t contents, bytes; /* let go of, or with dry_run what could be */
-    /* Stays: this store votes for its volume; it is pinned; somebody needs it now; most voters are away, so
-     * this may be the only copy. */
-    uint64_t seat_bytes, pin_bytes, use_bytes, alone_bytes;
-};
-#define GOSSIP_RELEASED_ITEMS 6
-
-/* What is pinned. Paths are kept as names: what they lead to may change, or not be there. */
-#define GOSSIP_PINS_MAX      1000 /* each is asked before a content goes */
-#define GOSSIP_PINS_HELD_MAX 1000 /* besides: who may only hold some takes no place from those that last */
-struct gossip_pin {
-    struct replica_id volume;
-    struct replica_path path; /* borrowed until the next step */
-    bool rests;               /* it keeps nothing until its volume, which is deleted, is undeleted */
-};
+/* Without an auditor, nothing is recorded. */
+void gossip_peer_set_auditor(struct gossip_peer *peer, gossip_auditor_fn auditor, void *context);
 
 enum gossip_peer_event_kind {
     GOSSIP_PEER_EVENT_START,
@@ -247,6 +127,18 @@ bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replic
 bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms);
 uint64_t
 gossip_peer_malformed(const struct gossip_peer *peer); /* messages dropped as malformed or not allowed */
+
+struct gossip_space_status gossip_space_status(const struct gossip_peer *peer);
+/* Returns what has been freed since the last call, one volume at a time. False: there is nothing more. */
+bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed);
+
+/* GOSSIP_BUCKET_STATUS without a request; `objects` and `bytes` may be a few seconds old. False: this node is not the
+ * voter that archives the volume, or that did so until the volume was fenced. */
+bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct replica_id *volume,
+                               struct gossip_bucket_status *ret_status);
+/* Between steps: the node has begun to shut down, and GOSSIP_BUCKET_STOP will follow its last commits. Other voters that stop
+ * meanwhile wait for it. */
+void gossip_peer_bucket_begin_stop(struct gossip_peer *peer);
 
 /* Aborts if something does not hold that always must: a fault of our own. For tests and simulations, after
  * each step. */

@@ -6,17 +6,8 @@
 #define GOSSIP_PURGE_H
 
 #include "gossip/peer.h"
+#include "gossip/retention.h"
 
-/* The numbers are sent to other nodes. */
-enum gossip_purge_progress {
-    GOSSIP_PURGE_NO_REPLICA,
-    GOSSIP_PURGE_DONE,
-    GOSSIP_PURGE_STARTING, /* replica_purge_state may not name all applied purges yet. */
-    GOSSIP_PURGE_ERASING,
-    GOSSIP_PURGE_AWAITING_COMMIT, /* A commit in flight has the data. */
-    GOSSIP_PURGE_AWAITING_USE,    /* The data is being fetched, or is the base of a draft. */
-    GOSSIP_PURGE_WIPING,
-};
 enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
                                                  const struct replica_id *volume);
 

@@ -6,8 +6,6 @@
 
 #define GOSSIP_SPACE_ADVICE_SIZE 512
 
-struct gossip_peer;
-
 /* Why a voter could not find out which history is safe to free. The values are those of the protocol. */
 enum gossip_space_obstacle {
     GOSSIP_SPACE_NO_OBSTACLE,
@@ -38,7 +36,6 @@ struct gossip_space_status {
     uint64_t freed_bytes;                /* of history, since the start, before it had expired */
     bool is_freeing;
 };
-struct gossip_space_status gossip_space_status(const struct gossip_peer *peer);
 
 /* History of one volume that was freed early. */
 struct gossip_space_freed {
@@ -46,8 +43,6 @@ struct gossip_space_freed {
     uint64_t bytes;
     bool is_requested; /* by an operator, and not for lack of space */
 };
-/* Returns what has been freed since the last call, one volume at a time. False: there is nothing more. */
-bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed);
 
 /* A clause to append to an error about a full node: the size of its history, what holds it, and how to free it. It
  * begins with "; ", and is empty if there is no history. where: "this node" or "a voter". */

@@ -16,7 +16,7 @@
 #include "bucket/write/bucket_register.h"
 #include "bucket/write/bucket_stage.h"
 #include "bucket/write/bucket_upload.h"
-#include "peer/peer.h"
+#include "volume/quorum/quorum.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -45,14 +45,12 @@ void gossip_bucket_options_default(struct gossip_bucket_options *options)
                                               .grace_ms = 60 * MINUTE_MS};
 }
 
-int bucket_new(struct gossip_peer *peer, const struct gossip_bucket_options *options, uint64_t seed,
-               struct gossip_bucket **ret_bucket)
+int bucket_new(const struct gossip_bucket *wiring, uint64_t seed, struct gossip_bucket **ret_bucket)
 {
     struct gossip_bucket *bucket = calloc(1, sizeof *bucket);
     if (bucket == NULL)
         return REPLICA_E_NOMEM;
-    bucket->options = *options;
-    bucket->peer = peer;
+    *bucket = *wiring;
     gossip_random_init(&bucket->random, seed, GOSSIP_STREAM_BUCKET);
     *ret_bucket = bucket;
     return 0;
@@ -89,8 +87,9 @@ void bucket_destroy(struct gossip_bucket **bucket)
 
 static bool has_bucket(const struct gossip_bucket *bucket, const struct replica_id *id)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, id);
-    return entry != NULL && entry->bucket.address[0] != '\0' && gossip_peer_volume(bucket->peer, id) != NULL;
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, id);
+    return entry != NULL && entry->bucket.address[0] != '\0' &&
+           attached_volume_replica(bucket->table, id) != NULL;
 }
 
 static struct bucket_volume *find_known(const struct gossip_bucket *bucket, const struct replica_id *id)
@@ -125,7 +124,7 @@ struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct rep
 /* It runs before every callback and tick, so that these never meet a volume that has gone. */
 static void refresh_volumes(struct gossip_bucket *bucket)
 {
-    const struct attached_volume_table *table = &bucket->peer->table;
+    const struct attached_volume_table *table = bucket->table;
     if (!bucket->are_volumes_stale && bucket->attached_n == table->n)
         return;
     bucket->are_volumes_stale = false;
@@ -140,14 +139,14 @@ static void refresh_volumes(struct gossip_bucket *bucket)
 const struct gossip_volume *bucket_entry(const struct gossip_bucket *bucket,
                                          const struct bucket_volume *volume)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &volume->id);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &volume->id);
     assert(entry != NULL);
     return entry;
 }
 
 struct replica_volume *bucket_replica(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
 {
-    struct replica_volume *replica = gossip_peer_volume(bucket->peer, &volume->id);
+    struct replica_volume *replica = attached_volume_replica(bucket->table, &volume->id);
     assert(replica != NULL);
     return replica;
 }
@@ -157,7 +156,7 @@ struct replica_id bucket_first_voter(const struct gossip_bucket *bucket, const s
 {
     const struct gossip_configuration *configuration = &entry->configuration;
     for (size_t i = 0; i < configuration->voters_n; i++)
-        if (gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]) &&
+        if (gossip_member_is_alive(bucket->member, &configuration->voters[i]) &&
             !bucket_deputy_passes_over(volume, &configuration->voters[i]))
             return configuration->voters[i];
     return configuration->voters[0];
@@ -173,7 +172,7 @@ bool bucket_is_archiver(const struct gossip_bucket *bucket, const struct bucket_
 {
     const struct gossip_volume *entry = bucket_entry(bucket, volume);
     const struct replica_id archiver = bucket_choose_archiver(bucket, entry);
-    return !entry->deleted && !entry->bucket.is_fenced && replica_id_equal(&archiver, &bucket->peer->self);
+    return !entry->deleted && !entry->bucket.is_fenced && replica_id_equal(&archiver, &bucket->self);
 }
 
 /* Steps */
@@ -223,7 +222,7 @@ int bucket_note(struct gossip_bucket *bucket, const struct gossip_note *note)
 static int forward_to_archiver(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
                                enum bucket_method method, const struct replica_buffer *payload)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &request->volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &request->volume);
     if (entry == NULL || entry->bucket.address[0] == '\0') {
         quorum_answer_code(bucket->update, request->token, REPLICA_E_INVALID,
                            "the volume has no bucket; give it one with `remora volume bucket NAME URL`",

@@ -24,11 +24,13 @@
 #define GOSSIP_SRC_BUCKET_H
 
 #include "gossip/bucket.h"
-#include "gossip/peer.h"
+#include "gossip/bucket_options.h"
+#include "gossip/request.h"
+#include "gossip/swarm.h"
 #include "replica/catalog.h"
 #include "replica/error.h"
+#include "runtime/bucket_answer.h"
 
-#define BUCKET_REASON_MAX  1280
 #define BUCKET_PAYLOAD_MAX (288 * 1024) /* of a call between nodes, and of its answer */
 
 /* An attached volume that has a bucket. Each part keeps its own state behind a pointer, which is NULL at first. */
@@ -52,7 +54,23 @@ struct bucket_volume {
 
 struct gossip_bucket {
     struct gossip_bucket_options options;
-    struct gossip_peer *peer; /* The module reads the others, and changes them only by requests and notes. */
+    /* The lower layers, borrowed. The module reads them, and changes them mostly by requests and notes. */
+    struct replica_id self;
+    const struct gossip_running *running;
+    struct replica_kv *log, *map;
+    struct replica_contents *contents;
+    struct gossip_member *member;
+    struct gossip_control *control;
+    struct gossip_swarm *swarm;
+    struct attached_volume_table *table;
+    struct gossip_replication *replication;
+    struct gossip_quorum *quorum;
+    struct gossip_retention *retention;
+    const struct gossip_principal *principal;
+    /* Makes a request within the running step, as a local program would. */
+    int (*request)(void *context, const struct gossip_peer_request *request);
+    void *request_context;
+
     struct gossip_random random;
     struct gossip_update *update; /* of the running step */
     struct gossip_time time;      /* likewise */
@@ -85,9 +103,8 @@ struct bucket_part {
 
 /* bucket.c */
 
-/* Errors: NOMEM. */
-int bucket_new(struct gossip_peer *peer, const struct gossip_bucket_options *options, uint64_t seed,
-               struct gossip_bucket **ret_bucket);
+/* wiring: has the fields up to request_context, and zeros in the others. Errors: NOMEM. */
+int bucket_new(const struct gossip_bucket *wiring, uint64_t seed, struct gossip_bucket **ret_bucket);
 void bucket_destroy(struct gossip_bucket **bucket);
 void bucket_begin_step(struct gossip_bucket *bucket, struct gossip_time time, struct gossip_update *update);
 int bucket_tick(struct gossip_bucket *bucket);
@@ -110,18 +127,12 @@ struct replica_id bucket_choose_archiver(const struct gossip_bucket *bucket,
 /* Whether that is this node, and the volume is neither deleted nor fenced. */
 bool bucket_is_archiver(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
 
-/* bucket_call.c */
+/* bucket_interfaces.c */
 
-/* How a call has ended. Pointers are borrowed for the callback. */
-struct bucket_answer {
-    int code;
-    const char *reason; /* with a code: text for users */
-    const uint8_t *data;
-    size_t size;
-    struct replica_id from; /* of a call to a voter: the one that was asked last */
-};
-/* An error is IO, CORRUPT or NOMEM, and stops the node. */
-typedef int bucket_done_fn(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer);
+extern const struct swarm_bucket_ops bucket_interfaces_swarm;
+extern const struct quorum_bucket_ops bucket_interfaces_quorum;
+
+/* bucket_call.c */
 
 /* A new order, returned to the caller. key may be NULL. NULL: there is no memory. */
 struct gossip_bucket_order *bucket_call_new_order(enum gossip_bucket_operation operation,

@@ -5,7 +5,6 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_data_key.h"
-#include "peer/peer.h"
 #include "transfer/swarm_table.h"
 
 #include <assert.h>
@@ -143,16 +142,6 @@ static void cancel_order(struct gossip_bucket *bucket, uint64_t token)
 
 /* Requests */
 
-static int send_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
-{
-    const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
-                                            .time = bucket->time,
-                                            .batch = bucket->peer->batch,
-                                            .synced = bucket->peer->synced,
-                                            .request = request};
-    return peer_request(bucket->peer, &event, bucket->update);
-}
-
 int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
                      bucket_done_fn *done, void *context)
 {
@@ -161,7 +150,7 @@ int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_requ
     if (call == NULL)
         return REPLICA_E_NOMEM;
     own.token = call->by_token.hash;
-    return send_request(bucket, &own);
+    return bucket->request(bucket->request_context, &own);
 }
 
 int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *volume,
@@ -232,8 +221,9 @@ int bucket_call_deliver(struct gossip_bucket *bucket)
         }
         call = take_call(bucket, SWARM_ITEM(bucket->calls->due.next, struct bucket_call, due));
         if (!call.is_answered)
-            rv = send_request(bucket, &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL,
-                                                                    .token = call.by_token.hash});
+            rv = bucket->request(
+                bucket->request_context,
+                &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL, .token = call.by_token.hash});
         else if (call.done != NULL)
             rv = finish_request(bucket, &call);
         replica_buffer_close(&call.payload);

@@ -2,7 +2,6 @@
 
 #include "bucket/bucket_job.h"
 #include "gossip/access.h"
-#include "peer/peer.h"
 
 #include <stdlib.h>
 
@@ -29,7 +28,7 @@ int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *vo
     if (!gossip_bucket_encryption_is_on(&job->entry.bucket.encryption))
         return bucket_job_fail(bucket, job, REPLICA_E_INVALID, "the volume's bucket is not encrypted");
     /* After DENIED, the caller asks the other voters. */
-    if (gossip_access_check_request(bucket->peer->control, &volume->id, &from->store, "data_key", true) != 0)
+    if (gossip_access_check_request(bucket->control, &volume->id, &from->store, "data_key", true) != 0)
         return bucket_job_fail(bucket, job, REPLICA_E_DENIED, "the voter cannot write its audit log");
     return bucket_call_shell(bucket, bucket_call_new_order(GOSSIP_BUCKET_DATA_KEY, &job->entry, NULL),
                              bucket_job_finish, job);
@@ -39,7 +38,7 @@ int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *vo
 
 static bool is_encrypted(const struct gossip_bucket *bucket, const struct replica_id *volume)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, volume);
     return entry != NULL && gossip_bucket_encryption_is_on(&entry->bucket.encryption);
 }
 
@@ -115,7 +114,7 @@ static int on_key(struct gossip_bucket *bucket, void *context, const struct buck
     const struct gossip_configuration *configuration = &bucket_entry(bucket, key->volume)->configuration;
     while (answer->code == REPLICA_E_DENIED && key->next_voter < configuration->voters_n) {
         const struct replica_id *voter = &configuration->voters[key->next_voter++];
-        if (!replica_id_equal(voter, &answer->from) && gossip_member_is_alive(bucket->peer->member, voter))
+        if (!replica_id_equal(voter, &answer->from) && gossip_member_is_alive(bucket->member, voter))
             return ask_for_key(bucket, key, *voter);
     }
     key->is_known = answer->code == 0 && answer->size == sizeof key->bytes;

@@ -22,8 +22,8 @@
 #include "gossip/access.h"
 #include "gossip/bucket_address.h"
 #include "gossip/scope.h"
-#include "peer/peer.h"
 #include "transfer/swarm_table.h"
+#include "volume/quorum/quorum.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -121,9 +121,8 @@ static struct replica_id choose_voter(struct gossip_bucket *bucket, const struct
     int best_score = -1;
     for (size_t i = 0; i < configuration->voters_n; i++) {
         const struct replica_id *voter = &configuration->voters[(start + i) % configuration->voters_n];
-        const int score = 4 * gossip_member_is_alive(bucket->peer->member, voter) +
-                          2 * !replica_id_equal(voter, avoided) +
-                          replica_id_equal(voter, &bucket->peer->self);
+        const int score = 4 * gossip_member_is_alive(bucket->member, voter) +
+                          2 * !replica_id_equal(voter, avoided) + replica_id_equal(voter, &bucket->self);
         if (score > best_score) {
             best_score = score;
             best = voter;
@@ -134,7 +133,7 @@ static struct replica_id choose_voter(struct gossip_bucket *bucket, const struct
 
 static void send_ask(struct gossip_bucket *bucket, struct asking *asking, uint32_t repeat_ms)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &asking->volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &asking->volume);
     const uint64_t now_ms = bucket->time.now_ms;
     const bool is_silent =
         now_ms >= asking->heard_ms + SWITCH_MS && now_ms >= asking->switched_ms + SWITCH_MS;
@@ -234,7 +233,7 @@ static bool may_answer(const struct gossip_bucket *bucket, const struct asking *
         return false;
     return replica_id_is_zero(&asking->volume)
                ? from->role == GOSSIP_ROLE_VOTER
-               : gossip_control_from_seat(bucket->peer->control, &asking->volume, from);
+               : gossip_control_from_seat(bucket->control, &asking->volume, from);
 }
 
 static int receive_answer(struct gossip_bucket *bucket, const struct gossip_principal *from,
@@ -358,10 +357,9 @@ static int admit_ask(const struct gossip_bucket *bucket, const struct bucket_vol
     if (permission == IS_OPERATOR)
         return gossip_bucket_address_may_choose(from) ? 0 : REPLICA_E_DENIED;
     entry = bucket_entry(bucket, volume);
-    is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->peer->control, &entry->id, from)
+    is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->control, &entry->id, from)
                                           : gossip_scope_allows(from, entry, permission == MAY_WRITE);
-    return gossip_access_check_request(bucket->peer->control, &entry->id, &from->store, "bucket",
-                                       is_permitted);
+    return gossip_access_check_request(bucket->control, &entry->id, &from->store, "bucket", is_permitted);
 }
 
 static int receive_ask(struct gossip_bucket *bucket, const struct gossip_principal *from,
@@ -373,7 +371,7 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
     struct replica_pack_reader reader;
     int rv = 0, refusal;
     if (method->permission != IS_OPERATOR &&
-        (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self)))
+        (volume == NULL || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self)))
         return 0;
     if (remote == NULL)
         return REPLICA_E_NOMEM;

@@ -1,14 +1,17 @@
 /* Making a peer out of its modules, and what the shell reads of it between steps. */
 #include "peer/peer.h"
 
+#include "bucket/backlog/bucket_backlog.h"
 #include "bucket/bucket.h"
 #include "bucket/check/bucket_check.h"
+#include "bucket/gc/bucket_wipe.h"
+#include "bucket/point/bucket_point.h"
 #include "cluster/control/control.h"
 #include "gossip/access.h"
+#include "gossip/bucket_wipe.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
-#include "retention/purge.h"
 #include "transfer/swarm.h"
 
 #include <assert.h>
@@ -30,12 +33,14 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
-    return retention_evict_for_fetch(context, bytes, is_prefetch, update);
+    struct gossip_peer *peer = context;
+    return retention_evict_for_fetch(&peer->retention, bytes, is_prefetch, update);
 }
 
 static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_update *update)
 {
-    return retention_reclaim_for_commit(context, bytes, true, update);
+    struct gossip_peer *peer = context;
+    return retention_reclaim_for_commit(&peer->retention, bytes, true, update);
 }
 
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
@@ -91,7 +96,7 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
     bool refers = false;
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
-            (retention_kept_refers(peer, volume, content, &refers) == 0 && refers));
+            (retention_kept_refers(&peer->retention, volume, content, &refers) == 0 && refers));
 }
 
 /* Relays data that this node copies into the volume. The voter gets it when it asks again. */
@@ -117,7 +122,7 @@ static bool needed(void *context, const struct replica_content_id *content)
     for (size_t i = 0; i < peer->table.n; i++)
         if (replica_content_id_equal(&peer->table.items[i]->wanted, content))
             return true;
-    return retention_kept_refers(peer, NULL, content, &refers) != 0 || refers;
+    return retention_kept_refers(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
 /* Whoever membership does not know yet counts as one of this zone. */
@@ -135,6 +140,58 @@ static uint64_t zone_of(void *context, const struct replica_id *store)
 }
 
 /* Making and unmaking */
+
+static int request_for_bucket(void *context, const struct gossip_peer_request *request)
+{
+    struct gossip_peer *peer = context;
+    const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
+                                            .time = peer->running.time,
+                                            .batch = peer->running.batch,
+                                            .synced = peer->running.synced,
+                                            .request = request};
+    return peer_request(peer, &event, peer->running.update);
+}
+
+static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_options *options)
+{
+    const struct gossip_bucket wiring = {.options = options->bucket,
+                                         .self = peer->self,
+                                         .running = &peer->running,
+                                         .log = peer->log,
+                                         .map = peer->map,
+                                         .contents = peer->contents,
+                                         .member = peer->member,
+                                         .control = peer->control,
+                                         .swarm = peer->swarm,
+                                         .table = &peer->table,
+                                         .replication = &peer->replication,
+                                         .quorum = &peer->quorum,
+                                         .retention = &peer->retention,
+                                         .principal = &peer->principal,
+                                         .request = request_for_bucket,
+                                         .request_context = peer};
+    return bucket_new(&wiring, options->seed, &peer->bucket);
+}
+
+static int make_retention(struct gossip_peer *peer, const struct gossip_peer_options *options)
+{
+    peer->retention = (struct gossip_retention){.self = peer->self,
+                                                .running = &peer->running,
+                                                .log = peer->log,
+                                                .map = peer->map,
+                                                .contents = peer->contents,
+                                                .member = peer->member,
+                                                .control = peer->control,
+                                                .swarm = peer->swarm,
+                                                .table = &peer->table,
+                                                .replication = &peer->replication,
+                                                .quorum = &peer->quorum,
+                                                .views = peer->views,
+                                                .random = &peer->random,
+                                                .bucket = peer->bucket,
+                                                .hurry_uploads = bucket_backlog_hurry};
+    return retention_open(&peer->retention, options->contents_limit, options->seed);
+}
 
 static int make_modules(struct gossip_peer *peer, const struct gossip_peer_options *options)
 {
@@ -165,7 +222,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
         rv = gossip_swarm_new(&options->swarm, peer->contents, peer->member, &directory, &peer->self,
                               options->seed, &peer->swarm);
     if (rv == 0)
-        rv = bucket_new(peer, &options->bucket, options->seed, &peer->bucket);
+        rv = make_bucket(peer, options);
     if (rv == 0)
         gossip_swarm_set_cache_size(peer->swarm, options->contents_limit);
     if (rv != 0)
@@ -175,11 +232,13 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
     peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
+    peer->quorum.bucket_ops = &bucket_interfaces_quorum;
+    peer->swarm->bucket_ops = &bucket_interfaces_swarm;
     peer->swarm->control = peer->control;
     peer->quorum.make_space = make_space_for_commit;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
-    return rv != 0 ? rv : retention_pins_load(peer);
+    return rv != 0 ? rv : make_retention(peer, options);
 }
 
 int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv *log, struct replica_kv *map,
@@ -194,12 +253,9 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
     peer->log = log;
     peer->map = map;
     peer->contents = contents;
-    peer->evict.limit = options->contents_limit;
     gossip_random_init(&peer->random, options->seed, GOSSIP_STREAM_PEER);
     attached_volume_table_init(&peer->table, log, map, contents, &peer->self, &options->secret);
     rv = make_modules(peer, options);
-    if (rv == 0)
-        rv = retention_usage_init(peer, options->contents_limit, options->seed);
     if (rv != 0) {
         gossip_peer_destroy(&peer);
         return rv;
@@ -235,15 +291,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     gossip_member_destroy(&(*peer)->member);
     free((*peer)->edits);
     free((*peer)->readiness);
-    free((*peer)->collect.before);
-    free((*peer)->collect.now);
-    cache_close(&(*peer)->usage.cache);
-    retention_pins_close(*peer);
-    retention_reclaim_close(&(*peer)->reclaim);
-    retention_shown_close(&(*peer)->shown);
-    retention_purge_close(*peer);
-    retention_history_close(&(*peer)->history);
-    replica_buffer_close(&(*peer)->forget.position);
+    retention_close(&(*peer)->retention);
     free(*peer);
     *peer = NULL;
 }
@@ -272,14 +320,13 @@ struct replica_views *gossip_peer_views(const struct gossip_peer *peer)
 
 struct replica_volume *gossip_peer_volume(const struct gossip_peer *peer, const struct replica_id *id)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, id);
-    return attached == NULL ? NULL : attached->volume;
+    return attached_volume_replica(&peer->table, id);
 }
 
 bool gossip_peer_names(const struct gossip_peer *peer, const struct replica_content_id *content)
 {
     bool refers = true;
-    return retention_kept_refers(peer, NULL, content, &refers) != 0 || refers;
+    return retention_kept_refers(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
 uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica_id *volume)
@@ -292,13 +339,6 @@ uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica
             behind += attached->loaded_seq - applied_seq;
     }
     return behind;
-}
-
-bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replica_id *volume)
-{
-    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
-    const struct gossip_volume *entry = gossip_control_volume(peer->control, volume);
-    return attached != NULL && entry != NULL && audit_is_disputed(attached, &entry->configuration);
 }
 
 uint64_t gossip_peer_malformed(const struct gossip_peer *peer)
@@ -323,4 +363,51 @@ bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms)
     qsort(sorted, n, sizeof *sorted, compare_ms);
     *ret_ms = sorted[n / 2];
     return true;
+}
+
+bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    return retention_kept_is_held_elsewhere(&peer->retention, volume);
+}
+
+bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    return retention_kept_is_diverged(&peer->retention, volume);
+}
+
+struct gossip_pin gossip_peer_pin_at(const struct gossip_peer *peer, size_t i)
+{
+    return retention_pins_at(&peer->retention, i);
+}
+
+size_t gossip_peer_pins(const struct gossip_peer *peer)
+{
+    return peer->retention.pins.lasting_n;
+}
+
+struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)
+{
+    return retention_reclaim_status(&peer->retention);
+}
+
+bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed)
+{
+    return retention_reclaim_take_freed(&peer->retention, ret_freed);
+}
+
+void gossip_peer_bucket_begin_stop(struct gossip_peer *peer)
+{
+    peer->bucket->is_stopping = true;
+}
+
+bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct replica_id *volume,
+                               struct gossip_bucket_status *ret_status)
+{
+    return bucket_point_status_find(peer->bucket, volume, ret_status);
+}
+
+bool gossip_peer_bucket_is_wiped(const struct gossip_peer *peer, const struct replica_id *volume,
+                                 const char **ret_reason)
+{
+    return bucket_wipe_is_complete(peer->bucket, volume, ret_reason);
 }

@@ -11,21 +11,6 @@
 #define MEMBERS_CHECKED_MAX                                                                                  \
     64 /* looking through larger tables after each step would take longer than the steps */
 
-/* What decides which contents stay. */
-static void check_contents(const struct gossip_peer *peer)
-{
-    const struct peer_collect *collect = &peer->collect;
-    const struct peer_pins *pins = &peer->pins;
-    assert(collect->now_n <= COLLECT_UNNAMED_MAX);
-    assert(collect->now_n == 0 || collect->pass.begun);
-    if (collect->now_n > 1) /* it is searched by halves in the next pass */
-        assert(replica_content_id_compare(&collect->now[collect->now_n - 2],
-                                          &collect->now[collect->now_n - 1]) < 0);
-    assert(pins->lasting_n <= pins->n);
-    for (size_t i = 0; i < pins->n; i++)
-        assert((pins->items[i]->token == 0) == (i < pins->lasting_n));
-}
-
 static void check_volume(const struct attached_volume *attached)
 {
     assert(attached->peers_n <= GOSSIP_SEATS_MAX);
@@ -41,13 +26,14 @@ static void check_volume(const struct attached_volume *attached)
 void gossip_peer_check_invariants(const struct gossip_peer *peer)
 {
     assert(peer->edits_n <= EDITS_MAX);
-    assert(peer->failed == 0 || peer->edits_n == 0); /* their callers were answered, and may be gone */
+    assert(peer->running.failed == 0 ||
+           peer->edits_n == 0); /* their callers were answered, and may be gone */
     if (gossip_member_count(peer->member) <= MEMBERS_CHECKED_MAX)
         member_check_invariants(peer->member);
     control_check_invariants(peer->control);
     quorum_check_invariants(&peer->quorum);
     replica_view_check_invariants(peer->views);
-    check_contents(peer);
+    retention_check_invariants(&peer->retention);
     swarm_check_invariants(peer->swarm);
     for (size_t i = 0; i < peer->table.n; i++) {
         assert(i == 0 || replica_id_compare(&peer->table.items[i - 1]->id, &peer->table.items[i]->id) < 0);

@@ -20,22 +20,22 @@ static const char *reason(int code)
 
 static void refuse_request(const struct gossip_peer *peer, uint64_t token, struct gossip_update *update)
 {
-    assert(peer->failed != 0);
-    quorum_answer_code(update, token, peer->failed, reason(peer->failed), false);
+    assert(peer->running.failed != 0);
+    quorum_answer_code(update, token, peer->running.failed, reason(peer->running.failed), false);
 }
 
 /* Edits are answered here because their callers' pointers are: no other module holds any after it was
  * stopped. */
 void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update *update)
 {
-    if (peer->failed != 0)
+    if (peer->running.failed != 0)
         return;
-    peer->failed = code != 0 ? code : REPLICA_E_IO;
+    peer->running.failed = code != 0 ? code : REPLICA_E_IO;
     for (size_t i = 0; i < peer->edits_n; i++)
         refuse_request(peer, peer->edits[i].token, update);
     peer->edits_n = 0;
-    retention_history_fail(peer, peer->failed, reason(peer->failed), update);
-    peer_readiness_fail(peer, peer->failed, reason(peer->failed), update);
+    retention_history_fail(&peer->retention, peer->running.failed, reason(peer->running.failed), update);
+    peer_readiness_fail(peer, peer->running.failed, reason(peer->running.failed), update);
 }
 
 /* A private view ends with its caller, and what is left of it in the store with the next life. */

@@ -104,9 +104,9 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
 static int open_cut(struct gossip_peer *peer, const struct gossip_peer_event *event,
                     const struct gossip_quorum_event *open, struct gossip_update *update)
 {
-    const size_t requests_before = peer->history.requests_n;
-    const int rv = retention_history_request(peer, event, update);
-    return rv != 0 || peer->history.requests_n == requests_before
+    const size_t requests_before = peer->retention.history.requests_n;
+    const int rv = retention_history_request(&peer->retention, event->request, update);
+    return rv != 0 || peer->retention.history.requests_n == requests_before
                ? rv
                : gossip_quorum_step(&peer->quorum, open, update);
 }
@@ -212,7 +212,7 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
     const struct gossip_peer_request *request = event->request;
     struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
     for (size_t i = 0; i < request->offered_n; i++)
-        retention_usage_write(peer, &request->volume, &request->offered[i]);
+        retention_usage_write(&peer->retention, &request->volume, &request->offered[i]);
     if (volume == NULL)
         quorum_offer_send(&peer->quorum, &request->volume, request->offered, request->offered_n, event->time,
                           update);
@@ -238,10 +238,10 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .is_exact = request->is_exact,
                                    .is_prefetch = request->is_prefetch,
                                    .token = request->token};
-    if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->evict.limit))
-        e.count = gossip_swarm_window_chunks(peer->evict.limit);
+    if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->retention.evict.limit))
+        e.count = gossip_swarm_window_chunks(peer->retention.evict.limit);
     if (request->is_warm)
-        retention_usage_warm(peer, &request->volume, &request->content,
+        retention_usage_warm(&peer->retention, &request->volume, &request->content,
                              e.count > 0 ? (struct replica_range){e.first, e.count} : REPLICA_RANGE_ALL);
     return gossip_swarm_step(peer->swarm, &e, update);
 }
@@ -261,7 +261,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
             peer->edits[i].token = 0;
     bucket_remote_cancel(peer->bucket, event->request->token);
     bucket_recover_cancel(peer->bucket, event->request->token);
-    retention_pins_cancel(peer, event->request->token);
+    retention_pins_cancel(&peer->retention, event->request->token);
     subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);
     return rv != 0 ? rv : gossip_quorum_step(&peer->quorum, &quorum, update);
@@ -314,22 +314,23 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_WAS_READ:
         return fetch(peer, event, update);
     case GOSSIP_PEER_MAKE_SPACE:
-        gossip_update_answer(update, event->request->token,
-                             event->request->is_write
-                                 ? retention_reclaim_for_commit(peer, event->request->bytes, false, update)
-                                 : retention_evict_for(peer, event->request->bytes, false, update),
-                             NULL, false);
+        gossip_update_answer(
+            update, event->request->token,
+            event->request->is_write
+                ? retention_reclaim_for_commit(&peer->retention, event->request->bytes, false, update)
+                : retention_evict_for(&peer->retention, event->request->bytes, false, update),
+            NULL, false);
         return 0;
     case GOSSIP_PEER_RELEASE:
-        return retention_release_begin(peer, event->request, update);
+        return retention_release_begin(&peer->retention, event->request, update);
     case GOSSIP_PEER_HORIZON:
     case GOSSIP_PEER_FREE_HISTORY:
-        return retention_history_request(peer, event, update);
+        return retention_history_request(&peer->retention, event->request, update);
     case GOSSIP_PEER_PIN:
-        return retention_pins_add(peer, event->request, update);
+        return retention_pins_add(&peer->retention, event->request, update);
     case GOSSIP_PEER_UNPIN:
-        retention_evict_reconsider(peer);
-        return retention_pins_end(peer, event->request, update);
+        retention_evict_reconsider(&peer->retention);
+        return retention_pins_end(&peer->retention, event->request, update);
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);
     case GOSSIP_PEER_FOLLOW:

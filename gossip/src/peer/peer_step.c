@@ -1,7 +1,6 @@
 /* The steps of a peer: each event goes to the module that it concerns, and what modules have to say to each
  * other (notes) is delivered before the step ends. So each of them sees the others' news in the very step
- * that made it, and none calls another one. The exception is the module bucket: the quorum writer and the swarm start
- * their uploads and downloads by calling it.
+ * that made it. A module calls only those of lower layers, or an interface that peer.c has given it.
  *
  * Invariant: after a step no note is left. A failure of the store ends the step as it is; what it had written
  * is dropped with the whole update. */
@@ -111,6 +110,10 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
         e.source = note->store;
         e.content = note->content;
     }
+    if (kind == GOSSIP_SWARM_EVENT_PIECE)
+        quorum_admission_on_piece(&peer->quorum, &e, update);
+    else if (kind == GOSSIP_SWARM_EVENT_UPLOADED)
+        retention_usage_upload(&peer->retention, &e);
     return gossip_swarm_step(peer->swarm, &e, update);
 }
 
@@ -153,7 +156,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
                    const struct gossip_note *note, struct gossip_update *update)
 {
     int rv;
-    if (peer->failed != 0 && note->kind != GOSSIP_NOTE_MEMBER_DEAD)
+    if (peer->running.failed != 0 && note->kind != GOSSIP_NOTE_MEMBER_DEAD)
         return 0;
     switch (note->kind) {
     case GOSSIP_NOTE_GIVE_WAY:
@@ -166,7 +169,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_MEMBER_DEAD:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
-        peer->usage.are_seats_stale = true;
+        peer->retention.usage.are_seats_stale = true;
         subscription_notify(&peer->replication, &note->volume, update);
         rv = attach_if_seated(peer, &note->volume, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_VOLUME, event, note, update);
@@ -192,7 +195,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_COMMITTED, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_COMMITTED, event, note, update);
     case GOSSIP_NOTE_APPLIED:
-        retention_purge_notify(peer, &note->volume, update);
+        retention_purge_notify(&peer->retention, &note->volume, update);
         subscription_notify(&peer->replication, &note->volume, update);
         subscribers_wake(&peer->replication, event->time.now_ms, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_APPLIED, event, note, update);
@@ -218,7 +221,7 @@ static int deliver_all(struct gossip_peer *peer, const struct gossip_peer_event 
         struct gossip_note note = update->notes[i];
         int rv = deliver(peer, &clean, &note, update);
         assert(i < NOTES_MAX);
-        if (rv == 0 && peer->failed == 0)
+        if (rv == 0 && peer->running.failed == 0)
             rv = bucket_note(peer->bucket, &note);
         if (rv != 0)
             return rv;
@@ -234,13 +237,13 @@ static int replication_message(struct gossip_peer *peer, const struct gossip_pee
 {
     switch (event->message.type) {
     case MESSAGE_VIEWS_ASK:
-        return retention_shown_receive_ask(peer, &event->message, update);
+        return retention_shown_receive_ask(&peer->retention, &event->message, update);
     case MESSAGE_VIEWS:
-        return retention_shown_receive(peer, &event->message, update);
+        return retention_shown_receive(&peer->retention, &event->message, update);
     case MESSAGE_HISTORY_ASK:
-        return retention_history_receive_ask(peer, event, update);
+        return retention_history_receive_ask(&peer->retention, &event->message, update);
     case MESSAGE_HISTORY:
-        return retention_history_receive(peer, event, update);
+        return retention_history_receive(&peer->retention, &event->message, update);
     default:
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
     }
@@ -309,7 +312,7 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
     const size_t count = update->map.count;
     const int rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_TIMER, event, NULL, update);
     if (rv == 0 && update->map.count > count)
-        retention_reclaim_note_expired(peer, update);
+        retention_reclaim_note_expired(&peer->retention, update);
     return rv;
 }
 
@@ -319,24 +322,12 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
                  struct gossip_update *update)
 {
     bool ends_step;
-    int rv = retention_purge_continue(peer, event->time.now_ms, update, &ends_step);
+    int rv = retention_purge_continue(&peer->retention, event->time.now_ms, update, &ends_step);
     if (rv != 0 || ends_step)
         return rv;
     rv = bucket_tick(peer->bucket);
     if (rv == 0)
-        rv = retention_history_continue(peer, event->time.now_ms, update);
-    if (rv == 0)
-        rv = retention_reclaim_continue(peer, event->time.now_ms, update);
-    if (rv == 0)
-        rv = retention_release_some(peer, update);
-    if (rv == 0)
-        rv = retention_collect(peer, event->time, update);
-    if (rv == 0)
-        rv = retention_evict(peer, event->time, update);
-    if (rv == 0)
-        rv = retention_usage_continue(peer, event->time.now_ms, update);
-    if (rv == 0)
-        rv = retention_forget(peer, event->time, update);
+        rv = retention_tick(&peer->retention, event->time, update);
     if (rv == 0)
         rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
     if (rv == 0)
@@ -373,7 +364,8 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     const bool is_content = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT;
     const struct replica_view *view = replica_view_find(peer->views, &event->view);
     if (is_content && view != NULL)
-        retention_usage_write(peer, &replica_view_info(view)->options.volume, &event->blob.content);
+        retention_usage_write(&peer->retention, &replica_view_info(view)->options.volume,
+                              &event->blob.content);
     if (!is_content ||
         replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||
         replica_contents_is_derived(peer->contents, &event->blob.content))
@@ -386,9 +378,8 @@ static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event
                  struct gossip_update *update)
 {
     if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
-        retention_usage_arrive(peer, &event->content,
+        retention_usage_arrive(&peer->retention, &event->content,
                                (struct replica_range){event->piece.index, event->following + 1});
-    quorum_admission_on_piece(&peer->quorum, event, update);
     return to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update);
 }
 
@@ -405,7 +396,7 @@ static int damaged(struct gossip_peer *peer, const struct gossip_peer_event *eve
     if (replica_contents_state(peer->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
         return 0; /* it is whole again */
     rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_DAMAGED, event, NULL, update);
-    return rv != 0 ? rv : retention_heal(peer, &event->content, update);
+    return rv != 0 ? rv : retention_heal(&peer->retention, &event->content, update);
 }
 
 static int route(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -415,7 +406,7 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_START:
         return start_modules(peer, event, update);
     case GOSSIP_PEER_EVENT_TIMER:
-        return peer->failed != 0 ? timer_of_failed(peer, event, update) : timer(peer, event, update);
+        return peer->running.failed != 0 ? timer_of_failed(peer, event, update) : timer(peer, event, update);
     case GOSSIP_PEER_EVENT_MESSAGE:
         return message(peer, event, update);
     case GOSSIP_PEER_EVENT_SYNCED:
@@ -427,20 +418,19 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_PIECE:
         return piece(peer, event, update);
     case GOSSIP_PEER_EVENT_UPLOADED:
-        retention_usage_upload(peer, event);
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UPLOADED, event, NULL, update);
     case GOSSIP_PEER_EVENT_RESOLVED:
         return to_member(peer, GOSSIP_MEMBER_EVENT_JOIN, event, update);
     case GOSSIP_PEER_EVENT_MAP_SYNCED:
-        retention_forget_map_synced(peer);
+        retention_forget_map_synced(&peer->retention);
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_MAP_SYNCED, event, NULL, update);
     case GOSSIP_PEER_EVENT_CAPACITY:
-        retention_evict_within(peer, event->size);
+        retention_evict_within(&peer->retention, event->size);
         return to_member(peer, GOSSIP_MEMBER_EVENT_CAPACITY, event, update);
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);
     case GOSSIP_PEER_EVENT_LEAVE:
-        retention_usage_save(peer, update);
+        retention_usage_save(&peer->retention, update);
         return to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
     case GOSSIP_PEER_EVENT_FAILED:
         return fail(peer, event, update);
@@ -468,11 +458,13 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
 {
     int rv = 0;
     assert(update->notes_n == 0);
-    cache_set_time(&peer->usage.cache, event->time.now_ms);
-    peer->batch = event->batch;
-    peer->synced = event->synced;
+    cache_set_time(&peer->retention.usage.cache, event->time.now_ms);
+    peer->running.time = event->time;
+    peer->running.update = update;
+    peer->running.batch = event->batch;
+    peer->running.synced = event->synced;
     bucket_begin_step(peer->bucket, event->time, update);
-    if (peer->failed == 0 || peer_failed_takes(peer, event, update))
+    if (peer->running.failed == 0 || peer_failed_takes(peer, event, update))
         rv = route(peer, event, update);
     if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
         peer_readiness_receive(peer, event, update);
@@ -489,7 +481,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
         peer->ended = true;
         gossip_control_end(peer->control, update);
     }
-    for (size_t i = 0; peer->failed != 0 && i < update->answers_n; i++)
+    for (size_t i = 0; peer->running.failed != 0 && i < update->answers_n; i++)
         update->answers[i].durable =
             false; /* no sync will come; and what is answered stands on nothing new */
     if (rv == 0 && update->failed)

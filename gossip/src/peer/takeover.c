@@ -100,7 +100,7 @@ static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const
     *ret_reason =
         "this node is still looking for the other voters, or applying commits; try again in a few seconds";
     if (has_majority || now_ms < peer->quorum.began_ms + 2 * (uint64_t)control->options.away_ms ||
-        !retention_kept_is_known_of_seats(peer) || is_applying(peer))
+        !retention_kept_is_known_of_seats(&peer->retention) || is_applying(peer))
         return REPLICA_E_BUSY;
     return 0;
 }
@@ -120,7 +120,7 @@ static int take_volume(struct gossip_peer *peer, struct attached_volume *attache
         bucket_backlog_reseed(peer->bucket, in_bucket);
     replica_volume_order_undo(attached->volume, &update->log);
     attached->loaded_seq = state->applied_seq;
-    attached_volume_mark(attached, peer->batch, update);
+    attached_volume_mark(attached, peer->running.batch, update);
     control_takeover_volume(peer->control, &attached->id, &kept, state->promised);
     for (size_t i = 0; i < replica_view_table_count(peer->views); i++) {
         struct replica_view *view = replica_view_table_at(peer->views, i);

@@ -12,7 +12,7 @@
  * What a delta names is needed until it is applied, and the log says so: a busy volume holds no pass up. Only
  * after a start collection waits until the map shows all that it had shown before. The log says nothing of
  * that any more, and until then nothing seems to name it (kept.c). */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -31,31 +31,33 @@ static int compare_ids(const void *a, const void *b)
 }
 
 /* Contents come in the order of their ids, so both lists are sorted. */
-static bool was_unnamed(const struct peer_collect *collect, const struct replica_content_id *content)
+static bool was_unnamed(const struct retention_collect *collect, const struct replica_content_id *content)
 {
     return collect->before_n > 0 &&
            bsearch(content, collect->before, collect->before_n, sizeof *content, compare_ids) != NULL;
 }
 
-int retention_collect_is_left(const struct gossip_peer *peer, const struct replica_content_id *content,
-                              bool *ret_left)
+int retention_collect_is_left(const struct gossip_retention *retention,
+                              const struct replica_content_id *content, bool *ret_left)
 {
     bool refers = true;
-    int rv = was_unnamed(&peer->collect, content) ? retention_kept_refers(peer, NULL, content, &refers) : 0;
+    int rv = was_unnamed(&retention->collect, content)
+                 ? retention_kept_refers(retention, NULL, content, &refers)
+                 : 0;
     *ret_left = rv == 0 && !refers;
     return rv;
 }
 
-static int collect_one(struct gossip_peer *peer, const struct replica_content_id *content)
+static int collect_one(struct gossip_retention *retention, const struct replica_content_id *content)
 {
-    struct peer_collect *collect = &peer->collect;
+    struct retention_collect *collect = &retention->collect;
     bool refers;
-    int rv = retention_kept_refers(peer, NULL, content, &refers);
-    if (rv != 0 || refers || gossip_swarm_is_fetching(peer->swarm, content))
+    int rv = retention_kept_refers(retention, NULL, content, &refers);
+    if (rv != 0 || refers || gossip_swarm_is_fetching(retention->swarm, content))
         return rv;
     if (was_unnamed(collect, content) || REPLICA_MUTANT(COLLECT_AT_ONCE)) {
-        rv = replica_contents_remove(peer->contents, content);
-        retention_usage_forget(peer, content, REPLICA_RANGE_ALL);
+        rv = replica_contents_remove(retention->contents, content);
+        retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv; /* somebody has begun it again */
     }
     if (collect->now_n == COLLECT_UNNAMED_MAX)
@@ -68,7 +70,7 @@ static int collect_one(struct gossip_peer *peer, const struct replica_content_id
     return rv;
 }
 
-static void end_pass(struct peer_collect *collect, struct gossip_time time)
+static void end_pass(struct retention_collect *collect, struct gossip_time time)
 {
     struct replica_content_id *spare = collect->before;
     size_t spare_capacity = collect->before_capacity;
@@ -86,12 +88,12 @@ static void end_pass(struct peer_collect *collect, struct gossip_time time)
 
 /* Two passes are needed: one finds what is unnamed, the next one removes it. One that is under way may be
  * past it already, and does not count. */
-void retention_collect_soon(struct gossip_peer *peer, struct gossip_update *update)
+void retention_collect_soon(struct gossip_retention *retention, struct gossip_update *update)
 {
-    struct peer_collect *collect = &peer->collect;
+    struct retention_collect *collect = &retention->collect;
     uint64_t soon_ms = collect->ended_ms + COLLECT_SOON_MS;
     /* A pass that waits for the map is retried at this interval. Advancing each retry would be a busy loop. */
-    const bool is_imminent = collect->at_ms <= peer->usage.cache.now_ms + COLLECT_STEP_MS;
+    const bool is_imminent = collect->at_ms <= retention->usage.cache.now_ms + COLLECT_STEP_MS;
     collect->hurried = collect->pass.begun ? 3 : 2;
     if (!collect->pass.begun && !is_imminent && collect->at_ms > soon_ms)
         collect->at_ms = soon_ms;
@@ -101,7 +103,7 @@ void retention_collect_soon(struct gossip_peer *peer, struct gossip_update *upda
 /* After a large view has been closed, each lookup can skip many of LevelDB's tombstones. A batch then outlasts
  * COLLECT_STEP_MS, and without a pause it would run in every step. The pause lasts as long as the batch's step
  * did. That time includes other work, so a longer pause would delay writers that wait for space. */
-static void pause_after_batch(struct peer_collect *collect, uint64_t now_ms)
+static void pause_after_batch(struct retention_collect *collect, uint64_t now_ms)
 {
     if (collect->batch_ms != 0 && collect->pass.begun) {
         const uint64_t pause_ms = now_ms - collect->batch_ms,
@@ -112,9 +114,10 @@ static void pause_after_batch(struct peer_collect *collect, uint64_t now_ms)
     collect->batch_ms = 0;
 }
 
-int retention_collect(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
+int retention_collect(struct gossip_retention *retention, struct gossip_time time,
+                      struct gossip_update *update)
 {
-    struct peer_collect *collect = &peer->collect;
+    struct retention_collect *collect = &retention->collect;
     if (collect->at_ms == 0) { /* just started */
         collect->hurried = 2;
         collect->at_ms = time.now_ms + COLLECT_SOON_MS;
@@ -124,19 +127,19 @@ int retention_collect(struct gossip_peer *peer, struct gossip_time time, struct 
     if (time.now_ms < collect->at_ms || update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     collect->at_ms = time.now_ms + COLLECT_STEP_MS;
-    if (!retention_kept_is_known(peer))
+    if (!retention_kept_is_known(retention))
         return 0;
     collect->batch_ms = time.now_ms;
     update->again = true; /* Idle time must not count as part of the batch. */
     for (size_t i = 0; i < COLLECT_PER_STEP; i++) {
         struct replica_content_id content;
-        int rv = retention_kept_next(peer, &collect->pass, &content);
+        int rv = retention_kept_next(retention, &collect->pass, &content);
         if (rv == REPLICA_E_NOTFOUND) {
             end_pass(collect, time);
             break;
         }
         if (rv == 0)
-            rv = collect_one(peer, &content);
+            rv = collect_one(retention, &content);
         if (rv != 0)
             return rv;
         update->reads += 4;

@@ -11,13 +11,10 @@
  *
  * The search ends as soon as anything is freed. If a caller's batch runs out of time before that, timer steps continue
  * the work at once, and the caller finds the result when it asks again. */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
-#include "bucket/backlog/bucket_backlog.h"
-#include "gossip/cache.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "volume/quorum/quorum_writer.h"
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
@@ -48,7 +45,7 @@
 #define SURVEY_SHARE 16
 
 struct batch {
-    struct gossip_peer *peer;
+    struct gossip_retention *retention;
     struct gossip_update *update;
     uint64_t freed;
     uint64_t unsynced; /* bytes of victims that can be evicted after the next sync */
@@ -56,36 +53,26 @@ struct batch {
     bool has_unparked; /* KEPT or PINNED had evictable entries, and may have more. */
     /* The last content that was examined. Its segments tend to follow each other. */
     struct replica_content_id content;
-    enum peer_kept kept;
+    enum retention_kept kept;
 };
 
 /* The policy's shares are of the space that a voter's data and pins leave. */
-static uint64_t evictable_space(const struct gossip_peer *peer)
+static uint64_t evictable_space(const struct gossip_retention *retention)
 {
-    const uint64_t limit = peer->evict.limit, least = limit / EVICTABLE_SHARE_MIN,
-                   kept = peer->usage.untracked_bytes + peer->usage.cache.table.lists[CACHE_KEPT].bytes +
-                          peer->usage.cache.table.lists[CACHE_PINNED].bytes;
+    const uint64_t limit = retention->evict.limit, least = limit / EVICTABLE_SHARE_MIN,
+                   kept = retention->usage.untracked_bytes +
+                          retention->usage.cache.table.lists[CACHE_KEPT].bytes +
+                          retention->usage.cache.table.lists[CACHE_PINNED].bytes;
     return kept < limit - least ? limit - kept : least;
 }
 
-void retention_evict_within(struct gossip_peer *peer, uint64_t limit_bytes)
+void retention_evict_within(struct gossip_retention *retention, uint64_t limit_bytes)
 {
-    if (peer->evict.limit == 0)
+    if (retention->evict.limit == 0)
         return;
-    peer->evict.limit = limit_bytes > 0 ? limit_bytes : 1;
-    gossip_swarm_set_cache_size(peer->swarm, peer->evict.limit);
-    cache_resize(&peer->usage.cache, evictable_space(peer));
-}
-
-void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size)
-{
-    peer->evict.size = size;
-    retention_evict_within(peer, limit);
-}
-
-bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view)
-{
-    return quorum_writer_find(&peer->quorum, view) != NULL;
+    retention->evict.limit = limit_bytes > 0 ? limit_bytes : 1;
+    gossip_swarm_set_cache_size(retention->swarm, retention->evict.limit);
+    cache_resize(&retention->usage.cache, evictable_space(retention));
 }
 
 static uint64_t spare_of(uint64_t size)
@@ -93,27 +80,21 @@ static uint64_t spare_of(uint64_t size)
     return size / SPARE_SHARE < SPARE_MAX ? size / SPARE_SHARE : SPARE_MAX;
 }
 
-bool retention_evict_is_oversize(const struct gossip_peer *peer, uint64_t bytes)
+bool retention_evict_is_oversize(const struct gossip_retention *retention, uint64_t bytes)
 {
-    return peer->evict.size > 0 && bytes > peer->evict.size - spare_of(peer->evict.size);
+    return retention->evict.size > 0 && bytes > retention->evict.size - spare_of(retention->evict.size);
 }
 
-struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
+void retention_evict_reconsider(struct gossip_retention *retention)
 {
-    return (struct gossip_cache_status){peer->evict.evictions, peer->evict.evicted_bytes,
-                                        peer->evict.progress};
-}
-
-void retention_evict_reconsider(struct gossip_peer *peer)
-{
-    struct cache *cache = &peer->usage.cache;
+    struct cache *cache = &retention->usage.cache;
     struct cache_entry *entry;
     while ((entry = cache_table_oldest(&cache->table, CACHE_PINNED)) != NULL)
         cache_unpark(cache, entry);
     if (cache->table.end >= cache->entries_max) /* Pinned data was left untracked. */
-        retention_usage_rescan(peer);
-    peer->evict.searched_ms = peer->evict.at_ms = 0;
-    peer->evict.survey.next = 0;
+        retention_usage_rescan(retention);
+    retention->evict.searched_ms = retention->evict.at_ms = 0;
+    retention->evict.survey.next = 0;
 }
 
 /* One victim */
@@ -136,14 +117,14 @@ static int examine(struct batch *batch, const struct replica_content_id *content
     batch->kept = PEER_KEPT_IN_USE;
     if (retention_kept_is_pending(batch->update, content) && !REPLICA_MUTANT(EVICT_WHAT_A_STEP_NEEDS))
         return 0;
-    rv = retention_kept_why(batch->peer, content, &batch->kept);
+    rv = retention_kept_why(batch->retention, content, &batch->kept);
     if (rv == 0 && batch->kept == PEER_KEPT_IN_USE)
-        rv = retention_kept_refers(batch->peer, NULL, content, &refers);
-    batch->peer->evict.has_garbage = batch->peer->evict.has_garbage || !refers;
+        rv = retention_kept_refers(batch->retention, NULL, content, &refers);
+    batch->retention->evict.has_garbage = batch->retention->evict.has_garbage || !refers;
     return rv;
 }
 
-static bool is_evictable(enum peer_kept kept)
+static bool is_evictable(enum retention_kept kept)
 {
     return kept == PEER_CACHED || kept == PEER_KEPT_ALONE;
 }
@@ -151,19 +132,19 @@ static bool is_evictable(enum peer_kept kept)
 static void note_evicted(struct batch *batch, const struct replica_content_id *content,
                          const struct replica_evicted *evicted)
 {
-    struct gossip_peer *peer = batch->peer;
+    struct gossip_retention *retention = batch->retention;
     batch->freed += evicted->bytes;
-    peer->evict.evictions++;
-    peer->evict.evicted_bytes += evicted->bytes;
-    gossip_swarm_note_evicted(peer->swarm, content, evicted->range);
-    retention_usage_forget(peer, content, evicted->range);
+    retention->evict.evictions++;
+    retention->evict.evicted_bytes += evicted->bytes;
+    gossip_swarm_note_evicted(retention->swarm, content, evicted->range);
+    retention_usage_forget(retention, content, evicted->range);
 }
 
 /* Evicts a segment, or parks it. Either way the entry leaves the head of its list. */
 static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_forced)
 {
-    struct gossip_peer *peer = batch->peer;
-    struct cache *cache = &peer->usage.cache;
+    struct gossip_retention *retention = batch->retention;
+    struct cache *cache = &retention->usage.cache;
     const struct cache_segment segment = entry->segment;
     const struct replica_range range = {segment.first, cache_segment_chunks(cache)};
     struct replica_evicted evicted;
@@ -178,16 +159,16 @@ static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_f
                is_evictable(batch->kept)         ? CACHE_BUSY
                : batch->kept == PEER_KEPT_BY_PIN ? CACHE_PINNED
                                                  : CACHE_KEPT);
-    if (!is_evictable(batch->kept) || gossip_swarm_is_wanted_whole(peer->swarm, &segment.content))
+    if (!is_evictable(batch->kept) || gossip_swarm_is_wanted_whole(retention->swarm, &segment.content))
         return 0;
     batch->cost += COST_EVICT;
-    rv = replica_contents_evict(peer->contents, &segment.content, range, is_forced, &evicted);
+    rv = replica_contents_evict(retention->contents, &segment.content, range, is_forced, &evicted);
     if (rv == 0)
         note_evicted(batch, &segment.content, &evicted);
     else if (rv == REPLICA_E_ABSENT)
         cache_remove(cache, entry);
     else if (rv == REPLICA_E_BUSY &&
-             replica_contents_state(peer->contents, &segment.content) == REPLICA_CONTENTS_FILLED)
+             replica_contents_state(retention->contents, &segment.content) == REPLICA_CONTENTS_FILLED)
         batch->unsynced += segment.bytes;
     return rv == REPLICA_E_ABSENT || rv == REPLICA_E_BUSY ? 0 : rv;
 }
@@ -197,7 +178,7 @@ static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_f
 /* After a commit, its data must be back in the policy's order before any reused data is evicted. */
 static int rotate_kept(struct batch *batch, enum cache_list list)
 {
-    struct cache *cache = &batch->peer->usage.cache;
+    struct cache *cache = &batch->retention->usage.cache;
     const size_t cost_max = batch->cost + COST_MAX / 4;
     size_t staying = 0;
     int rv = 0;
@@ -220,7 +201,7 @@ static int rotate_kept(struct batch *batch, enum cache_list list)
 
 static int rotate_parked(struct batch *batch)
 {
-    struct cache *cache = &batch->peer->usage.cache;
+    struct cache *cache = &batch->retention->usage.cache;
     struct cache_entry *entry;
     int rv;
     for (size_t i = 0; i < BUSY_PER_BATCH && (entry = cache_table_oldest(&cache->table, CACHE_BUSY)) != NULL;
@@ -235,13 +216,13 @@ static enum cache_reach smaller(enum cache_reach a, enum cache_reach b)
     return a < b ? a : b;
 }
 
-static enum cache_reach reach_of(const struct gossip_peer *peer, uint64_t needed, bool is_prefetch)
+static enum cache_reach reach_of(const struct gossip_retention *retention, uint64_t needed, bool is_prefetch)
 {
     struct replica_contents_totals totals;
     uint64_t free_bytes;
-    replica_contents_totals(peer->contents, &totals);
-    free_bytes = peer->evict.limit > totals.bytes ? peer->evict.limit - totals.bytes : 0;
-    return is_prefetch ? cache_prefetch_reach(&peer->usage.cache, totals.reserved + free_bytes + needed)
+    replica_contents_totals(retention->contents, &totals);
+    free_bytes = retention->evict.limit > totals.bytes ? retention->evict.limit - totals.bytes : 0;
+    return is_prefetch ? cache_prefetch_reach(&retention->usage.cache, totals.reserved + free_bytes + needed)
                        : CACHE_REACH_ALL;
 }
 
@@ -250,7 +231,7 @@ static enum cache_reach reach_of(const struct gossip_peer *peer, uint64_t needed
 static enum cache_reach reach_now(const struct batch *batch, uint64_t needed)
 {
     const uint64_t done = batch->freed + batch->unsynced;
-    if (batch->peer->usage.is_scanning || batch->has_unparked)
+    if (batch->retention->usage.is_scanning || batch->has_unparked)
         return done > 0 ? CACHE_REACH_ONCE : CACHE_REACH_REUSED;
     return done < needed ? CACHE_REACH_ALL : CACHE_REACH_REUSED;
 }
@@ -258,7 +239,7 @@ static enum cache_reach reach_now(const struct batch *batch, uint64_t needed)
 /* Returns with *ret_is_exhausted set if the policy has no victim left that the caller may take. */
 static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach most, bool *ret_is_exhausted)
 {
-    struct peer_usage *usage = &batch->peer->usage;
+    struct retention_usage *usage = &batch->retention->usage;
     const uint64_t spare = spare_of(usage->cache.size);
     int rv = 0;
     *ret_is_exhausted = false;
@@ -273,69 +254,69 @@ static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach
     return rv;
 }
 
-static enum cache_list list_of(enum peer_evict_stage stage)
+static enum cache_list list_of(enum retention_evict_stage stage)
 {
     return stage == EVICT_STAGE_KEPT ? CACHE_KEPT : stage == EVICT_STAGE_PINNED ? CACHE_PINNED : CACHE_BUSY;
 }
 
-static void enter_stage(struct gossip_peer *peer, enum peer_evict_stage stage)
+static void enter_stage(struct gossip_retention *retention, enum retention_evict_stage stage)
 {
-    peer->evict.stage = stage;
-    peer->evict.left = peer->usage.cache.table.lists[list_of(stage)].n;
+    retention->evict.stage = stage;
+    retention->evict.left = retention->usage.cache.table.lists[list_of(stage)].n;
 }
 
 /* Makes sure that the policy will know all evictable data. */
 static int scan_if_stale(struct batch *batch)
 {
-    struct gossip_peer *peer = batch->peer;
+    struct gossip_retention *retention = batch->retention;
     struct replica_contents_totals totals;
-    replica_contents_totals(peer->contents, &totals);
-    if (!peer->usage.is_scanning &&
-        (totals.count <= SEARCH_ALWAYS_MAX || retention_usage_has_untracked(peer) ||
-         peer->usage.cache.now_ms >= peer->usage.scanned_ms + RESCAN_MS))
-        retention_usage_rescan(peer);
-    return retention_usage_scan(peer, batch->update);
+    replica_contents_totals(retention->contents, &totals);
+    if (!retention->usage.is_scanning &&
+        (totals.count <= SEARCH_ALWAYS_MAX || retention_usage_has_untracked(retention) ||
+         retention->usage.cache.now_ms >= retention->usage.scanned_ms + RESCAN_MS))
+        retention_usage_rescan(retention);
+    return retention_usage_scan(retention, batch->update);
 }
 
 static int begin_search(struct batch *batch)
 {
-    struct gossip_peer *peer = batch->peer;
+    struct gossip_retention *retention = batch->retention;
     struct replica_contents_totals totals;
-    replica_contents_totals(peer->contents, &totals);
-    if (totals.count > SEARCH_ALWAYS_MAX && peer->evict.searched_ms != 0 &&
-        !retention_usage_has_untracked(peer) &&
-        peer->usage.cache.now_ms < peer->evict.searched_ms + REST_MS) {
-        enter_stage(peer, EVICT_STAGE_BUSY);
+    replica_contents_totals(retention->contents, &totals);
+    if (totals.count > SEARCH_ALWAYS_MAX && retention->evict.searched_ms != 0 &&
+        !retention_usage_has_untracked(retention) &&
+        retention->usage.cache.now_ms < retention->evict.searched_ms + REST_MS) {
+        enter_stage(retention, EVICT_STAGE_BUSY);
         return 0;
     }
-    peer->evict.has_garbage = false;
+    retention->evict.has_garbage = false;
     batch->content = (struct replica_content_id){0};
-    enter_stage(peer, EVICT_STAGE_KEPT);
+    enter_stage(retention, EVICT_STAGE_KEPT);
     return scan_if_stale(batch);
 }
 
 /* Continues the search. It has failed if its stage is NONE afterwards, and nothing was freed. */
 static int search(struct batch *batch, uint64_t needed, bool may_force)
 {
-    struct gossip_peer *peer = batch->peer;
-    struct peer_evict *evict = &peer->evict;
+    struct gossip_retention *retention = batch->retention;
+    struct retention_evict *evict = &retention->evict;
     int rv = evict->stage == EVICT_STAGE_NONE ? begin_search(batch) : 0;
     while (rv == 0 && evict->stage != EVICT_STAGE_NONE && batch->freed + batch->unsynced < needed &&
-           has_time(batch) && !peer->usage.is_scanning) {
-        struct cache_entry *entry = cache_victim(&peer->usage.cache, CACHE_REACH_ALL);
+           has_time(batch) && !retention->usage.is_scanning) {
+        struct cache_entry *entry = cache_victim(&retention->usage.cache, CACHE_REACH_ALL);
         if (entry == NULL && evict->left > 0) {
             evict->left--;
-            entry = cache_table_oldest(&peer->usage.cache.table, list_of(evict->stage));
+            entry = cache_table_oldest(&retention->usage.cache.table, list_of(evict->stage));
         }
         if (entry != NULL)
             rv = evict_entry(batch, entry, evict->stage == EVICT_STAGE_FORCED && entry->list == CACHE_BUSY);
         else if (evict->stage == EVICT_STAGE_KEPT)
-            enter_stage(peer, EVICT_STAGE_PINNED);
+            enter_stage(retention, EVICT_STAGE_PINNED);
         else if (evict->stage == EVICT_STAGE_PINNED) {
-            evict->searched_ms = peer->usage.cache.now_ms;
-            enter_stage(peer, EVICT_STAGE_BUSY);
+            evict->searched_ms = retention->usage.cache.now_ms;
+            enter_stage(retention, EVICT_STAGE_BUSY);
         } else if (evict->stage == EVICT_STAGE_BUSY && may_force && batch->freed + batch->unsynced == 0)
-            enter_stage(peer, EVICT_STAGE_FORCED);
+            enter_stage(retention, EVICT_STAGE_FORCED);
         else
             evict->stage = EVICT_STAGE_NONE;
     }
@@ -345,87 +326,88 @@ static int search(struct batch *batch, uint64_t needed, bool may_force)
 enum urgency { FOR_PREFETCH, FOR_LIMIT, FOR_CALLER };
 
 /* Returns 0 if something was freed, BUSY if another call may free something, and NOSPACE if nothing can be evicted now. */
-static int evict_batch(struct gossip_peer *peer, uint64_t needed, enum urgency urgency,
+static int evict_batch(struct gossip_retention *retention, uint64_t needed, enum urgency urgency,
                        struct gossip_update *update)
 {
-    struct batch batch = {.peer = peer, .update = update};
+    struct batch batch = {.retention = retention, .update = update};
     bool is_exhausted = false;
     int rv;
-    if (!retention_kept_is_known_of_seats(peer))
+    if (!retention_kept_is_known_of_seats(retention))
         return REPLICA_E_BUSY;
-    peer->evict.unfinished = urgency == FOR_CALLER ? 0 : peer->evict.unfinished;
-    rv = retention_usage_scan(peer, update);
-    cache_resize(&peer->usage.cache, evictable_space(peer));
+    retention->evict.unfinished = urgency == FOR_CALLER ? 0 : retention->evict.unfinished;
+    rv = retention_usage_scan(retention, update);
+    cache_resize(&retention->usage.cache, evictable_space(retention));
     if (rv == 0)
         rv = rotate_parked(&batch);
     if (rv == 0)
-        rv = evict_in_order(&batch, needed, reach_of(peer, needed, urgency == FOR_PREFETCH), &is_exhausted);
+        rv = evict_in_order(&batch, needed, reach_of(retention, needed, urgency == FOR_PREFETCH),
+                            &is_exhausted);
     if (rv == 0 && is_exhausted && batch.freed + batch.unsynced == 0 && urgency != FOR_PREFETCH) {
         rv = search(&batch, needed, urgency == FOR_CALLER);
-        is_exhausted = peer->evict.stage == EVICT_STAGE_NONE;
+        is_exhausted = retention->evict.stage == EVICT_STAGE_NONE;
     }
     update->reads += batch.cost;
     /* The disk gets the freed space back with the next sync. */
     update->sync = update->sync || batch.freed + batch.unsynced > 0;
     if (rv == 0 && batch.freed + batch.unsynced == 0 && !is_exhausted && urgency == FOR_CALLER) {
-        peer->evict.unfinished = needed;
-        peer->evict.progress++;
+        retention->evict.unfinished = needed;
+        retention->evict.progress++;
         update->again = true;
     }
     if (batch.freed > 0)
-        peer->evict.stage = EVICT_STAGE_NONE;
+        retention->evict.stage = EVICT_STAGE_NONE;
     if (rv != 0 || batch.freed > 0)
         return rv;
     return is_exhausted && batch.unsynced == 0 ? REPLICA_E_NOSPACE : REPLICA_E_BUSY;
 }
 
 /* Whether space will be freed by itself: reads and fetches end. */
-static bool is_worth_waiting(const struct gossip_peer *peer)
+static bool is_worth_waiting(const struct gossip_retention *retention)
 {
     struct replica_contents_totals totals;
-    replica_contents_totals(peer->contents, &totals);
-    return peer->usage.cache.table.lists[CACHE_BUSY].n > 0 || totals.reserved > 0;
+    replica_contents_totals(retention->contents, &totals);
+    return retention->usage.cache.table.lists[CACHE_BUSY].n > 0 || totals.reserved > 0;
 }
 
 /* A backlog becomes evictable as it is uploaded. An upload that stalls ends with an error, and so does this wait. */
-static bool expects_archiving(struct gossip_peer *peer)
+static bool expects_archiving(struct gossip_retention *retention)
 {
-    const bool is_expected = bucket_backlog_hurry(peer->bucket);
-    peer->evict.progress += is_expected;
+    const bool is_expected = retention->hurry_uploads(retention->bucket);
+    retention->evict.progress += is_expected;
     return is_expected;
 }
 
-int retention_evict_for(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
                         struct gossip_update *update)
 {
     int rv;
-    if (peer->evict.limit == 0 || peer->failed != 0)
+    if (retention->evict.limit == 0 || retention->running->failed != 0)
         return REPLICA_E_NOSPACE;
-    rv = evict_batch(peer, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
+    rv = evict_batch(retention, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
     if (rv != REPLICA_E_NOSPACE || is_prefetch)
         return rv;
-    if (expects_archiving(peer))
+    if (expects_archiving(retention))
         return REPLICA_E_BUSY;
-    peer->evict.is_exhausted = true;
-    if (is_worth_waiting(peer))
+    retention->evict.is_exhausted = true;
+    if (is_worth_waiting(retention))
         return REPLICA_E_BUSY;
-    retention_collect_soon(peer, update);
-    return peer->evict.has_garbage ? REPLICA_E_BUSY : rv;
+    retention_collect_soon(retention, update);
+    return retention->evict.has_garbage ? REPLICA_E_BUSY : rv;
 }
 
 /* Adds up the data that no pin or seat keeps, until that is enough. The sum is kept while fetches go on asking. Errors:
  * BUSY (the survey is unfinished), NOSPACE, IO, NOMEM. */
 static int survey_evictable(struct batch *batch, uint64_t needed)
 {
-    struct gossip_peer *peer = batch->peer;
-    struct peer_survey *survey = &peer->evict.survey;
-    const struct cache *cache = &peer->usage.cache;
+    struct gossip_retention *retention = batch->retention;
+    struct retention_survey *survey = &retention->evict.survey;
+    const struct cache *cache = &retention->usage.cache;
     int rv = 0;
     if (survey->next == 0 || cache->now_ms >= survey->used_ms + REST_MS) {
-        *survey = (struct peer_survey){.next = 1};
+        *survey = (struct retention_survey){.next = 1};
         rv = scan_if_stale(batch);
     } else if (survey->bytes < needed)
-        rv = retention_usage_scan(peer, batch->update);
+        rv = retention_usage_scan(retention, batch->update);
     survey->used_ms = cache->now_ms;
     for (; rv == 0 && survey->bytes < needed && survey->next <= cache->table.end && has_time(batch);
          survey->next++) {
@@ -435,14 +417,14 @@ static int survey_evictable(struct batch *batch, uint64_t needed)
         rv = examine(batch, &entry->segment.content);
         if (batch->kept != PEER_KEPT_BY_PIN && batch->kept != PEER_KEPT_BY_SEAT)
             survey->bytes += replica_contents_stored(
-                peer->contents, &entry->segment.content,
+                retention->contents, &entry->segment.content,
                 (struct replica_range){entry->segment.first, cache_segment_chunks(cache)});
     }
     batch->update->reads += batch->cost;
     if (rv != 0 || survey->bytes >= needed)
         return rv;
-    if (survey->next <= cache->table.end || peer->usage.is_scanning) {
-        peer->evict.progress++;
+    if (survey->next <= cache->table.end || retention->usage.is_scanning) {
+        retention->evict.progress++;
         return REPLICA_E_BUSY;
     }
     survey->next = 0;
@@ -450,55 +432,55 @@ static int survey_evictable(struct batch *batch, uint64_t needed)
 }
 
 /* Whether a fetch could empty the cache and still not fit. Beyond the policy's limit of entries that cannot be known. */
-static bool needs_survey(const struct gossip_peer *peer, uint64_t bytes)
+static bool needs_survey(const struct gossip_retention *retention, uint64_t bytes)
 {
-    return (peer->pins.n > 0 || peer->usage.seats_n > 0) && peer->evict.limit > 0 && peer->failed == 0 &&
-           bytes > peer->evict.limit / SURVEY_SHARE &&
-           peer->usage.cache.table.end < peer->usage.cache.entries_max &&
-           retention_kept_is_known_of_seats(peer);
+    return (retention->pins.n > 0 || retention->usage.seats_n > 0) && retention->evict.limit > 0 &&
+           retention->running->failed == 0 && bytes > retention->evict.limit / SURVEY_SHARE &&
+           retention->usage.cache.table.end < retention->usage.cache.entries_max &&
+           retention_kept_is_known_of_seats(retention);
 }
 
-int retention_evict_for_fetch(struct gossip_peer *peer, uint64_t bytes, bool is_prefetch,
+int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
                               struct gossip_update *update)
 {
-    struct batch batch = {.peer = peer, .update = update};
+    struct batch batch = {.retention = retention, .update = update};
     struct replica_contents_totals totals;
     int rv = 0;
-    replica_contents_totals(peer->contents, &totals);
-    if (bytes > totals.reserved && needs_survey(peer, bytes))
+    replica_contents_totals(retention->contents, &totals);
+    if (bytes > totals.reserved && needs_survey(retention, bytes))
         rv = survey_evictable(&batch, bytes - totals.reserved);
-    if (rv == REPLICA_E_NOSPACE && !is_prefetch && expects_archiving(peer))
+    if (rv == REPLICA_E_NOSPACE && !is_prefetch && expects_archiving(retention))
         return REPLICA_E_BUSY;
     if (rv == REPLICA_E_NOSPACE)
-        retention_collect_soon(peer, update);
-    return rv != 0 ? rv : retention_evict_for(peer, bytes, is_prefetch, update);
+        retention_collect_soon(retention, update);
+    return rv != 0 ? rv : retention_evict_for(retention, bytes, is_prefetch, update);
 }
 
-static int continue_unfinished(struct gossip_peer *peer, struct gossip_update *update)
+static int continue_unfinished(struct gossip_retention *retention, struct gossip_update *update)
 {
-    const uint64_t needed = peer->evict.unfinished;
+    const uint64_t needed = retention->evict.unfinished;
     int rv;
     if (update->reads >= GOSSIP_STEP_READS_MAX) {
         update->again = true;
         return 0;
     }
-    peer->evict.unfinished = 0;
-    rv = evict_batch(peer, needed, FOR_CALLER, update);
+    retention->evict.unfinished = 0;
+    rv = evict_batch(retention, needed, FOR_CALLER, update);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
 }
 
-int retention_evict(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
+int retention_evict(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
 {
-    struct peer_evict *evict = &peer->evict;
+    struct retention_evict *evict = &retention->evict;
     struct replica_contents_totals totals;
     int rv = 0;
     if (evict->unfinished > 0)
-        return continue_unfinished(peer, update);
-    replica_contents_totals(peer->contents, &totals);
+        return continue_unfinished(retention, update);
+    replica_contents_totals(retention->contents, &totals);
     if (evict->limit == 0 || totals.bytes <= evict->limit)
         return 0;
     if (time.now_ms >= evict->at_ms && update->reads < GOSSIP_STEP_READS_MAX) {
-        rv = evict_batch(peer, totals.bytes - evict->limit, FOR_LIMIT, update);
+        rv = evict_batch(retention, totals.bytes - evict->limit, FOR_LIMIT, update);
         evict->at_ms =
             time.now_ms + (rv == REPLICA_E_NOSPACE ? REST_MS + totals.count / REST_CONTENTS_PER_MS : STEP_MS);
     }

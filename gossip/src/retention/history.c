@@ -3,7 +3,7 @@
  *
  * A request to free the history is repeated until each voter has finished. A voter remembers it as a job, so that a
  * repetition gets the result and does not start another run. */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "gossip/access.h"
 #include "gossip/scope.h"
@@ -39,10 +39,10 @@ struct history_request {
 
 /* The voter */
 
-static void send_answer(const struct gossip_peer *peer, const struct history_job *job,
+static void send_answer(const struct gossip_retention *retention, const struct history_job *job,
                         struct gossip_update *update)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, &job->volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
     struct replica_horizon horizon;
     struct replica_buffer payload;
     if (attached == NULL)
@@ -64,7 +64,8 @@ static void send_answer(const struct gossip_peer *peer, const struct history_job
 }
 
 /* The job that the request repeats, or a new one in the place of the oldest that is done. NULL: all are busy. */
-static const struct history_job *remember_job(struct peer_history *history, const struct history_job *asked)
+static const struct history_job *remember_job(struct retention_history *history,
+                                              const struct history_job *asked)
 {
     struct history_job *spare = NULL;
     for (struct history_job *job = history->jobs; job < history->jobs + HISTORY_JOBS_MAX; job++) {
@@ -79,16 +80,16 @@ static const struct history_job *remember_job(struct peer_history *history, cons
     return spare;
 }
 
-int retention_history_receive_ask(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
                                   struct gossip_update *update)
 {
-    struct history_job asked = {.asker = event->message.from->store, .began_ms = event->time.now_ms};
+    struct history_job asked = {.asker = message->from->store, .began_ms = retention->running->time.now_ms};
     const struct gossip_volume *volume;
     const struct history_job *job = NULL;
     struct replica_pack_reader reader;
     bool frees;
     size_t n;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
+    replica_pack_reader_init(&reader, message->payload, message->size);
     replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
     replica_pack_read_id(&reader, &asked.volume);
     replica_pack_read_uint(&reader, UINT64_MAX, &asked.round);
@@ -96,82 +97,83 @@ int retention_history_receive_ask(struct gossip_peer *peer, const struct gossip_
     replica_vector_read(&reader, &asked.applied);
     if (replication_finish_fields(&reader, n, 4) != 0)
         return REPLICA_E_MALFORMED;
-    volume = gossip_control_volume(peer->control, &asked.volume);
-    if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &peer->self))
+    volume = gossip_control_volume(retention->control, &asked.volume);
+    if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return 0;
-    if (!gossip_scope_allows(event->message.from, volume, frees))
+    if (!gossip_scope_allows(message->from, volume, frees))
         return REPLICA_E_DENIED;
-    if (frees && gossip_access_check_request(peer->control, &volume->id, &event->message.from->store,
+    if (frees && gossip_access_check_request(retention->control, &volume->id, &message->from->store,
                                              "free_history", true) != 0)
         return 0;
     asked.state = frees ? JOB_WAITING : JOB_DONE;
-    if (frees && peer->history.jobs == NULL)
-        peer->history.jobs = calloc(HISTORY_JOBS_MAX, sizeof *peer->history.jobs);
-    if (frees && peer->history.jobs == NULL)
+    if (frees && retention->history.jobs == NULL)
+        retention->history.jobs = calloc(HISTORY_JOBS_MAX, sizeof *retention->history.jobs);
+    if (frees && retention->history.jobs == NULL)
         return REPLICA_E_NOMEM;
     if (frees)
-        job = remember_job(&peer->history, &asked);
-    send_answer(peer, job != NULL ? job : &asked, update);
+        job = remember_job(&retention->history, &asked);
+    send_answer(retention, job != NULL ? job : &asked, update);
     update->again = update->again || frees;
     return 0;
 }
 
-static bool has_caught_up(const struct gossip_peer *peer, const struct history_job *job)
+static bool has_caught_up(const struct gossip_retention *retention, const struct history_job *job)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, &job->volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
     return attached == NULL ||
            (replica_vector_covers(&replica_volume_state(attached->volume)->applied, &job->applied) &&
             replica_vector_covers(&attached->durable, &job->applied));
 }
 
-static void start_jobs(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void start_jobs(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    for (size_t i = 0; peer->history.jobs != NULL && i < HISTORY_JOBS_MAX; i++) {
-        struct history_job *job = &peer->history.jobs[i];
+    for (size_t i = 0; retention->history.jobs != NULL && i < HISTORY_JOBS_MAX; i++) {
+        struct history_job *job = &retention->history.jobs[i];
         if (job->state != JOB_WAITING)
             continue;
-        if ((has_caught_up(peer, job) || now_ms >= job->began_ms + CATCH_UP_MS) &&
-            retention_reclaim_volume(peer, &job->volume, update))
+        if ((has_caught_up(retention, job) || now_ms >= job->began_ms + CATCH_UP_MS) &&
+            retention_reclaim_volume(retention, &job->volume, update))
             job->state = JOB_RUNNING;
         else
             gossip_update_wake(update, now_ms + JOB_POLL_MS);
     }
 }
 
-void retention_history_freed(struct gossip_peer *peer, uint64_t bytes,
+void retention_history_freed(struct gossip_retention *retention, uint64_t bytes,
                              const struct gossip_space_holders *holders, struct gossip_update *update)
 {
-    for (struct history_job *job = peer->history.jobs; job < peer->history.jobs + HISTORY_JOBS_MAX; job++)
+    for (struct history_job *job = retention->history.jobs; job < retention->history.jobs + HISTORY_JOBS_MAX;
+         job++)
         if (job->state == JOB_RUNNING) {
             job->state = JOB_DONE;
             job->freed = bytes;
             job->holders = *holders;
-            send_answer(peer, job, update);
+            send_answer(retention, job, update);
         }
 }
 
 /* The asker */
 
-static bool is_older(const struct gossip_peer *peer, const struct replica_id *store)
+static bool is_older(const struct gossip_retention *retention, const struct replica_id *store)
 {
     struct gossip_member_record record;
-    return gossip_member_find(peer->member, store, &record) &&
+    return gossip_member_find(retention->member, store, &record) &&
            (record.features & GOSSIP_FEATURE_VERSIONS) == 0;
 }
 
-static bool is_awaited(const struct gossip_peer *peer, const struct history_request *request, size_t seat,
-                       uint64_t now_ms)
+static bool is_awaited(const struct gossip_retention *retention, const struct history_request *request,
+                       size_t seat, uint64_t now_ms)
 {
     const struct history_answer *answer = &request->answers[seat];
-    return !answer->is_final && gossip_member_is_alive(peer->member, &request->seats.stores[seat]) &&
-           !is_older(peer, &request->seats.stores[seat]) &&
+    return !answer->is_final && gossip_member_is_alive(retention->member, &request->seats.stores[seat]) &&
+           !is_older(retention, &request->seats.stores[seat]) &&
            now_ms < answer->heard_ms + (request->frees ? FREE_SILENT_MS : HORIZON_SILENT_MS);
 }
 
-static void send_ask(const struct gossip_peer *peer, const struct history_request *request,
+static void send_ask(const struct gossip_retention *retention, const struct history_request *request,
                      const struct replica_id *to, struct gossip_update *update)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, &request->volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, &request->volume);
     struct replica_buffer payload;
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 4);
@@ -184,10 +186,10 @@ static void send_ask(const struct gossip_peer *peer, const struct history_reques
     replica_buffer_close(&payload);
 }
 
-static int adopt_horizon(struct gossip_peer *peer, const struct history_request *request,
+static int adopt_horizon(struct gossip_retention *retention, const struct history_request *request,
                          struct gossip_update *update)
 {
-    struct attached_volume *attached = attached_volume_find(&peer->table, &request->volume);
+    struct attached_volume *attached = attached_volume_find(retention->table, &request->volume);
     struct replica_horizon earliest = {.expired_hlc = UINT64_MAX, .freed_hlc = UINT64_MAX};
     bool is_answered = false;
     for (size_t i = 0; i < request->seats.n; i++) {
@@ -203,7 +205,8 @@ static int adopt_horizon(struct gossip_peer *peer, const struct history_request 
             horizon->freed_hlc < earliest.freed_hlc ? horizon->freed_hlc : earliest.freed_hlc;
     }
     if (request->is_for_cut)
-        quorum_cut_set_horizon(&peer->quorum, request->token, is_answered ? earliest.freed_hlc : 0, update);
+        quorum_cut_set_horizon(retention->quorum, request->token, is_answered ? earliest.freed_hlc : 0,
+                               update);
     return attached == NULL || !is_answered
                ? 0
                : replica_volume_horizon_adopt(attached->volume, earliest, &update->reads);
@@ -225,17 +228,17 @@ static void answer_caller(const struct history_request *request, struct gossip_u
 }
 
 /* Asks the voters that have yet to answer, if that is due. Returns whether there are any. */
-static bool ask_voters(const struct gossip_peer *peer, struct history_request *request, uint64_t now_ms,
-                       struct gossip_update *update)
+static bool ask_voters(const struct gossip_retention *retention, struct history_request *request,
+                       uint64_t now_ms, struct gossip_update *update)
 {
     const bool is_due = now_ms >= request->ask_ms;
     bool waits = false;
     for (size_t i = 0; i < request->seats.n; i++) {
-        if (!is_awaited(peer, request, i, now_ms))
+        if (!is_awaited(retention, request, i, now_ms))
             continue;
         waits = true;
         if (is_due)
-            send_ask(peer, request, &request->seats.stores[i], update);
+            send_ask(retention, request, &request->seats.stores[i], update);
     }
     if (is_due)
         request->ask_ms = now_ms + ASK_AGAIN_MS;
@@ -244,20 +247,21 @@ static bool ask_voters(const struct gossip_peer *peer, struct history_request *r
     return waits;
 }
 
-int retention_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+int retention_history_continue(struct gossip_retention *retention, uint64_t now_ms,
+                               struct gossip_update *update)
 {
-    struct peer_history *history = &peer->history;
+    struct retention_history *history = &retention->history;
     int rv = 0;
-    start_jobs(peer, now_ms, update);
+    start_jobs(retention, now_ms, update);
     for (size_t i = history->requests_n; rv == 0 && i > 0; i--) {
         struct history_request *request = &history->requests[i - 1];
-        if (ask_voters(peer, request, now_ms, update))
+        if (ask_voters(retention, request, now_ms, update))
             continue;
         if (update->reads >= GOSSIP_STEP_READS_MAX) {
             update->again = true;
             continue;
         }
-        rv = adopt_horizon(peer, request, update);
+        rv = adopt_horizon(retention, request, update);
         if (!request->is_for_cut)
             answer_caller(request, update);
         *request = history->requests[--history->requests_n];
@@ -265,21 +269,21 @@ int retention_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct
     return rv;
 }
 
-int retention_history_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_request(struct gossip_retention *retention, const struct gossip_peer_request *asked,
                               struct gossip_update *update)
 {
-    const bool is_for_cut = event->request->kind == GOSSIP_PEER_VIEW_OPEN;
-    const struct gossip_volume *volume = gossip_control_volume(
-        peer->control, is_for_cut ? &event->request->view_options.volume : &event->request->volume);
-    const bool frees = event->request->kind == GOSSIP_PEER_FREE_HISTORY;
-    struct peer_history *history = &peer->history;
+    const bool is_for_cut = asked->kind == GOSSIP_PEER_VIEW_OPEN;
+    const struct gossip_volume *volume =
+        gossip_control_volume(retention->control, is_for_cut ? &asked->view_options.volume : &asked->volume);
+    const bool frees = asked->kind == GOSSIP_PEER_FREE_HISTORY;
+    struct retention_history *history = &retention->history;
     struct history_request *request;
-    const uint64_t token = event->request->token;
+    const uint64_t token = asked->token;
     if (volume == NULL) {
         quorum_answer_code(update, token, REPLICA_E_NOTFOUND, "no such volume", false);
         return 0;
     }
-    if (!quorum_may(&peer->quorum, &volume->id, frees, token, update))
+    if (!quorum_may(retention->quorum, &volume->id, frees, token, update))
         return 0;
     if (history->requests_n == REQUESTS_MAX) {
         quorum_answer_code(update, token, REPLICA_E_BUSY,
@@ -291,27 +295,27 @@ int retention_history_request(struct gossip_peer *peer, const struct gossip_peer
         return REPLICA_E_NOMEM;
     request = &history->requests[history->requests_n++];
     *request = (struct history_request){.token = token,
-                                        .round = gossip_random_next(&peer->random),
+                                        .round = gossip_random_next(retention->random),
                                         .volume = volume->id,
                                         .frees = frees,
                                         .is_for_cut = is_for_cut};
     gossip_configuration_seats(&volume->configuration, &request->seats);
     for (size_t i = 0; i < request->seats.n; i++)
-        request->answers[i].heard_ms = event->time.now_ms;
+        request->answers[i].heard_ms = retention->running->time.now_ms;
     update->again = true;
     return 0;
 }
 
-int retention_history_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_receive(struct gossip_retention *retention, const struct gossip_message *message,
                               struct gossip_update *update)
 {
-    const struct gossip_principal *from = event->message.from;
-    struct history_answer answer = {.heard_ms = event->time.now_ms};
+    const struct gossip_principal *from = message->from;
+    struct history_answer answer = {.heard_ms = retention->running->time.now_ms};
     struct replica_pack_reader reader;
     struct replica_id volume;
     uint64_t round;
     size_t n;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
+    replica_pack_reader_init(&reader, message->payload, message->size);
     replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
     replica_pack_read_id(&reader, &volume);
     replica_pack_read_uint(&reader, UINT64_MAX, &round);
@@ -323,10 +327,10 @@ int retention_history_receive(struct gossip_peer *peer, const struct gossip_peer
     gossip_space_read_holders(&reader, &answer.holders);
     if (replication_finish_fields(&reader, n, 8) != 0)
         return REPLICA_E_MALFORMED;
-    if (!gossip_control_from_seat(peer->control, &volume, from))
+    if (!gossip_control_from_seat(retention->control, &volume, from))
         return REPLICA_E_DENIED;
-    for (size_t i = 0; i < peer->history.requests_n; i++) {
-        struct history_request *request = &peer->history.requests[i];
+    for (size_t i = 0; i < retention->history.requests_n; i++) {
+        struct history_request *request = &retention->history.requests[i];
         if (request->round != round || !replica_id_equal(&request->volume, &volume))
             continue;
         for (size_t seat = 0; seat < request->seats.n; seat++)
@@ -338,16 +342,16 @@ int retention_history_receive(struct gossip_peer *peer, const struct gossip_peer
     return 0;
 }
 
-void retention_history_fail(struct gossip_peer *peer, int code, const char *reason,
+void retention_history_fail(struct gossip_retention *retention, int code, const char *reason,
                             struct gossip_update *update)
 {
-    for (size_t i = 0; i < peer->history.requests_n; i++)
-        if (!peer->history.requests[i].is_for_cut)
-            quorum_answer_code(update, peer->history.requests[i].token, code, reason, false);
-    peer->history.requests_n = 0;
+    for (size_t i = 0; i < retention->history.requests_n; i++)
+        if (!retention->history.requests[i].is_for_cut)
+            quorum_answer_code(update, retention->history.requests[i].token, code, reason, false);
+    retention->history.requests_n = 0;
 }
 
-void retention_history_close(struct peer_history *history)
+void retention_history_close(struct retention_history *history)
 {
     free(history->requests);
     free(history->jobs);

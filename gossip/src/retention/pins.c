@@ -12,7 +12,7 @@
  *
  * While a volume is deleted, its pins rest: nobody could read what they keep, or name the volume to end
  * them. */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "replica/error.h"
 #include "replica/layer.h"
@@ -39,7 +39,7 @@ struct pin_key {
     size_t size;
 };
 
-static struct pin_key key_of(const struct peer_pin *pin, size_t part)
+static struct pin_key key_of(const struct retention_pin *pin, size_t part)
 {
     struct pin_key key = {.bytes = {part == 0 ? 'K' : 'k'}, .size = 1 + REPLICA_ID_SIZE + pin->size};
     assert(pin->size <= REPLICA_PATH_MAX);
@@ -53,7 +53,7 @@ static struct pin_key key_of(const struct peer_pin *pin, size_t part)
 }
 
 /* Deletes the parts of the pin's current targets from `first` on. A packed set is never larger than the set in memory. */
-static void delete_parts(const struct peer_pin *pin, size_t first, struct replica_kv_batch *log)
+static void delete_parts(const struct retention_pin *pin, size_t first, struct replica_kv_batch *log)
 {
     for (size_t part = first; part <= pin->targets.bytes / PART_SIZE; part++) {
         const struct pin_key key = key_of(pin, part);
@@ -61,7 +61,7 @@ static void delete_parts(const struct peer_pin *pin, size_t first, struct replic
     }
 }
 
-static void put_parts(const struct peer_pin *pin, const struct replica_buffer *packed,
+static void put_parts(const struct retention_pin *pin, const struct replica_buffer *packed,
                       struct replica_kv_batch *log)
 {
     for (size_t at = 0; at <= packed->size; at += PART_SIZE) {
@@ -71,7 +71,7 @@ static void put_parts(const struct peer_pin *pin, const struct replica_buffer *p
     }
 }
 
-static struct replica_path path_of(const struct peer_pin *pin)
+static struct replica_path path_of(const struct retention_pin *pin)
 {
     return (struct replica_path){pin->path, pin->size};
 }
@@ -89,15 +89,15 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 /* The array */
 
 /* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
-static int add(struct peer_pins *pins, const struct replica_id *volume, struct replica_path path,
-               uint64_t token, struct peer_pin **ret_pin)
+static int add(struct retention_pins *pins, const struct replica_id *volume, struct replica_path path,
+               uint64_t token, struct retention_pin **ret_pin)
 {
-    struct peer_pin *pin;
+    struct retention_pin *pin;
     if (token == 0 && pins->lasting_n == GOSSIP_PINS_MAX)
         return REPLICA_E_NOSPACE;
     if (token != 0 && pins->n - pins->lasting_n == GOSSIP_PINS_HELD_MAX)
         return REPLICA_E_BUSY;
-    if (replica_grow(&pins->items, pins->n, &pins->capacity, sizeof(struct peer_pin *)) != 0 ||
+    if (replica_grow(&pins->items, pins->n, &pins->capacity, sizeof(struct retention_pin *)) != 0 ||
         (pin = malloc(sizeof *pin + path.size)) == NULL)
         return REPLICA_E_NOMEM;
     pin->volume = *volume;
@@ -115,7 +115,7 @@ static int add(struct peer_pins *pins, const struct replica_id *volume, struct r
     return 0;
 }
 
-static void drop(struct peer_pins *pins, size_t i)
+static void drop(struct retention_pins *pins, size_t i)
 {
     assert(i < pins->n);
     replica_path_set_close(&pins->items[i]->targets);
@@ -127,14 +127,14 @@ static void drop(struct peer_pins *pins, size_t i)
     pins->items[i] = pins->items[--pins->n];
 }
 
-void retention_pins_close(struct gossip_peer *peer)
+void retention_pins_close(struct gossip_retention *retention)
 {
-    while (peer->pins.n > 0)
-        drop(&peer->pins, peer->pins.n - 1);
-    free(peer->pins.items);
+    while (retention->pins.n > 0)
+        drop(&retention->pins, retention->pins.n - 1);
+    free(retention->pins.items);
 }
 
-static int load_targets(struct peer_pin *pin, struct replica_kv *log)
+static int load_targets(struct retention_pin *pin, struct replica_kv *log)
 {
     struct replica_buffer packed, value;
     int rv = 0;
@@ -154,12 +154,12 @@ static int load_targets(struct peer_pin *pin, struct replica_kv *log)
                                                                                           : rv;
 }
 
-int retention_pins_load(struct gossip_peer *peer)
+int retention_pins_load(struct gossip_retention *retention)
 {
     struct replica_kv_cursor *cursor;
     const uint8_t *key;
     size_t n;
-    int rv = replica_kv_cursor_open(peer->log, &cursor);
+    int rv = replica_kv_cursor_open(retention->log, &cursor);
     if (rv != 0)
         return rv;
     for (replica_kv_cursor_seek(cursor, "K", 1);
@@ -167,21 +167,21 @@ int retention_pins_load(struct gossip_peer *peer)
          replica_kv_cursor_next(cursor)) {
         struct replica_path path = {(const char *)key + 1 + REPLICA_ID_SIZE, n - 1 - REPLICA_ID_SIZE};
         struct replica_id volume;
-        struct peer_pin *pin;
+        struct retention_pin *pin;
         memcpy(volume.bytes, key + 1, sizeof volume.bytes);
         rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
                  ? REPLICA_E_CORRUPT
-                 : add(&peer->pins, &volume, path, 0, &pin);
+                 : add(&retention->pins, &volume, path, 0, &pin);
         if (rv == 0)
-            rv = load_targets(pin, peer->log);
+            rv = load_targets(pin, retention->log);
     }
     return replica_kv_cursor_end(&cursor, rv);
 }
 
 /* Requests */
 
-static struct peer_pin *find_lasting(const struct peer_pins *pins, const struct replica_id *volume,
-                                     struct replica_path path)
+static struct retention_pin *find_lasting(const struct retention_pins *pins, const struct replica_id *volume,
+                                          struct replica_path path)
 {
     for (size_t i = 0; i < pins->lasting_n; i++)
         if (replica_id_equal(&pins->items[i]->volume, volume) && is_same(path_of(pins->items[i]), path))
@@ -203,8 +203,8 @@ static int copy_targets(const struct replica_path_set *targets, struct replica_p
 }
 
 /* Replaces the pin's records by ones with these targets. An update that changes nothing writes nothing. */
-static void store_targets(const struct peer_pin *pin, const struct replica_path_set *targets, bool is_update,
-                          struct replica_kv_batch *log)
+static void store_targets(const struct retention_pin *pin, const struct replica_path_set *targets,
+                          bool is_update, struct replica_kv_batch *log)
 {
     struct replica_buffer before, after;
     replica_buffer_init(&before);
@@ -222,7 +222,7 @@ static void store_targets(const struct peer_pin *pin, const struct replica_path_
 }
 
 /* Gives the pin a copy of the request's targets, and stores a pin that lasts. Errors: NOMEM. */
-static int set_targets(struct peer_pin *pin, const struct gossip_peer_request *request,
+static int set_targets(struct retention_pin *pin, const struct gossip_peer_request *request,
                        struct gossip_update *update)
 {
     struct replica_path_set targets;
@@ -236,13 +236,14 @@ static int set_targets(struct peer_pin *pin, const struct gossip_peer_request *r
     return 0;
 }
 
-int retention_pins_add(struct gossip_peer *peer, const struct gossip_peer_request *request,
+int retention_pins_add(struct gossip_retention *retention, const struct gossip_peer_request *request,
                        struct gossip_update *update)
 {
-    struct peer_pin *pin = request->held ? NULL : find_lasting(&peer->pins, &request->volume, request->path);
+    struct retention_pin *pin =
+        request->held ? NULL : find_lasting(&retention->pins, &request->volume, request->path);
     int rv = 0;
     if (pin == NULL && !request->updates)
-        rv = add(&peer->pins, &request->volume, request->path, request->held ? request->token : 0, &pin);
+        rv = add(&retention->pins, &request->volume, request->path, request->held ? request->token : 0, &pin);
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
         quorum_answer_code(update, request->token, rv,
                            rv == REPLICA_E_BUSY
@@ -261,7 +262,7 @@ int retention_pins_add(struct gossip_peer *peer, const struct gossip_peer_reques
 }
 
 /* Ends those of volume at and below dir; returns how many. */
-static uint64_t unpin(struct peer_pins *pins, const struct replica_id *volume, struct replica_path dir,
+static uint64_t unpin(struct retention_pins *pins, const struct replica_id *volume, struct replica_path dir,
                       struct gossip_update *update)
 {
     uint64_t count = 0;
@@ -276,10 +277,10 @@ static uint64_t unpin(struct peer_pins *pins, const struct replica_id *volume, s
     return count;
 }
 
-int retention_pins_end(struct gossip_peer *peer, const struct gossip_peer_request *request,
+int retention_pins_end(struct gossip_retention *retention, const struct gossip_peer_request *request,
                        struct gossip_update *update)
 {
-    uint64_t count = unpin(&peer->pins, &request->volume, request->path, update);
+    uint64_t count = unpin(&retention->pins, &request->volume, request->path, update);
     struct replica_buffer payload;
     if (count == 0) {
         gossip_update_answer(update, request->token, REPLICA_E_NOTFOUND, NULL, false);
@@ -293,52 +294,47 @@ int retention_pins_end(struct gossip_peer *peer, const struct gossip_peer_reques
     return 0;
 }
 
-void retention_pins_cancel(struct gossip_peer *peer, uint64_t token)
+void retention_pins_cancel(struct gossip_retention *retention, uint64_t token)
 {
-    for (size_t i = peer->pins.lasting_n; i < peer->pins.n; i++)
-        if (peer->pins.items[i]->token == token) {
-            drop(&peer->pins, i);
+    for (size_t i = retention->pins.lasting_n; i < retention->pins.n; i++)
+        if (retention->pins.items[i]->token == token) {
+            drop(&retention->pins, i);
             return;
         }
 }
 
-void retention_pins_forget(struct gossip_peer *peer, const struct replica_id *volume,
+void retention_pins_forget(struct gossip_retention *retention, const struct replica_id *volume,
                            struct gossip_update *update)
 {
-    (void)unpin(&peer->pins, volume, (struct replica_path){"", 0}, update);
+    (void)unpin(&retention->pins, volume, (struct replica_path){"", 0}, update);
 }
 
-size_t gossip_peer_pins(const struct gossip_peer *peer)
+static bool is_deleted(const struct gossip_retention *retention, const struct replica_id *volume)
 {
-    return peer->pins.lasting_n;
-}
-
-static bool is_deleted(const struct gossip_peer *peer, const struct replica_id *volume)
-{
-    const struct gossip_volume *found = gossip_control_volume(peer->control, volume);
+    const struct gossip_volume *found = gossip_control_volume(retention->control, volume);
     return found != NULL && found->deleted;
 }
 
-struct gossip_pin gossip_peer_pin_at(const struct gossip_peer *peer, size_t i)
+struct gossip_pin retention_pins_at(const struct gossip_retention *retention, size_t i)
 {
-    const struct peer_pin *pin = peer->pins.items[i];
-    assert(i < peer->pins.lasting_n);
+    const struct retention_pin *pin = retention->pins.items[i];
+    assert(i < retention->pins.lasting_n);
     return (struct gossip_pin){
-        .volume = pin->volume, .path = path_of(pin), .rests = is_deleted(peer, &pin->volume)};
+        .volume = pin->volume, .path = path_of(pin), .rests = is_deleted(retention, &pin->volume)};
 }
 
 /* What they keep */
 
 struct look {
-    const struct gossip_peer *peer;
+    const struct gossip_retention *retention;
     const struct replica_content_id *content;
     const struct replica_id *volume;
     const struct replica_map *map;
-    const struct peer_pin *pin; /* of a commit or a time */
+    const struct retention_pin *pin; /* of a commit or a time */
     size_t names;
 };
 
-static bool is_target(const struct peer_pin *pin, struct replica_path name)
+static bool is_target(const struct retention_pin *pin, struct replica_path name)
 {
     return replica_path_set_covers(&pin->targets, pin->targets.n, name);
 }
@@ -353,7 +349,7 @@ static bool is_in_tag(const struct look *look, const struct replica_pin_path *pi
            replica_id_equal(&tree, &current);
 }
 
-static bool keeps_name(const struct look *look, const struct peer_pin *pin, struct replica_path name)
+static bool keeps_name(const struct look *look, const struct retention_pin *pin, struct replica_path name)
 {
     struct replica_pin_path parts;
     if (!replica_tag_is_reserved(path_of(pin)))
@@ -366,7 +362,7 @@ static bool keeps_name(const struct look *look, const struct peer_pin *pin, stru
 static int is_name_pinned(void *context, struct replica_path name)
 {
     struct look *look = context;
-    const struct peer_pins *pins = &look->peer->pins;
+    const struct retention_pins *pins = &look->retention->pins;
     if (++look->names > NAMES_LOOKED_AT)
         return 1;
     for (size_t i = 0; i < pins->n; i++)
@@ -384,14 +380,14 @@ static int is_name_in_cut(void *context, struct replica_path name)
              is_target(look->pin, name)));
 }
 
-static int is_pinned_in_cut(struct look *look, const struct peer_pin *pin)
+static int is_pinned_in_cut(struct look *look, const struct retention_pin *pin)
 {
     struct replica_pin_path parts;
     const struct replica_view *view;
     if (!replica_id_equal(&pin->volume, look->volume) || !replica_tag_is_reserved(path_of(pin)))
         return 0;
     parts = replica_pin_path_split(path_of(pin));
-    view = parts.is_cut ? replica_pin_path_view(look->peer->views, look->volume, &parts) : NULL;
+    view = parts.is_cut ? replica_pin_path_view(look->retention->views, look->volume, &parts) : NULL;
     look->pin = pin;
     look->names = 0;
     return view == NULL ? 0 : replica_view_files_names(view, look->content, is_name_in_cut, look);
@@ -400,13 +396,13 @@ static int is_pinned_in_cut(struct look *look, const struct peer_pin *pin)
 static int is_pinned_in(void *context, const struct replica_id *volume)
 {
     struct look *look = context;
-    const struct peer_pins *pins = &look->peer->pins;
-    const struct attached_volume *attached = attached_volume_find(&look->peer->table, volume);
+    const struct retention_pins *pins = &look->retention->pins;
+    const struct attached_volume *attached = attached_volume_find(look->retention->table, volume);
     size_t i = 0;
     int rv;
     while (i < pins->n && !replica_id_equal(&pins->items[i]->volume, volume))
         i++;
-    if (i == pins->n || attached == NULL || is_deleted(look->peer, volume))
+    if (i == pins->n || attached == NULL || is_deleted(look->retention, volume))
         return 0;
     look->volume = volume;
     look->names = 0;
@@ -417,13 +413,15 @@ static int is_pinned_in(void *context, const struct replica_id *volume)
     return rv;
 }
 
-int retention_pins_keep(const struct gossip_peer *peer, const struct replica_content_id *content,
+int retention_pins_keep(const struct gossip_retention *retention, const struct replica_content_id *content,
                         bool *ret_pinned)
 {
-    struct look look = {.peer = peer, .content = content};
-    int rv = peer->pins.n == 0 ? 0 : replica_map_reference_volumes(peer->map, content, is_pinned_in, &look);
-    if (rv == 0 && peer->pins.n > 0)
-        rv = replica_layer_each_volume(peer->log, content, is_pinned_in, &look);
+    struct look look = {.retention = retention, .content = content};
+    int rv = retention->pins.n == 0
+                 ? 0
+                 : replica_map_reference_volumes(retention->map, content, is_pinned_in, &look);
+    if (rv == 0 && retention->pins.n > 0)
+        rv = replica_layer_each_volume(retention->log, content, is_pinned_in, &look);
     *ret_pinned = rv > 0;
     return rv > 0 ? 0 : rv;
 }

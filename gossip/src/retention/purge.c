@@ -22,7 +22,7 @@ static int load_records(const struct purge_step *step)
 static int each_view(const struct purge_step *step,
                      int (*scan)(const struct purge_step *step, struct replica_view *view))
 {
-    struct replica_views *views = step->peer->views;
+    struct replica_views *views = step->retention->views;
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         struct replica_view *view = replica_view_table_at(views, i);
         const struct replica_view_options *options = &replica_view_info(view)->options;
@@ -43,16 +43,17 @@ static int each_view(const struct purge_step *step,
 
 static int discard_in_view(const struct purge_step *step, struct replica_view *view)
 {
-    struct commit *commit = quorum_writer_find(&step->peer->quorum, &replica_view_info(view)->options.id);
+    struct commit *commit = quorum_writer_find(step->retention->quorum, &replica_view_info(view)->options.id);
     const size_t count = step->update->log.count;
     bool has_changed;
     int rv = replica_purge_pass_discard(step->job->pass, view, &step->update->log, &has_changed);
-    step->peer->purges.has_discarded = step->peer->purges.has_discarded || step->update->log.count > count;
+    step->retention->purges.has_discarded =
+        step->retention->purges.has_discarded || step->update->log.count > count;
     if ((rv != 0 && rv != REPLICA_E_AGAIN) || !has_changed || commit == NULL || commit->again ||
         commit->phase == COMMIT_SETTLING)
         return rv;
     rv = quorum_writer_end_fail(
-        &step->peer->quorum, commit, REPLICA_E_STALE,
+        step->retention->quorum, commit, REPLICA_E_STALE,
         "a file that this commit renames, copies or changes has been purged, so that change is now "
         "a deletion; the other changes are kept: commit again",
         step->update);
@@ -75,7 +76,7 @@ static int search_log(const struct purge_step *step)
 /* The checkpoint also stores the size of the history, which the pass lowers. */
 static int start_checkpoint(const struct purge_step *step)
 {
-    if (!apply_sync_map(&step->peer->replication, step->update))
+    if (!apply_sync_map(step->retention->replication, step->update))
         return REPLICA_E_BUSY;
     step->attached->checkpointing = true;
     replica_volume_checkpoint_take(step->attached->volume);
@@ -90,11 +91,11 @@ static int truncate_log(const struct purge_step *step)
     if (attached->checkpointing || attached->trim.is_archiving)
         return REPLICA_E_BUSY;
     rv = replica_volume_truncate(attached->volume, UINT64_MAX, seq,
-                                 trim_may_leave_log(&step->peer->replication, attached), &step->update->reads,
-                                 &step->update->log);
+                                 trim_may_leave_log(step->retention->replication, attached),
+                                 &step->update->reads, &step->update->log);
     if (rv != 0 || replica_volume_state(attached->volume)->base_seq < seq)
         return rv != 0 ? rv : REPLICA_E_BUSY;
-    step->job->batch = step->peer->batch;
+    step->job->batch = step->retention->running->batch;
     step->update->sync = true;
     return 0;
 }
@@ -114,7 +115,7 @@ static int erase_spare(const struct purge_step *step)
 static int write_spare(const struct purge_step *step)
 {
     struct attached_volume *attached = step->attached;
-    if (!trim_is_alone(&step->peer->replication, attached) ||
+    if (!trim_is_alone(step->retention->replication, attached) ||
         replica_volume_state(attached->volume)->base_seq == 0)
         return 0;
     attached->trim.giving_until_ms = step->now_ms + IMAGE_GIVING_MS;
@@ -148,9 +149,10 @@ static int release_proposal(const struct purge_step *step, const struct replica_
                                  &replica_volume_state(attached->volume)->applied, &dot);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
-    if (attached->voting == NULL || (rv != 0 && (gossip_member_is_alive(step->peer->member, &job->writer) ||
-                                                 quorum_group_attempt_adopt(&step->peer->quorum, attached,
-                                                                            &job->proposal, step->update))))
+    if (attached->voting == NULL ||
+        (rv != 0 &&
+         (gossip_member_is_alive(step->retention->member, &job->writer) ||
+          quorum_group_attempt_adopt(step->retention->quorum, attached, &job->proposal, step->update))))
         return 0;
     /* The record of an applied commit can remain although the voter no longer tracks it. */
     rv = rv == 0 ? quorum_proposals_keep_again(attached->voting, record->data, record->size) : 0;
@@ -202,9 +204,10 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
 
 /* Jobs */
 
-static struct purge_job *find_purge_job(const struct gossip_peer *peer, const struct replica_id *volume)
+static struct purge_job *find_purge_job(const struct gossip_retention *retention,
+                                        const struct replica_id *volume)
 {
-    struct purge_job *job = peer->purges.jobs;
+    struct purge_job *job = retention->purges.jobs;
     while (job != NULL && !replica_id_equal(&job->volume, volume))
         job = job->next;
     return job;
@@ -231,10 +234,10 @@ static bool has_work(const struct replica_volume *volume)
     return replica_purge_state(volume)->is_due || replica_purge_state(volume)->needs_wipe;
 }
 
-static void end_purge_jobs(struct gossip_peer *peer, struct gossip_update *update)
+static void end_purge_jobs(struct gossip_retention *retention, struct gossip_update *update)
 {
-    for (struct purge_job **at = &peer->purges.jobs; *at != NULL;) {
-        struct attached_volume *attached = attached_volume_find(&peer->table, &(*at)->volume);
+    for (struct purge_job **at = &retention->purges.jobs; *at != NULL;) {
+        struct attached_volume *attached = attached_volume_find(retention->table, &(*at)->volume);
         if (attached != NULL && (*at)->stage == PURGE_WIPED)
             replica_purge_note_wiped(attached->volume, &update->log);
         if (attached == NULL || !has_work(attached->volume) || replica_purge_pass_is_outdated((*at)->pass))
@@ -245,17 +248,17 @@ static void end_purge_jobs(struct gossip_peer *peer, struct gossip_update *updat
 }
 
 /* A volume that the registry lacks is being recovered, or will be erased whole. */
-static int start_purge_job(struct gossip_peer *peer, struct attached_volume *attached, bool checks_copies,
-                           struct gossip_update *update)
+static int start_purge_job(struct gossip_retention *retention, struct attached_volume *attached,
+                           bool checks_copies, struct gossip_update *update)
 {
     struct purge_job *job;
     bool is_released = false;
     int rv = replica_purge_check(attached->volume, &update->log);
     if (rv == 0 && checks_copies && !has_work(attached->volume))
-        rv = retention_purge_contents_is_released(peer, attached->volume, &is_released);
+        rv = retention_purge_contents_is_released(retention, attached->volume, &is_released);
     if (rv != 0 || !(is_released || has_work(attached->volume)) ||
-        find_purge_job(peer, &attached->id) != NULL ||
-        gossip_control_volume(peer->control, &attached->id) == NULL)
+        find_purge_job(retention, &attached->id) != NULL ||
+        gossip_control_volume(retention->control, &attached->id) == NULL)
         return rv;
     replica_purge_repeat(attached->volume, &update->log);
     job = calloc(1, sizeof *job);
@@ -266,29 +269,29 @@ static int start_purge_job(struct gossip_peer *peer, struct attached_volume *att
     if (is_released) /* The collector may have removed it already. */
         replica_purge_pass_note_found(job->pass, &update->log);
     job->volume = attached->id;
-    job->next = peer->purges.jobs;
-    peer->purges.jobs = job;
+    job->next = retention->purges.jobs;
+    retention->purges.jobs = job;
     return 0;
 }
 
-static int start_purge_jobs(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static int start_purge_jobs(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    const bool checks_copies = now_ms >= peer->purges.copies_ms;
+    const bool checks_copies = now_ms >= retention->purges.copies_ms;
     int rv = 0;
     if (checks_copies)
-        peer->purges.copies_ms = now_ms + PURGE_COPIES_MS;
-    for (size_t i = 0; rv == 0 && i < peer->table.n; i++)
-        if (has_whole_map(peer->table.items[i]))
-            rv = start_purge_job(peer, peer->table.items[i], checks_copies, update);
+        retention->purges.copies_ms = now_ms + PURGE_COPIES_MS;
+    for (size_t i = 0; rv == 0 && i < retention->table->n; i++)
+        if (has_whole_map(retention->table->items[i]))
+            rv = start_purge_job(retention, retention->table->items[i], checks_copies, update);
     return rv;
 }
 
 /* The job in the earliest stage, so that a long scan of one volume does not delay the commits to another. */
-static struct purge_job *choose_purge_job(const struct gossip_peer *peer, uint64_t now_ms,
+static struct purge_job *choose_purge_job(const struct gossip_retention *retention, uint64_t now_ms,
                                           struct gossip_update *update)
 {
     struct purge_job *chosen = NULL;
-    for (struct purge_job *job = peer->purges.jobs; job != NULL; job = job->next)
+    for (struct purge_job *job = retention->purges.jobs; job != NULL; job = job->next)
         if (now_ms < job->retry_ms)
             gossip_update_wake(update, job->retry_ms);
         else if (job->stage < (chosen == NULL ? PURGE_WANTS_WIPE : chosen->stage))
@@ -296,13 +299,14 @@ static struct purge_job *choose_purge_job(const struct gossip_peer *peer, uint64
     return chosen;
 }
 
-static int run_stage(struct gossip_peer *peer, struct purge_job *job, uint64_t now_ms,
+static int run_stage(struct gossip_retention *retention, struct purge_job *job, uint64_t now_ms,
                      struct gossip_update *update)
 {
-    const struct purge_step step = {peer, job, attached_volume_find(&peer->table, &job->volume), update,
-                                    now_ms};
-    const int rv = peer->synced >= job->batch && has_whole_map(step.attached) ? STAGES[job->stage](&step)
-                                                                              : REPLICA_E_BUSY;
+    const struct purge_step step = {retention, job, attached_volume_find(retention->table, &job->volume),
+                                    update, now_ms};
+    const int rv = retention->running->synced >= job->batch && has_whole_map(step.attached)
+                       ? STAGES[job->stage](&step)
+                       : REPLICA_E_BUSY;
     job->retry_ms = rv == REPLICA_E_BUSY ? now_ms + PURGE_RETRY_MS : 0;
     if (rv == 0)
         job->stage++;
@@ -312,52 +316,53 @@ static int run_stage(struct gossip_peer *peer, struct purge_job *job, uint64_t n
 }
 
 /* Purges and the other modules take turns. */
-int retention_purge_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update,
-                             bool *ret_ends_step)
+int retention_purge_continue(struct gossip_retention *retention, uint64_t now_ms,
+                             struct gossip_update *update, bool *ret_ends_step)
 {
     struct purge_job *job;
     int rv;
-    end_purge_jobs(peer, update);
-    rv = start_purge_jobs(peer, now_ms, update);
-    job = choose_purge_job(peer, now_ms, update);
+    end_purge_jobs(retention, update);
+    rv = start_purge_jobs(retention, now_ms, update);
+    job = choose_purge_job(retention, now_ms, update);
     update->again = update->again || job != NULL;
-    *ret_ends_step = peer->purges.had_turn = job != NULL && !peer->purges.had_turn;
-    return rv == 0 && *ret_ends_step ? run_stage(peer, job, now_ms, update) : rv;
+    *ret_ends_step = retention->purges.had_turn = job != NULL && !retention->purges.had_turn;
+    return rv == 0 && *ret_ends_step ? run_stage(retention, job, now_ms, update) : rv;
 }
 
-void retention_purge_notify(const struct gossip_peer *peer, const struct replica_id *volume,
+void retention_purge_notify(const struct gossip_retention *retention, const struct replica_id *volume,
                             struct gossip_update *update)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, volume);
     if (attached != NULL && replica_purge_state(attached->volume)->is_due)
         update->again = true;
 }
 
-void retention_purge_close(struct gossip_peer *peer)
+void retention_purge_close(struct gossip_retention *retention)
 {
-    while (peer->purges.jobs != NULL)
-        remove_purge_job(&peer->purges.jobs);
+    while (retention->purges.jobs != NULL)
+        remove_purge_job(&retention->purges.jobs);
 }
 
 /* The shell */
 
-static bool is_done(const struct gossip_peer *peer, const struct attached_volume *attached)
+static bool is_done(const struct gossip_retention *retention, const struct attached_volume *attached)
 {
     bool is_due, is_released;
     return has_whole_map(attached) && !has_work(attached->volume) &&
            replica_purge_is_due(attached->volume, &is_due) == 0 && !is_due &&
-           retention_purge_contents_is_released(peer, attached->volume, &is_released) == 0 && !is_released;
+           retention_purge_contents_is_released(retention, attached->volume, &is_released) == 0 &&
+           !is_released;
 }
 
-enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
-                                                 const struct replica_id *volume)
+enum gossip_purge_progress retention_purge_progress(const struct gossip_retention *retention,
+                                                    const struct replica_id *volume)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
-    const struct purge_job *job = find_purge_job(peer, volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, volume);
+    const struct purge_job *job = find_purge_job(retention, volume);
     if (attached == NULL)
         return GOSSIP_PURGE_NO_REPLICA;
     if (job == NULL)
-        return is_done(peer, attached) ? GOSSIP_PURGE_DONE : GOSSIP_PURGE_STARTING;
+        return is_done(retention, attached) ? GOSSIP_PURGE_DONE : GOSSIP_PURGE_STARTING;
     if (job->stage <= PURGE_DISCARD || replica_purge_pass_is_outdated(job->pass))
         return GOSSIP_PURGE_STARTING;
     if (job->retry_ms != 0 && (job->stage == PURGE_VIEWS || job->stage == PURGE_PROPOSALS))
@@ -367,17 +372,17 @@ enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
     return job->stage < PURGE_WANTS_WIPE ? GOSSIP_PURGE_ERASING : GOSSIP_PURGE_WIPING;
 }
 
-bool gossip_purge_take_discarded(struct gossip_peer *peer)
+bool retention_purge_take_discarded(struct gossip_retention *retention)
 {
-    const bool has_discarded = peer->purges.has_discarded;
-    peer->purges.has_discarded = false;
+    const bool has_discarded = retention->purges.has_discarded;
+    retention->purges.has_discarded = false;
     return has_discarded;
 }
 
-static bool move_purge_jobs(struct gossip_peer *peer, enum purge_stage from, enum purge_stage to)
+static bool move_purge_jobs(struct gossip_retention *retention, enum purge_stage from, enum purge_stage to)
 {
     bool has_moved = false;
-    for (struct purge_job *job = peer->purges.jobs; job != NULL; job = job->next)
+    for (struct purge_job *job = retention->purges.jobs; job != NULL; job = job->next)
         if (job->stage == from) {
             job->stage = to;
             has_moved = true;
@@ -385,20 +390,21 @@ static bool move_purge_jobs(struct gossip_peer *peer, enum purge_stage from, enu
     return has_moved;
 }
 
-bool gossip_purge_begin_wipe(struct gossip_peer *peer)
+bool retention_purge_begin_wipe(struct gossip_retention *retention)
 {
-    return move_purge_jobs(peer, PURGE_WANTS_WIPE, PURGE_WIPING);
+    return move_purge_jobs(retention, PURGE_WANTS_WIPE, PURGE_WIPING);
 }
 
-bool gossip_purge_wipes_path(const struct gossip_peer *peer, const struct replica_id *volume,
-                             struct replica_path path)
+bool retention_purge_wipes_path(const struct gossip_retention *retention, const struct replica_id *volume,
+                                struct replica_path path)
 {
-    const struct purge_job *job = find_purge_job(peer, volume);
-    return job != NULL && job->stage == PURGE_WIPING && attached_volume_find(&peer->table, volume) != NULL &&
+    const struct purge_job *job = find_purge_job(retention, volume);
+    return job != NULL && job->stage == PURGE_WIPING &&
+           attached_volume_find(retention->table, volume) != NULL &&
            replica_purge_pass_has_path(job->pass, path);
 }
 
-void gossip_purge_end_wipe(struct gossip_peer *peer, bool has_succeeded)
+void retention_purge_end_wipe(struct gossip_retention *retention, bool has_succeeded)
 {
-    (void)move_purge_jobs(peer, PURGE_WIPING, has_succeeded ? PURGE_WIPED : PURGE_WANTS_WIPE);
+    (void)move_purge_jobs(retention, PURGE_WIPING, has_succeeded ? PURGE_WIPED : PURGE_WANTS_WIPE);
 }

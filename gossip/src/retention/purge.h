@@ -5,10 +5,9 @@
 #ifndef GOSSIP_SRC_PEER_PURGE_H
 #define GOSSIP_SRC_PEER_PURGE_H
 
-#include "gossip/purge.h"
-#include "peer/peer.h"
 #include "replica/purge_pass.h"
 #include "replica/spare.h"
+#include "retention/retention.h"
 
 enum purge_stage {
     PURGE_LOAD,
@@ -47,7 +46,7 @@ struct purge_job {
     struct replica_spare_writer spare;
     struct replica_content_id *fetches; /* at most GOSSIP_SWARM_FETCHES_MAX */
     size_t fetches_n, fetches_capacity;
-    struct peer_pass contents;
+    struct retention_pass contents;
     struct replica_content_id *garbage; /* unreferenced contents */
     size_t garbage_n, garbage_capacity;
     uint64_t garbage_ms; /* when they may be removed */
@@ -55,7 +54,7 @@ struct purge_job {
 
 /* One call of a stage. It returns 0 (the stage is done), AGAIN, BUSY (it waits), or an error of the store. */
 struct purge_step {
-    struct gossip_peer *peer;
+    struct gossip_retention *retention;
     struct purge_job *job;
     struct attached_volume *attached;
     struct gossip_update *update;
@@ -63,12 +62,21 @@ struct purge_step {
 };
 
 /* Begins a TIMER step. *ret_ends_step: the step has erased records that other modules would still read, so it must end. */
-int retention_purge_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update,
-                             bool *ret_ends_step);
+int retention_purge_continue(struct gossip_retention *retention, uint64_t now_ms,
+                             struct gossip_update *update, bool *ret_ends_step);
 /* The volume has applied commits. */
-void retention_purge_notify(const struct gossip_peer *peer, const struct replica_id *volume,
+void retention_purge_notify(const struct gossip_retention *retention, const struct replica_id *volume,
                             struct gossip_update *update);
-void retention_purge_close(struct gossip_peer *peer);
+void retention_purge_close(struct gossip_retention *retention);
+
+/* gossip/purge.h describes these. */
+enum gossip_purge_progress retention_purge_progress(const struct gossip_retention *retention,
+                                                    const struct replica_id *volume);
+bool retention_purge_take_discarded(struct gossip_retention *retention);
+bool retention_purge_begin_wipe(struct gossip_retention *retention);
+bool retention_purge_wipes_path(const struct gossip_retention *retention, const struct replica_id *volume,
+                                struct replica_path path);
+void retention_purge_end_wipe(struct gossip_retention *retention, bool has_succeeded);
 
 /* purge_contents.c */
 int retention_purge_contents_forget_offers(const struct purge_step *step);
@@ -77,7 +85,7 @@ int retention_purge_contents_await_fetches(const struct purge_step *step);
 int retention_purge_contents(const struct purge_step *step);
 int retention_purge_contents_collect(const struct purge_step *step);
 /* Whether the last pass had to leave a content that nothing references any more. */
-int retention_purge_contents_is_released(const struct gossip_peer *peer, const struct replica_volume *volume,
-                                         bool *ret_is);
+int retention_purge_contents_is_released(const struct gossip_retention *retention,
+                                         const struct replica_volume *volume, bool *ret_is);
 
 #endif

@@ -14,17 +14,17 @@
 int retention_purge_contents_forget_offers(const struct purge_step *step)
 {
     if (replica_purge_state(step->attached->volume)->needs_wipe)
-        quorum_offer_forget(&step->peer->quorum, &step->job->volume, step->update);
+        quorum_offer_forget(step->retention->quorum, &step->job->volume, step->update);
     return 0;
 }
 
-int retention_purge_contents_is_released(const struct gossip_peer *peer, const struct replica_volume *volume,
-                                         bool *ret_is)
+int retention_purge_contents_is_released(const struct gossip_retention *retention,
+                                         const struct replica_volume *volume, bool *ret_is)
 {
     const struct replica_content_id *copy = &replica_purge_state(volume)->copy;
     bool stays = true;
-    const int rv = copy->length > 0 && retention_kept_is_known(peer)
-                       ? retention_kept_refers(peer, NULL, copy, &stays)
+    const int rv = copy->length > 0 && retention_kept_is_known(retention)
+                       ? retention_kept_refers(retention, NULL, copy, &stays)
                        : 0;
     *ret_is = !stays;
     return rv;
@@ -44,7 +44,7 @@ static int drop_obsolete_need(void *context, const struct replica_id *commit)
     struct replica_dot dot;
     bool is_in_log = false;
     int rv = 0;
-    if (replica_view_find(search->step->peer->views, commit) == NULL || !search->is_purged)
+    if (replica_view_find(search->step->retention->views, commit) == NULL || !search->is_purged)
         rv = replica_volume_find(volume, NULL, commit, &replica_volume_state(volume)->base, &dot);
     if (rv == 0 && !search->is_purged)
         rv = replica_volume_ids_is_in_log(volume, commit, &is_in_log);
@@ -59,7 +59,7 @@ static int is_copy(const struct purge_step *step, const struct replica_content_i
 {
     const int rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
                                             &(struct need_search){step, content, .is_purged = true});
-    return rv != 0 ? rv : retention_kept_refers(step->peer, NULL, content, ret_is);
+    return rv != 0 ? rv : retention_kept_refers(step->retention, NULL, content, ret_is);
 }
 
 static int note_fetch(void *context, const struct replica_content_id *content)
@@ -73,7 +73,7 @@ static int note_fetch(void *context, const struct replica_content_id *content)
 
 int retention_purge_contents_list_fetches(const struct purge_step *step)
 {
-    return swarm_fetches_each(step->peer->swarm, note_fetch, step->job);
+    return swarm_fetches_each(step->retention->swarm, note_fetch, step->job);
 }
 
 /* Any unreferenced content may be a purged version. A reader of its ranges is not awaited, because it may never finish. */
@@ -81,12 +81,12 @@ static int await_fetch(const struct purge_step *step, const struct replica_conte
 {
     bool stays = true;
     int rv = 0;
-    if (!gossip_swarm_is_fetching(step->peer->swarm, content))
+    if (!gossip_swarm_is_fetching(step->retention->swarm, content))
         return 0;
     if (replica_purge_pass_has_content(step->job->pass, content))
         rv = is_copy(step, content, &stays);
-    else if (gossip_swarm_is_wanted_whole(step->peer->swarm, content))
-        rv = retention_kept_refers(step->peer, NULL, content, &stays);
+    else if (gossip_swarm_is_wanted_whole(step->retention->swarm, content))
+        rv = retention_kept_refers(step->retention, NULL, content, &stays);
     return rv != 0 || stays ? rv : REPLICA_E_BUSY;
 }
 
@@ -105,27 +105,28 @@ int retention_purge_contents_await_fetches(const struct purge_step *step)
 
 static int erase_content(const struct purge_step *step, const struct replica_content_id *content)
 {
-    struct gossip_peer *peer = step->peer;
+    struct gossip_retention *retention = step->retention;
     bool stays = false;
     int rv = is_copy(step, content, &stays);
     if (stays)
         replica_purge_pass_note_copy(step->job->pass, content);
     if (rv != 0 || stays)
         return rv;
-    if (gossip_swarm_is_fetching(peer->swarm, content))
+    if (gossip_swarm_is_fetching(retention->swarm, content))
         return REPLICA_E_BUSY;
     replica_purge_pass_note_found(step->job->pass, &step->update->log);
-    rv = replica_contents_erase(peer->contents, content);
-    retention_usage_forget(peer, content, REPLICA_RANGE_ALL);
+    rv = replica_contents_erase(retention->contents, content);
+    retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
     step->update->sync = true; /* A FILLED content cannot be erased before it is synced. */
     return rv;
 }
 
-static int is_garbage(const struct gossip_peer *peer, const struct replica_content_id *content, bool *ret_is)
+static int is_garbage(const struct gossip_retention *retention, const struct replica_content_id *content,
+                      bool *ret_is)
 {
     bool refers = true;
-    const int rv = retention_kept_refers(peer, NULL, content, &refers);
-    *ret_is = rv == 0 && !refers && !gossip_swarm_is_fetching(peer->swarm, content);
+    const int rv = retention_kept_refers(retention, NULL, content, &refers);
+    *ret_is = rv == 0 && !refers && !gossip_swarm_is_fetching(retention->swarm, content);
     return rv;
 }
 
@@ -139,7 +140,7 @@ static int note_garbage(const struct purge_step *step, const struct replica_cont
     rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
                                   &(struct need_search){step, content, .is_purged = false});
     if (rv == 0)
-        rv = is_garbage(step->peer, content, &is_unreferenced);
+        rv = is_garbage(step->retention, content, &is_unreferenced);
     if (!is_unreferenced)
         return rv;
     if (replica_grow(&job->garbage, job->garbage_n, &job->garbage_capacity, sizeof *job->garbage) != 0)
@@ -152,13 +153,13 @@ static int note_garbage(const struct purge_step *step, const struct replica_cont
 int retention_purge_contents(const struct purge_step *step)
 {
     struct purge_job *job = step->job;
-    int rv = retention_kept_is_known(step->peer) ? 0 : REPLICA_E_BUSY;
+    int rv = retention_kept_is_known(step->retention) ? 0 : REPLICA_E_BUSY;
     if (job->garbage_n >= PURGE_GARBAGE_MAX || (job->garbage_n > 0 && step->now_ms >= job->garbage_ms))
         rv = retention_purge_contents_collect(step);
     for (size_t i = 0; rv == 0 && i < PURGE_STEP_CONTENTS; i++) {
-        struct peer_pass next = job->contents;
+        struct retention_pass next = job->contents;
         struct replica_content_id content;
-        rv = retention_kept_next(step->peer, &next, &content);
+        rv = retention_kept_next(step->retention, &next, &content);
         if (rv != 0)
             return rv == REPLICA_E_NOTFOUND ? 0 : rv;
         rv = replica_purge_pass_has_content(job->pass, &content) ? erase_content(step, &content)
@@ -173,15 +174,15 @@ int retention_purge_contents(const struct purge_step *step)
 int retention_purge_contents_collect(const struct purge_step *step)
 {
     struct purge_job *job = step->job;
-    if (job->garbage_n > 0 && (step->now_ms < job->garbage_ms || !retention_kept_is_known(step->peer)))
+    if (job->garbage_n > 0 && (step->now_ms < job->garbage_ms || !retention_kept_is_known(step->retention)))
         return REPLICA_E_BUSY;
     for (size_t i = 0; job->garbage_n > 0 && i < PURGE_STEP_CONTENTS; i++) {
         const struct replica_content_id *content = &job->garbage[--job->garbage_n];
         bool is_unreferenced;
-        int rv = is_garbage(step->peer, content, &is_unreferenced);
+        int rv = is_garbage(step->retention, content, &is_unreferenced);
         if (is_unreferenced) {
-            rv = replica_contents_remove(step->peer->contents, content);
-            retention_usage_forget(step->peer, content, REPLICA_RANGE_ALL);
+            rv = replica_contents_remove(step->retention->contents, content);
+            retention_usage_forget(step->retention, content, REPLICA_RANGE_ALL);
         }
         if (rv != 0 && rv != REPLICA_E_BUSY && rv != REPLICA_E_ABSENT)
             return rv;

@@ -12,7 +12,7 @@
  *
  * The log is not truncated and the map is not synced for this. A crash may bring a released reference back, which the next
  * run releases again. A voter that needs freed data to follow the log learns the current state instead (quorum_learn.c). */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "replica/error.h"
 #include "replica/layer.h"
@@ -47,18 +47,18 @@ static bool is_requested(const struct reclaim_run *run)
     return !replica_id_is_zero(&run->volume);
 }
 
-static uint64_t stored_bytes(const struct gossip_peer *peer)
+static uint64_t stored_bytes(const struct gossip_retention *retention)
 {
     struct replica_contents_totals totals;
-    replica_contents_totals(peer->contents, &totals);
+    replica_contents_totals(retention->contents, &totals);
     return totals.bytes;
 }
 
 /* The bytes that the run has yet to free. */
-static uint64_t remaining_bytes(const struct gossip_peer *peer)
+static uint64_t remaining_bytes(const struct gossip_retention *retention)
 {
-    const struct reclaim_run *run = &peer->reclaim.run;
-    const uint64_t share = stored_bytes(peer) / HEADROOM_SHARE,
+    const struct reclaim_run *run = &retention->reclaim.run;
+    const uint64_t share = stored_bytes(retention) / HEADROOM_SHARE,
                    goal = run->needed + (share < HEADROOM_MAX ? share : HEADROOM_MAX);
     if (is_requested(run))
         return UINT64_MAX;
@@ -67,7 +67,7 @@ static uint64_t remaining_bytes(const struct gossip_peer *peer)
 
 /* Leftovers */
 
-static void add_leftover(struct peer_reclaim *reclaim, const struct reclaim_leftover *leftover)
+static void add_leftover(struct retention_reclaim *reclaim, const struct reclaim_leftover *leftover)
 {
     if (reclaim->leftovers == NULL)
         reclaim->leftovers = calloc(LEFTOVERS_MAX, sizeof *reclaim->leftovers);
@@ -83,70 +83,71 @@ static void add_leftover(struct peer_reclaim *reclaim, const struct reclaim_left
 static void note_unreferenced(void *context, const struct replica_id *volume,
                               const struct replica_content_id *content)
 {
-    struct gossip_peer *peer = context;
-    if (gossip_control_has_seat(peer->control, volume, &peer->self) &&
-        replica_contents_state(peer->contents, content) != REPLICA_CONTENTS_ABSENT)
-        add_leftover(&peer->reclaim, &(struct reclaim_leftover){*content, *volume, false});
+    struct gossip_retention *retention = context;
+    if (gossip_control_has_seat(retention->control, volume, &retention->self) &&
+        replica_contents_state(retention->contents, content) != REPLICA_CONTENTS_ABSENT)
+        add_leftover(&retention->reclaim, &(struct reclaim_leftover){*content, *volume, false});
 }
 
-void retention_reclaim_note_expired(struct gossip_peer *peer, const struct gossip_update *update)
+void retention_reclaim_note_expired(struct gossip_retention *retention, const struct gossip_update *update)
 {
-    replica_reclaim_each_unreferenced(&update->map, note_unreferenced, peer);
+    replica_reclaim_each_unreferenced(&update->map, note_unreferenced, retention);
 }
 
 /* Unlike collection, this ignores offers, which outlast their commits, and what a view has already committed, which stays
  * in its overlay until it reloads. */
-static int is_needed(const struct gossip_peer *peer, const struct replica_content_id *content,
+static int is_needed(const struct gossip_retention *retention, const struct replica_content_id *content,
                      bool *ret_is_needed)
 {
-    int rv = replica_map_refers(peer->map, NULL, content, ret_is_needed);
+    int rv = replica_map_refers(retention->map, NULL, content, ret_is_needed);
     if (rv == 0 && !*ret_is_needed)
-        rv = replica_layer_refers(peer->log, NULL, content, ret_is_needed);
+        rv = replica_layer_refers(retention->log, NULL, content, ret_is_needed);
     if (rv == 0 && !*ret_is_needed)
-        rv = replica_view_table_needs(peer->views, content, ret_is_needed);
+        rv = replica_view_table_needs(retention->views, content, ret_is_needed);
     if (rv == 0 && !*ret_is_needed)
-        rv = replica_volume_need_exists(peer->log, NULL, content, ret_is_needed);
-    *ret_is_needed = *ret_is_needed || gossip_swarm_is_fetching(peer->swarm, content);
+        rv = replica_volume_need_exists(retention->log, NULL, content, ret_is_needed);
+    *ret_is_needed = *ret_is_needed || gossip_swarm_is_fetching(retention->swarm, content);
     return rv;
 }
 
-static void count_freed(struct gossip_peer *peer, const struct reclaim_leftover *leftover, uint64_t bytes)
+static void count_freed(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
+                        uint64_t bytes)
 {
-    struct attached_volume *attached = attached_volume_find(&peer->table, &leftover->volume);
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct attached_volume *attached = attached_volume_find(retention->table, &leftover->volume);
+    struct reclaim_run *run = &retention->reclaim.run;
     if (!is_requested(run) || replica_id_equal(&run->volume, &leftover->volume))
         run->freed += bytes;
     if (!leftover->is_early || attached == NULL)
         return;
-    peer->reclaim.freed_bytes += bytes;
+    retention->reclaim.freed_bytes += bytes;
     attached->trim.freed_bytes[is_requested(run)] += bytes;
 }
 
-static int delete_leftover(struct gossip_peer *peer, const struct reclaim_leftover *leftover,
+static int delete_leftover(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
                            struct gossip_update *update)
 {
     uint64_t before, after;
     bool stays;
-    int rv = is_needed(peer, &leftover->content, &stays);
+    int rv = is_needed(retention, &leftover->content, &stays);
     update->reads += 6;
     if (rv != 0 || stays)
         return rv;
-    before = stored_bytes(peer);
-    rv = replica_contents_remove(peer->contents, &leftover->content);
+    before = stored_bytes(retention);
+    rv = replica_contents_remove(retention->contents, &leftover->content);
     if (rv == REPLICA_E_BUSY) /* A reader has it open, so the next run tries again. */
-        add_leftover(&peer->reclaim, leftover);
+        add_leftover(&retention->reclaim, leftover);
     if (rv != 0)
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
-    retention_usage_forget(peer, &leftover->content, REPLICA_RANGE_ALL);
-    after = stored_bytes(peer); /* Chunks that other contents share are not freed. */
-    count_freed(peer, leftover, before > after ? before - after : 0);
+    retention_usage_forget(retention, &leftover->content, REPLICA_RANGE_ALL);
+    after = stored_bytes(retention); /* Chunks that other contents share are not freed. */
+    count_freed(retention, leftover, before > after ? before - after : 0);
     update->sync = true; /* The disk gets the space back with the next sync. */
     return 0;
 }
 
-static int delete_some(struct gossip_peer *peer, struct gossip_update *update)
+static int delete_some(struct gossip_retention *retention, struct gossip_update *update)
 {
-    struct peer_reclaim *reclaim = &peer->reclaim;
+    struct retention_reclaim *reclaim = &retention->reclaim;
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < DELETIONS_PER_STEP && reclaim->run.deletions_left > 0; i++) {
         const struct reclaim_leftover leftover = reclaim->leftovers[reclaim->leftovers_first];
@@ -154,7 +155,7 @@ static int delete_some(struct gossip_peer *peer, struct gossip_update *update)
         reclaim->leftovers_first = (reclaim->leftovers_first + 1) % LEFTOVERS_MAX;
         reclaim->leftovers_n--;
         reclaim->run.deletions_left--;
-        rv = delete_leftover(peer, &leftover, update);
+        rv = delete_leftover(retention, &leftover, update);
     }
     return rv;
 }
@@ -170,15 +171,15 @@ static bool has_unapplied(const struct attached_volume *attached)
 }
 
 /* The size of the history leaves out deleted tags, which only a volume with that feature can have. */
-static bool is_eligible(const struct gossip_peer *peer, const struct attached_volume *attached)
+static bool is_eligible(const struct gossip_retention *retention, const struct attached_volume *attached)
 {
-    const struct reclaim_run *run = &peer->reclaim.run;
-    const struct gossip_volume *volume = gossip_control_volume(peer->control, &attached->id);
+    const struct reclaim_run *run = &retention->reclaim.run;
+    const struct gossip_volume *volume = gossip_control_volume(retention->control, &attached->id);
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     /* With a bucket, history takes no space that archiving and eviction cannot free. */
     const bool frees_for_space = volume != NULL && volume->frees_history && volume->bucket.address[0] == '\0';
     if (volume == NULL || volume->deleted || state->map_lost || image_is_coming(attached) ||
-        !gossip_configuration_has_seat(&volume->configuration, &peer->self))
+        !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return false;
     return (is_requested(run) ? replica_id_equal(&run->volume, &attached->id) : frees_for_space) &&
            (state->totals.history_bytes > 0 || has_unapplied(attached) ||
@@ -186,27 +187,28 @@ static bool is_eligible(const struct gossip_peer *peer, const struct attached_vo
 }
 
 /* The first eligible volume whose id is at least `from`, or above it. */
-static struct attached_volume *next_eligible(const struct gossip_peer *peer, const struct replica_id *from,
-                                             bool is_above)
+static struct attached_volume *next_eligible(const struct gossip_retention *retention,
+                                             const struct replica_id *from, bool is_above)
 {
-    for (size_t i = 0; i < peer->table.n; i++)
-        if (replica_id_compare(&peer->table.items[i]->id, from) >= (int)is_above &&
-            is_eligible(peer, peer->table.items[i]))
-            return peer->table.items[i];
+    for (size_t i = 0; i < retention->table->n; i++)
+        if (replica_id_compare(&retention->table->items[i]->id, from) >= (int)is_above &&
+            is_eligible(retention, retention->table->items[i]))
+            return retention->table->items[i];
     return NULL;
 }
 
-static bool has_eligible(const struct gossip_peer *peer)
+static bool has_eligible(const struct gossip_retention *retention)
 {
-    return next_eligible(peer, &(struct replica_id){{0}}, false) != NULL;
+    return next_eligible(retention, &(struct replica_id){{0}}, false) != NULL;
 }
 
 /* Whether the last scan has missed history because of commits that this voter has applied since, or is about to. */
-static bool is_scan_outdated(const struct gossip_peer *peer, uint64_t now_ms)
+static bool is_scan_outdated(const struct gossip_retention *retention, uint64_t now_ms)
 {
-    for (size_t i = 0; i < peer->table.n && now_ms < peer->reclaim.run.waiting_since_ms + CATCH_UP_MS; i++) {
-        const struct attached_volume *attached = peer->table.items[i];
-        if (is_eligible(peer, attached) && !is_requested(&peer->reclaim.run) &&
+    for (size_t i = 0;
+         i < retention->table->n && now_ms < retention->reclaim.run.waiting_since_ms + CATCH_UP_MS; i++) {
+        const struct attached_volume *attached = retention->table->items[i];
+        if (is_eligible(retention, attached) && !is_requested(&retention->reclaim.run) &&
             (has_unapplied(attached) ||
              replica_volume_state(attached->volume)->applied_seq > attached->trim.polled_seq))
             return true;
@@ -214,91 +216,92 @@ static bool is_scan_outdated(const struct gossip_peer *peer, uint64_t now_ms)
     return false;
 }
 
-static bool expects_more(const struct gossip_peer *peer, uint64_t now_ms)
+static bool expects_more(const struct gossip_retention *retention, uint64_t now_ms)
 {
-    return peer->reclaim.run.found.later_bytes > 0 || is_scan_outdated(peer, now_ms);
+    return retention->reclaim.run.found.later_bytes > 0 || is_scan_outdated(retention, now_ms);
 }
 
 /* It changes whenever a commit is applied. */
-static uint64_t count_applied(const struct gossip_peer *peer)
+static uint64_t count_applied(const struct gossip_retention *retention)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; i < peer->table.n; i++)
-        sum += replica_volume_state(peer->table.items[i]->volume)->applied_seq;
+    for (size_t i = 0; i < retention->table->n; i++)
+        sum += replica_volume_state(retention->table->items[i]->volume)->applied_seq;
     return sum;
 }
 
-static void begin_run(struct gossip_peer *peer, const struct replica_id *volume, struct gossip_update *update)
+static void begin_run(struct gossip_retention *retention, const struct replica_id *volume,
+                      struct gossip_update *update)
 {
-    assert(peer->reclaim.run.phase == RECLAIM_IDLE);
-    peer->reclaim.run = (struct reclaim_run){.phase = RECLAIM_DELETING,
-                                             .volume = *volume,
-                                             .waiting_since_ms = peer->usage.cache.now_ms,
-                                             .deletions_left = peer->reclaim.leftovers_n};
+    assert(retention->reclaim.run.phase == RECLAIM_IDLE);
+    retention->reclaim.run = (struct reclaim_run){.phase = RECLAIM_DELETING,
+                                                  .volume = *volume,
+                                                  .waiting_since_ms = retention->usage.cache.now_ms,
+                                                  .deletions_left = retention->reclaim.leftovers_n};
     update->again = true;
 }
 
-static void end_run(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void end_run(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct peer_reclaim *reclaim = &peer->reclaim;
+    struct retention_reclaim *reclaim = &retention->reclaim;
     struct reclaim_run *run = &reclaim->run;
     run->holders.shown_bytes = run->found.shown_bytes + (is_requested(run) ? run->found.own_bytes : 0);
     run->holders.lost_bytes = run->found.lost_bytes;
     run->holders.viewer = run->found.viewer;
     reclaim->refusal.until_ms = 0;
-    peer->quorum.space_holders = (struct gossip_space_holders){0};
+    retention->quorum->space_holders = (struct gossip_space_holders){0};
     if (is_requested(run)) {
-        retention_history_freed(peer, run->freed, &run->holders, update);
+        retention_history_freed(retention, run->freed, &run->holders, update);
     } else if (run->freed < run->needed) {
-        peer->quorum.space_holders = run->holders;
-        reclaim->refusal.at_ms = now_ms + REFUSAL_COST_FACTOR * run->busy_ms + peer->shown.reports_n;
+        retention->quorum->space_holders = run->holders;
+        reclaim->refusal.at_ms = now_ms + REFUSAL_COST_FACTOR * run->busy_ms + retention->shown.reports_n;
         reclaim->refusal.until_ms = reclaim->refusal.at_ms + REFUSAL_MS;
         reclaim->refusal.free_bytes = run->next == 0 ? run->found.free_bytes : 0;
-        reclaim->refusal.applied = count_applied(peer);
+        reclaim->refusal.applied = count_applied(retention);
     }
     replica_reclaim_close(&run->found);
     *run = (struct reclaim_run){.phase = RECLAIM_IDLE};
-    gossip_swarm_note_space(peer->swarm);
+    gossip_swarm_note_space(retention->swarm);
     update->again = true;
 }
 
-static bool is_refused(const struct gossip_peer *peer, uint64_t bytes)
+static bool is_refused(const struct gossip_retention *retention, uint64_t bytes)
 {
-    const struct peer_reclaim *reclaim = &peer->reclaim;
-    const uint64_t now_ms = peer->usage.cache.now_ms;
+    const struct retention_reclaim *reclaim = &retention->reclaim;
+    const uint64_t now_ms = retention->usage.cache.now_ms;
     return now_ms < reclaim->refusal.until_ms && bytes > reclaim->refusal.free_bytes &&
            (now_ms < reclaim->refusal.at_ms + REFUSAL_MIN_MS ||
-            reclaim->refusal.applied == count_applied(peer));
+            reclaim->refusal.applied == count_applied(retention));
 }
 
-int retention_reclaim_for_commit(struct gossip_peer *peer, uint64_t bytes, bool is_fetch,
+int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t bytes, bool is_fetch,
                                  struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct reclaim_run *run = &retention->reclaim.run;
     int rv;
-    peer->evict.is_exhausted = false;
-    rv = is_fetch ? retention_evict_for_fetch(peer, bytes, false, update)
-                  : retention_evict_for(peer, bytes, false, update);
-    if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !peer->evict.is_exhausted)) ||
-        peer->failed != 0 || is_refused(peer, bytes))
+    retention->evict.is_exhausted = false;
+    rv = is_fetch ? retention_evict_for_fetch(retention, bytes, false, update)
+                  : retention_evict_for(retention, bytes, false, update);
+    if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !retention->evict.is_exhausted)) ||
+        retention->running->failed != 0 || is_refused(retention, bytes))
         return rv;
-    if (run->phase == RECLAIM_IDLE && peer->reclaim.leftovers_n == 0 && !has_eligible(peer)) {
-        peer->quorum.space_holders = (struct gossip_space_holders){0};
+    if (run->phase == RECLAIM_IDLE && retention->reclaim.leftovers_n == 0 && !has_eligible(retention)) {
+        retention->quorum->space_holders = (struct gossip_space_holders){0};
         return rv;
     }
     if (run->phase == RECLAIM_IDLE)
-        begin_run(peer, &(struct replica_id){{0}}, update);
-    if (bytes > run->needed && bytes <= stored_bytes(peer))
+        begin_run(retention, &(struct replica_id){{0}}, update);
+    if (bytes > run->needed && bytes <= stored_bytes(retention))
         run->needed = bytes;
-    return bytes <= stored_bytes(peer) ? REPLICA_E_BUSY : rv;
+    return bytes <= stored_bytes(retention) ? REPLICA_E_BUSY : rv;
 }
 
-bool retention_reclaim_volume(struct gossip_peer *peer, const struct replica_id *volume,
+bool retention_reclaim_volume(struct gossip_retention *retention, const struct replica_id *volume,
                               struct gossip_update *update)
 {
-    if (peer->reclaim.run.phase != RECLAIM_IDLE)
+    if (retention->reclaim.run.phase != RECLAIM_IDLE)
         return false;
-    begin_run(peer, volume, update);
+    begin_run(retention, volume, update);
     return true;
 }
 
@@ -311,54 +314,54 @@ static void pause_run(struct reclaim_run *run, uint64_t until_ms, struct gossip_
     update->again = true;
 }
 
-static uint64_t first_poll_ms(const struct gossip_peer *peer)
+static uint64_t first_poll_ms(const struct gossip_retention *retention)
 {
-    for (size_t i = 0; i < peer->table.n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)
-        if (peer->table.items[i]->loaded_seq > 0 && is_eligible(peer, peer->table.items[i]))
-            return peer->reclaim.started_ms + RESTART_MS;
+    for (size_t i = 0; i < retention->table->n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)
+        if (retention->table->items[i]->loaded_seq > 0 && is_eligible(retention, retention->table->items[i]))
+            return retention->reclaim.started_ms + RESTART_MS;
     return 0;
 }
 
-static void end_deleting(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void end_deleting(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    if ((!is_requested(run) && run->freed >= run->needed) || !has_eligible(peer)) {
-        end_run(peer, now_ms, update);
+    struct reclaim_run *run = &retention->reclaim.run;
+    if ((!is_requested(run) && run->freed >= run->needed) || !has_eligible(retention)) {
+        end_run(retention, now_ms, update);
         return;
     }
-    pause_run(run, first_poll_ms(peer), update);
+    pause_run(run, first_poll_ms(retention), update);
     run->waiting_since_ms = run->resume_ms > now_ms ? run->resume_ms : now_ms;
 }
 
-static int begin_polling(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static int begin_polling(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct reclaim_run *run = &retention->reclaim.run;
     if (now_ms < run->resume_ms) {
         gossip_update_wake(update, run->resume_ms);
         return 0;
     }
     run->phase = RECLAIM_POLLING;
     update->again = true;
-    return retention_shown_poll(peer, run->retries > 0, now_ms, update);
+    return retention_shown_poll(retention, run->retries > 0, now_ms, update);
 }
 
-static void give_up(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void give_up(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    if (!replica_id_is_zero(&peer->shown.silent)) {
+    struct reclaim_run *run = &retention->reclaim.run;
+    if (!replica_id_is_zero(&retention->shown.silent)) {
         run->holders.obstacle = GOSSIP_SPACE_SILENT_NODE;
-        run->holders.obstacle_node = peer->shown.silent;
+        run->holders.obstacle_node = retention->shown.silent;
     }
     run->found.free_bytes = 0;
-    end_run(peer, now_ms, update);
+    end_run(retention, now_ms, update);
 }
 
-static void await_poll(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void await_poll(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    if (!retention_shown_is_known(peer, now_ms, update)) {
+    struct reclaim_run *run = &retention->reclaim.run;
+    if (!retention_shown_is_known(retention, now_ms, update)) {
         if (now_ms >= run->waiting_since_ms + WAIT_MS)
-            give_up(peer, now_ms, update);
+            give_up(retention, now_ms, update);
         return;
     }
     update->again = true;
@@ -382,33 +385,33 @@ static void retry(struct reclaim_run *run, uint64_t now_ms, struct gossip_update
 }
 
 /* History is not given up for a commit that would be refused anyway. */
-static void end_hopeless(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void end_hopeless(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    if (is_scan_outdated(peer, now_ms))
-        retry(&peer->reclaim.run, now_ms, update);
+    if (is_scan_outdated(retention, now_ms))
+        retry(&retention->reclaim.run, now_ms, update);
     else
-        end_run(peer, now_ms, update);
+        end_run(retention, now_ms, update);
 }
 
-static void end_scanning(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void end_scanning(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct reclaim_run *run = &retention->reclaim.run;
     replica_reclaim_sort(&run->found);
     run->is_scanned = true;
     run->phase = RECLAIM_RELEASING;
     run->busy_ms = now_ms - run->scan_ms;
     run->waiting_since_ms += run->busy_ms;
     if (!is_requested(run) && run->freed + run->found.free_bytes + run->found.later_bytes < run->needed)
-        end_hopeless(peer, now_ms, update);
+        end_hopeless(retention, now_ms, update);
     else if (run->busy_ms >= SLOW_SCAN_MS && run->found.n > 0)
         pause_run(run, now_ms, update);
 }
 
-static int scan_volume(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms,
-                       struct gossip_update *update)
+static int scan_volume(struct gossip_retention *retention, const struct attached_volume *attached,
+                       uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    const struct replica_id *older = retention_shown_older_reader(peer, attached, now_ms);
+    struct reclaim_run *run = &retention->reclaim.run;
+    const struct replica_id *older = retention_shown_older_reader(retention, attached, now_ms);
     struct replica_reclaim_scope scope;
     int rv;
     if (older != NULL) {
@@ -416,66 +419,67 @@ static int scan_volume(struct gossip_peer *peer, const struct attached_volume *a
         run->holders.obstacle_node = *older;
         return 0;
     }
-    rv = retention_shown_scope(peer, attached, now_ms, &scope);
+    rv = retention_shown_scope(retention, attached, now_ms, &scope);
     return rv != 0 ? rv : replica_reclaim_scan(&run->found, attached->volume, &scope, &update->reads);
 }
 
-static int scan_some(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static int scan_some(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    const struct attached_volume *attached = next_eligible(peer, &run->scanning, false);
+    struct reclaim_run *run = &retention->reclaim.run;
+    const struct attached_volume *attached = next_eligible(retention, &run->scanning, false);
     int rv = 0;
     update->again = true;
     if (attached != NULL) {
         if (!replica_id_equal(&attached->id, &run->scanning))
             replica_reclaim_rewind(&run->found);
         run->scanning = attached->id;
-        rv = scan_volume(peer, attached, now_ms, update);
+        rv = scan_volume(retention, attached, now_ms, update);
     }
     if (rv != 0)
         return rv == REPLICA_E_AGAIN ? 0 : rv;
     replica_reclaim_rewind(&run->found);
-    attached = next_eligible(peer, &run->scanning, true);
+    attached = next_eligible(retention, &run->scanning, true);
     if (attached != NULL)
         run->scanning = attached->id;
     else
-        end_scanning(peer, now_ms, update);
+        end_scanning(retention, now_ms, update);
     return 0;
 }
 
 /* All candidates were tried. */
-static void end_releasing(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static void end_releasing(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct reclaim_run *run = &retention->reclaim.run;
     const bool has_more = run->found.has_more && run->has_released;
     const uint64_t wait_ms = is_requested(run) && run->freed > 0 ? 2 * CATCH_UP_MS : WAIT_MS;
     run->is_scanned = false;
-    if ((!is_requested(run) && run->freed >= run->needed) || (!has_more && !expects_more(peer, now_ms))) {
-        end_run(peer, now_ms, update);
+    if ((!is_requested(run) && run->freed >= run->needed) ||
+        (!has_more && !expects_more(retention, now_ms))) {
+        end_run(retention, now_ms, update);
     } else if (has_more) {
         run->waiting_since_ms = now_ms;
         pause_run(run, now_ms, update);
     } else if (now_ms >= run->waiting_since_ms + wait_ms) {
-        give_up(peer, now_ms, update);
+        give_up(retention, now_ms, update);
     } else {
         if (now_ms >= run->waiting_since_ms + CATCH_UP_MS)
-            retention_shown_excuse(peer, now_ms);
+            retention_shown_excuse(retention, now_ms);
         retry(run, now_ms, update);
     }
 }
 
 /* Releases the next candidates of one volume, as many as should be enough. */
-static int release_some(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static int release_some(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
+    struct reclaim_run *run = &retention->reclaim.run;
     const struct replica_reclaim_candidate *first = &run->found.candidates[run->next];
     const struct replica_id volume = first->volume;
-    const uint64_t remaining = first->is_last_resort ? run->needed - run->freed : remaining_bytes(peer);
-    struct attached_volume *attached = attached_volume_find(&peer->table, &volume);
-    const bool is_allowed = attached != NULL && is_eligible(peer, attached);
+    const uint64_t remaining = first->is_last_resort ? run->needed - run->freed : remaining_bytes(retention);
+    struct attached_volume *attached = attached_volume_find(retention->table, &volume);
+    const bool is_allowed = attached != NULL && is_eligible(retention, attached);
     struct replica_reclaim_scope scope;
     uint64_t bytes = 0;
-    int rv = is_allowed ? retention_shown_scope(peer, attached, now_ms, &scope) : 0;
+    int rv = is_allowed ? retention_shown_scope(retention, attached, now_ms, &scope) : 0;
     for (; rv == 0 && run->next < run->found.n && bytes < remaining &&
            update->reads < GOSSIP_STEP_READS_MAX / 2 &&
            replica_id_equal(&run->found.candidates[run->next].volume, &volume) &&
@@ -486,69 +490,71 @@ static int release_some(struct gossip_peer *peer, uint64_t now_ms, struct gossip
                                                   &update->log, &update->map)
                         : REPLICA_E_NOTFOUND;
         if (rv == 0) {
-            add_leftover(&peer->reclaim, &(struct reclaim_leftover){candidate->content, volume, true});
+            add_leftover(&retention->reclaim, &(struct reclaim_leftover){candidate->content, volume, true});
             bytes += candidate->content.length;
             run->has_released = true;
         }
         rv = rv == REPLICA_E_NOTFOUND ? 0 : rv;
     }
-    run->deletions_left = peer->reclaim.leftovers_n;
+    run->deletions_left = retention->reclaim.leftovers_n;
     update->again = true;
     return rv;
 }
 
 /* A last resort is taken only for a commit that would be refused otherwise, and not for the headroom. */
-static int continue_releasing(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static int continue_releasing(struct gossip_retention *retention, uint64_t now_ms,
+                              struct gossip_update *update)
 {
-    const struct reclaim_run *run = &peer->reclaim.run;
+    const struct reclaim_run *run = &retention->reclaim.run;
     const bool may_take_last_resort =
         !is_requested(run) && run->freed < run->needed &&
-        (!expects_more(peer, now_ms) || now_ms >= run->waiting_since_ms + CATCH_UP_MS);
-    if (remaining_bytes(peer) == 0)
-        end_run(peer, now_ms, update);
+        (!expects_more(retention, now_ms) || now_ms >= run->waiting_since_ms + CATCH_UP_MS);
+    if (remaining_bytes(retention) == 0)
+        end_run(retention, now_ms, update);
     else if (run->next == run->found.n ||
              (run->found.candidates[run->next].is_last_resort && !may_take_last_resort))
-        end_releasing(peer, now_ms, update);
+        end_releasing(retention, now_ms, update);
     else
-        return release_some(peer, now_ms, update);
+        return release_some(retention, now_ms, update);
     return 0;
 }
 
-int retention_reclaim_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_ms,
+                               struct gossip_update *update)
 {
-    struct reclaim_run *run = &peer->reclaim.run;
-    if (peer->reclaim.started_ms == 0)
-        peer->reclaim.started_ms = now_ms;
+    struct reclaim_run *run = &retention->reclaim.run;
+    if (retention->reclaim.started_ms == 0)
+        retention->reclaim.started_ms = now_ms;
     if (run->phase == RECLAIM_IDLE)
         return 0;
-    if (!retention_kept_is_known_of_seats(peer)) { /* The map is being rebuilt from the log. */
+    if (!retention_kept_is_known_of_seats(retention)) { /* The map is being rebuilt from the log. */
         gossip_update_wake(update, now_ms + RETRY_MS);
         return 0;
     }
     if (run->deletions_left > 0) {
         update->again = true;
-        return delete_some(peer, update);
+        return delete_some(retention, update);
     }
     switch (run->phase) {
     case RECLAIM_DELETING:
-        end_deleting(peer, now_ms, update);
+        end_deleting(retention, now_ms, update);
         break;
     case RECLAIM_PAUSED:
-        return begin_polling(peer, now_ms, update);
+        return begin_polling(retention, now_ms, update);
     case RECLAIM_POLLING:
-        await_poll(peer, now_ms, update);
+        await_poll(retention, now_ms, update);
         break;
     case RECLAIM_SCANNING:
-        return scan_some(peer, now_ms, update);
+        return scan_some(retention, now_ms, update);
     case RECLAIM_RELEASING:
-        return continue_releasing(peer, now_ms, update);
+        return continue_releasing(retention, now_ms, update);
     case RECLAIM_IDLE:
         break;
     }
     return 0;
 }
 
-void retention_reclaim_close(struct peer_reclaim *reclaim)
+void retention_reclaim_close(struct retention_reclaim *reclaim)
 {
     replica_reclaim_close(&reclaim->run.found);
     free(reclaim->leftovers);
@@ -556,18 +562,18 @@ void retention_reclaim_close(struct peer_reclaim *reclaim)
 
 /* What the shell reads between steps */
 
-struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)
+struct gossip_space_status retention_reclaim_status(const struct gossip_retention *retention)
 {
-    struct gossip_space_status status = quorum_space_status(&peer->quorum);
-    status.freed_bytes = peer->reclaim.freed_bytes;
-    status.is_freeing = peer->reclaim.run.phase != RECLAIM_IDLE;
+    struct gossip_space_status status = quorum_space_status(retention->quorum);
+    status.freed_bytes = retention->reclaim.freed_bytes;
+    status.is_freeing = retention->reclaim.run.phase != RECLAIM_IDLE;
     return status;
 }
 
-bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed)
+bool retention_reclaim_take_freed(struct gossip_retention *retention, struct gossip_space_freed *ret_freed)
 {
-    for (size_t i = 0; i < 2 * peer->table.n; i++) {
-        struct attached_volume *attached = peer->table.items[i / 2];
+    for (size_t i = 0; i < 2 * retention->table->n; i++) {
+        struct attached_volume *attached = retention->table->items[i / 2];
         if (attached->trim.freed_bytes[i % 2] == 0)
             continue;
         *ret_freed = (struct gossip_space_freed){attached->id, attached->trim.freed_bytes[i % 2], i % 2 == 1};

@@ -8,11 +8,13 @@
 #ifndef GOSSIP_SRC_RECLAIM_H
 #define GOSSIP_SRC_RECLAIM_H
 
-#include "gossip/peer.h"
+#include "gossip/request.h"
 #include "gossip/space.h"
 #include "replica/horizon.h"
 #include "replica/reclaim.h"
 #include "volume/replication/attached_volume.h"
+
+struct gossip_retention;
 
 enum { MESSAGE_VIEWS_ASK = 16, MESSAGE_VIEWS = 17, MESSAGE_HISTORY_ASK = 18, MESSAGE_HISTORY = 19 };
 
@@ -28,7 +30,7 @@ struct shown_report {
     uint64_t excused_until_ms;     /* Until then, nothing is kept for the commits that it lacks. */
 };
 
-struct peer_shown {
+struct retention_shown {
     struct shown_report *reports; /* sorted by store */
     size_t reports_n;
     struct shown_report own;
@@ -44,25 +46,26 @@ struct peer_shown {
 };
 
 /* Asks all live nodes. hurries: nodes that lack commits should pull them now. Errors: NOMEM. */
-int retention_shown_poll(struct gossip_peer *peer, bool hurries, uint64_t now_ms,
+int retention_shown_poll(struct gossip_retention *retention, bool hurries, uint64_t now_ms,
                          struct gossip_update *update);
 /* Whether the poll has a result. It then has one for every live node, if only from an earlier poll. */
-bool retention_shown_is_known(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+bool retention_shown_is_known(struct gossip_retention *retention, uint64_t now_ms,
+                              struct gossip_update *update);
 /* What must stay of a volume, as of the last poll. It is valid until the next call. Errors: NOMEM. */
-int retention_shown_scope(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms,
-                          struct replica_reclaim_scope *ret_scope);
+int retention_shown_scope(struct gossip_retention *retention, const struct attached_volume *attached,
+                          uint64_t now_ms, struct replica_reclaim_scope *ret_scope);
 /* A live node that may read the volume and cannot report its views; NULL: there is none. */
-const struct replica_id *retention_shown_older_reader(const struct gossip_peer *peer,
+const struct replica_id *retention_shown_older_reader(const struct gossip_retention *retention,
                                                       const struct attached_volume *attached,
                                                       uint64_t now_ms);
 /* The nodes that lack commits have had time enough to catch up. */
-void retention_shown_excuse(struct gossip_peer *peer, uint64_t now_ms);
+void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms);
 /* Errors of both: MALFORMED, DENIED, NOMEM. */
-int retention_shown_receive_ask(struct gossip_peer *peer, const struct gossip_message *message,
+int retention_shown_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
                                 struct gossip_update *update);
-int retention_shown_receive(struct gossip_peer *peer, const struct gossip_message *message,
+int retention_shown_receive(struct gossip_retention *retention, const struct gossip_message *message,
                             struct gossip_update *update);
-void retention_shown_close(struct peer_shown *shown);
+void retention_shown_close(struct retention_shown *shown);
 
 /* reclaim.c */
 
@@ -94,7 +97,7 @@ struct reclaim_run {
     struct gossip_space_holders holders;
 };
 
-struct peer_reclaim {
+struct retention_reclaim {
     struct reclaim_run run;
     struct reclaim_leftover *leftovers; /* a ring; NULL until the first one */
     size_t leftovers_first, leftovers_n;
@@ -107,16 +110,21 @@ struct peer_reclaim {
 
 /* Makes space for data of a commit: evicts cached data, and then frees history. is_fetch: as for retention_evict_for_fetch.
  * Returns 0 if something was freed. Errors: BUSY (ask again), NOSPACE, IO, NOMEM. */
-int retention_reclaim_for_commit(struct gossip_peer *peer, uint64_t bytes, bool is_fetch,
+int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t bytes, bool is_fetch,
                                  struct gossip_update *update);
 /* Starts to free all history of a volume. False: another run is under way. retention_history_freed hears of the end. */
-bool retention_reclaim_volume(struct gossip_peer *peer, const struct replica_id *volume,
+bool retention_reclaim_volume(struct gossip_retention *retention, const struct replica_id *volume,
                               struct gossip_update *update);
 /* A bounded part of the run. It must come before anything in the step writes to the map or the log. */
-int retention_reclaim_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
+int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_ms,
+                               struct gossip_update *update);
 /* Remembers the contents whose references the step's sweeps have removed. */
-void retention_reclaim_note_expired(struct gossip_peer *peer, const struct gossip_update *update);
-void retention_reclaim_close(struct peer_reclaim *reclaim);
+void retention_reclaim_note_expired(struct gossip_retention *retention, const struct gossip_update *update);
+void retention_reclaim_close(struct retention_reclaim *reclaim);
+/* As gossip_space_status. */
+struct gossip_space_status retention_reclaim_status(const struct gossip_retention *retention);
+/* As gossip_space_take_freed. */
+bool retention_reclaim_take_freed(struct gossip_retention *retention, struct gossip_space_freed *ret_freed);
 
 /* history.c */
 
@@ -133,26 +141,27 @@ struct history_job {
     struct gossip_space_holders holders;
 };
 
-struct peer_history {
+struct retention_history {
     struct history_request *requests;
     size_t requests_n, requests_capacity;
     struct history_job *jobs; /* HISTORY_JOBS_MAX; NULL until the first one */
 };
 
 /* GOSSIP_PEER_HORIZON, GOSSIP_PEER_FREE_HISTORY, and the horizon for the GOSSIP_PEER_VIEW_OPEN of a cut. Errors: NOMEM. */
-int retention_history_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_request(struct gossip_retention *retention, const struct gossip_peer_request *asked,
                               struct gossip_update *update);
-int retention_history_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
-void retention_history_freed(struct gossip_peer *peer, uint64_t bytes,
+int retention_history_continue(struct gossip_retention *retention, uint64_t now_ms,
+                               struct gossip_update *update);
+void retention_history_freed(struct gossip_retention *retention, uint64_t bytes,
                              const struct gossip_space_holders *holders, struct gossip_update *update);
 /* Errors of both: MALFORMED, DENIED, NOMEM. */
-int retention_history_receive_ask(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
                                   struct gossip_update *update);
-int retention_history_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
+int retention_history_receive(struct gossip_retention *retention, const struct gossip_message *message,
                               struct gossip_update *update);
 /* Ends all requests with that error. */
-void retention_history_fail(struct gossip_peer *peer, int code, const char *reason,
+void retention_history_fail(struct gossip_retention *retention, int code, const char *reason,
                             struct gossip_update *update);
-void retention_history_close(struct peer_history *history);
+void retention_history_close(struct retention_history *history);
 
 #endif

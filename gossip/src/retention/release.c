@@ -5,7 +5,7 @@
  *
  * Either all that is here is looked at, a few contents in each step, or those that the request names, at
  * once. */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "replica/error.h"
 
@@ -31,37 +31,37 @@ static void answer_release(uint64_t token, const struct gossip_released *release
 }
 
 /* Of what is on its way nothing is known yet: whoever waits for it uses it. */
-static int find_why(struct gossip_peer *peer, const struct replica_content_id *content,
-                    enum peer_kept *ret_kept)
+static int find_why(struct gossip_retention *retention, const struct replica_content_id *content,
+                    enum retention_kept *ret_kept)
 {
     bool left = false;
     int rv;
     *ret_kept = PEER_KEPT_IN_USE;
-    if (gossip_swarm_is_fetching(peer->swarm, content))
+    if (gossip_swarm_is_fetching(retention->swarm, content))
         return 0;
-    rv = retention_collect_is_left(peer, content, &left);
+    rv = retention_collect_is_left(retention, content, &left);
     if (left)
         *ret_kept = PEER_CACHED;
-    return rv != 0 || left ? rv : retention_kept_why(peer, content, ret_kept);
+    return rv != 0 || left ? rv : retention_kept_why(retention, content, ret_kept);
 }
 
 /* A partial content may have less space than it will take. */
-static uint64_t space_of(const struct gossip_peer *peer, const struct replica_content_id *content)
+static uint64_t space_of(const struct gossip_retention *retention, const struct replica_content_id *content)
 {
-    return replica_contents_state(peer->contents, content) == REPLICA_CONTENTS_PARTIAL
-               ? replica_contents_part(peer->contents, content).claimed
+    return replica_contents_state(retention->contents, content) == REPLICA_CONTENTS_PARTIAL
+               ? replica_contents_part(retention->contents, content).claimed
                : content->length;
 }
 
-static int release_one(struct gossip_peer *peer, const struct replica_content_id *content, bool dry_run,
-                       struct gossip_released *released)
+static int release_one(struct gossip_retention *retention, const struct replica_content_id *content,
+                       bool dry_run, struct gossip_released *released)
 {
-    const uint64_t bytes = space_of(peer, content);
-    enum peer_kept kept;
-    int rv = find_why(peer, content, &kept);
+    const uint64_t bytes = space_of(retention, content);
+    enum retention_kept kept;
+    int rv = find_why(retention, content, &kept);
     if (rv == 0 && kept == PEER_CACHED && !dry_run) {
-        rv = replica_contents_remove(peer->contents, content);
-        retention_usage_forget(peer, content, REPLICA_RANGE_ALL);
+        rv = replica_contents_remove(retention->contents, content);
+        retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
     }
     if (rv == REPLICA_E_ABSENT) /* it has gone */
         return 0;
@@ -80,14 +80,14 @@ static int release_one(struct gossip_peer *peer, const struct replica_content_id
 }
 
 /* Those that the request names and that are here. */
-static int release_named(struct gossip_peer *peer, const struct gossip_peer_request *request,
+static int release_named(struct gossip_retention *retention, const struct gossip_peer_request *request,
                          struct gossip_update *update)
 {
     struct gossip_released released = {0};
     for (size_t i = 0; i < request->offered_n; i++) {
-        int rv = replica_contents_state(peer->contents, &request->offered[i]) == REPLICA_CONTENTS_ABSENT
+        int rv = replica_contents_state(retention->contents, &request->offered[i]) == REPLICA_CONTENTS_ABSENT
                      ? 0
-                     : release_one(peer, &request->offered[i], request->dry_run, &released);
+                     : release_one(retention, &request->offered[i], request->dry_run, &released);
         if (rv != 0)
             return rv;
     }
@@ -95,11 +95,11 @@ static int release_named(struct gossip_peer *peer, const struct gossip_peer_requ
     return 0;
 }
 
-int retention_release_begin(struct gossip_peer *peer, const struct gossip_peer_request *request,
+int retention_release_begin(struct gossip_retention *retention, const struct gossip_peer_request *request,
                             struct gossip_update *update)
 {
-    bool busy = peer->release.token != 0 && request->offered_n == 0;
-    if (busy || !retention_kept_is_known(peer)) {
+    bool busy = retention->release.token != 0 && request->offered_n == 0;
+    if (busy || !retention_kept_is_known(retention)) {
         quorum_answer_code(update, request->token, REPLICA_E_BUSY,
                            busy ? "another garbage collection or eviction is in progress; try again later"
                                 : "the node is still catching up with its log; try again later",
@@ -107,38 +107,38 @@ int retention_release_begin(struct gossip_peer *peer, const struct gossip_peer_r
         return 0;
     }
     if (request->offered_n > 0)
-        return release_named(peer, request, update);
-    peer->release = (struct peer_release){
+        return release_named(retention, request, update);
+    retention->release = (struct retention_release){
         .token = request->token, .dry_run = request->dry_run, .volume = request->volume};
     update->again = true;
     return 0;
 }
 
-static int look_at_next(struct gossip_peer *peer, const struct replica_content_id *content)
+static int look_at_next(struct gossip_retention *retention, const struct replica_content_id *content)
 {
-    struct peer_release *release = &peer->release;
+    struct retention_release *release = &retention->release;
     bool refers = true;
     int rv = replica_id_is_zero(&release->volume)
                  ? 0
-                 : replica_map_refers(peer->map, &release->volume, content, &refers);
-    return rv != 0 || !refers ? rv : release_one(peer, content, release->dry_run, &release->released);
+                 : replica_map_refers(retention->map, &release->volume, content, &refers);
+    return rv != 0 || !refers ? rv : release_one(retention, content, release->dry_run, &release->released);
 }
 
-int retention_release_some(struct gossip_peer *peer, struct gossip_update *update)
+int retention_release_some(struct gossip_retention *retention, struct gossip_update *update)
 {
-    struct peer_release *release = &peer->release;
+    struct retention_release *release = &retention->release;
     if (release->token == 0 || update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     for (size_t i = 0; i < RELEASE_PER_STEP; i++) {
         struct replica_content_id content;
-        int rv = retention_kept_next(peer, &release->pass, &content);
+        int rv = retention_kept_next(retention, &release->pass, &content);
         if (rv == REPLICA_E_NOTFOUND) {
             answer_release(release->token, &release->released, update);
             release->token = 0;
             return 0;
         }
         if (rv == 0)
-            rv = look_at_next(peer, &content);
+            rv = look_at_next(retention, &content);
         if (rv != 0)
             return rv;
         update->reads += 8;

@@ -7,7 +7,7 @@
  *
  * A node that is alive but does not answer is represented by its previous answer. The voter then frees only versions that
  * had been replaced before the last poll that all nodes answered. */
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -125,27 +125,28 @@ static void add_snapshots(struct entries *entries, const struct snapshot *snapsh
     }
 }
 
-static void add_applied(const struct gossip_peer *peer, const struct replica_id *volume,
+static void add_applied(const struct gossip_retention *retention, const struct replica_id *volume,
                         struct entries *entries)
 {
-    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct attached_volume *attached = attached_volume_find(retention->table, volume);
     if (attached != NULL)
         add_entry(entries, volume, REPLICA_SHOWN_SOON, &replica_volume_state(attached->volume)->applied);
 }
 
 /* The views of the volumes that `voter` votes for. A rescued copy on another node shows what the voters have lost. */
-static int add_views(const struct gossip_peer *peer, const struct replica_id *voter, struct entries *entries)
+static int add_views(const struct gossip_retention *retention, const struct replica_id *voter,
+                     struct entries *entries)
 {
-    const bool is_self = replica_id_equal(voter, &peer->self);
-    const size_t count = replica_view_table_count(peer->views);
+    const bool is_self = replica_id_equal(voter, &retention->self);
+    const size_t count = replica_view_table_count(retention->views);
     struct snapshot *snapshots = calloc(count + 1, sizeof *snapshots);
     size_t n = 0;
     if (snapshots == NULL)
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < count; i++) {
-        const struct replica_view *view = replica_view_table_at(peer->views, i);
+        const struct replica_view *view = replica_view_table_at(retention->views, i);
         snapshots[n] = (struct snapshot){view, &replica_view_info(view)->options};
-        n += gossip_control_has_seat(peer->control, &snapshots[n].options->volume, voter) &&
+        n += gossip_control_has_seat(retention->control, &snapshots[n].options->volume, voter) &&
              (is_self || (snapshots[n].options->flags & REPLICA_VIEW_RESCUE) == 0);
     }
     qsort(snapshots, n, sizeof *snapshots, compare_snapshots);
@@ -154,35 +155,35 @@ static int add_views(const struct gossip_peer *peer, const struct replica_id *vo
         while (end < n && replica_id_equal(&snapshots[end].options->volume, volume))
             end++;
         add_snapshots(entries, &snapshots[first], end - first);
-        add_applied(peer, volume, entries);
+        add_applied(retention, volume, entries);
     }
     free(snapshots);
     return 0;
 }
 
 /* Reloads under way, and what this node has yet to fetch as a voter. Neither is a view, so they may be left out. */
-static void add_catching_up(const struct gossip_peer *peer, const struct replica_id *voter,
+static void add_catching_up(const struct gossip_retention *retention, const struct replica_id *voter,
                             struct entries *entries)
 {
-    for (size_t i = 0; i < peer->quorum.reloads_n && entries->bytes.size < ENTRIES_SIZE_MAX / 2; i++)
-        if (gossip_control_has_seat(peer->control, &peer->quorum.reloads[i]->volume, voter))
-            add_applied(peer, &peer->quorum.reloads[i]->volume, entries);
-    for (size_t i = 0; i < peer->table.n && entries->bytes.size < ENTRIES_SIZE_MAX / 2; i++) {
-        const struct attached_volume *attached = peer->table.items[i];
-        if (!replica_id_equal(voter, &peer->self) &&
-            gossip_control_has_seat(peer->control, &attached->id, voter) &&
-            gossip_control_has_seat(peer->control, &attached->id, &peer->self))
+    for (size_t i = 0; i < retention->quorum->reloads_n && entries->bytes.size < ENTRIES_SIZE_MAX / 2; i++)
+        if (gossip_control_has_seat(retention->control, &retention->quorum->reloads[i]->volume, voter))
+            add_applied(retention, &retention->quorum->reloads[i]->volume, entries);
+    for (size_t i = 0; i < retention->table->n && entries->bytes.size < ENTRIES_SIZE_MAX / 2; i++) {
+        const struct attached_volume *attached = retention->table->items[i];
+        if (!replica_id_equal(voter, &retention->self) &&
+            gossip_control_has_seat(retention->control, &attached->id, voter) &&
+            gossip_control_has_seat(retention->control, &attached->id, &retention->self))
             add_entry(entries, &attached->id, REPLICA_SHOWN_SOON,
                       &replica_volume_state(attached->volume)->held);
     }
 }
 
-static int pack_entries(const struct gossip_peer *peer, const struct replica_id *voter,
+static int pack_entries(const struct gossip_retention *retention, const struct replica_id *voter,
                         struct replica_buffer *out)
 {
     struct entries entries = {.n = 0};
-    const int rv = add_views(peer, voter, &entries);
-    add_catching_up(peer, voter, &entries);
+    const int rv = add_views(retention, voter, &entries);
+    add_catching_up(retention, voter, &entries);
     if (entries.bytes.size > ENTRIES_SIZE_MAX) {
         replica_buffer_clear(&entries.bytes);
         entries.n = 0;
@@ -195,7 +196,7 @@ static int pack_entries(const struct gossip_peer *peer, const struct replica_id 
     return out->failed ? REPLICA_E_NOMEM : rv;
 }
 
-int retention_shown_receive_ask(struct gossip_peer *peer, const struct gossip_message *message,
+int retention_shown_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
                                 struct gossip_update *update)
 {
     const struct replica_id *voter = &message->from->store;
@@ -216,14 +217,14 @@ int retention_shown_receive_ask(struct gossip_peer *peer, const struct gossip_me
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 2);
     replica_pack_uint(&payload, round);
-    rv = pack_entries(peer, voter, &payload);
+    rv = pack_entries(retention, voter, &payload);
     /* It is durable, because a crash could otherwise take a view back to an earlier snapshot. */
     if (rv == 0)
         gossip_update_send(update, voter, GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, &payload,
-                           peer->failed == 0);
+                           retention->running->failed == 0);
     replica_buffer_close(&payload);
-    if (hurries && peer->failed == 0)
-        digest_send_to(&peer->replication, voter, update);
+    if (hurries && retention->running->failed == 0)
+        digest_send_to(retention->replication, voter, update);
     return rv;
 }
 
@@ -235,7 +236,7 @@ static int compare_reports(const void *a, const void *b)
                               &((const struct shown_report *)b)->store);
 }
 
-static struct shown_report *find_report(const struct peer_shown *shown, const struct replica_id *store)
+static struct shown_report *find_report(const struct retention_shown *shown, const struct replica_id *store)
 {
     const struct shown_report key = {.store = *store};
     return shown->reports_n == 0
@@ -243,7 +244,7 @@ static struct shown_report *find_report(const struct peer_shown *shown, const st
                : bsearch(&key, shown->reports, shown->reports_n, sizeof key, compare_reports);
 }
 
-static void free_reports(struct peer_shown *shown)
+static void free_reports(struct retention_shown *shown)
 {
     for (size_t i = 0; i < shown->reports_n; i++)
         replica_buffer_close(&shown->reports[i].entries);
@@ -251,17 +252,18 @@ static void free_reports(struct peer_shown *shown)
 }
 
 /* Makes one report for each live node, and keeps the answers of those that had one. */
-static int list_nodes(struct gossip_peer *peer)
+static int list_nodes(struct gossip_retention *retention)
 {
-    struct peer_shown *shown = &peer->shown;
-    struct shown_report *reports = calloc(gossip_member_count(peer->member) + 1, sizeof *reports), *before;
+    struct retention_shown *shown = &retention->shown;
+    struct shown_report *reports = calloc(gossip_member_count(retention->member) + 1, sizeof *reports),
+                        *before;
     struct gossip_member_record record;
     size_t cursor = 0, n = 0;
     if (reports == NULL)
         return REPLICA_E_NOMEM;
     shown->older = (struct replica_id){{0}};
-    while (gossip_member_next(peer->member, &cursor, &record)) {
-        if (record.state > GOSSIP_MEMBER_SUSPECT || replica_id_equal(&record.store, &peer->self))
+    while (gossip_member_next(retention->member, &cursor, &record)) {
+        if (record.state > GOSSIP_MEMBER_SUSPECT || replica_id_equal(&record.store, &retention->self))
             continue;
         if ((record.features & GOSSIP_FEATURE_VERSIONS) == 0) {
             shown->older = record.store;
@@ -279,7 +281,8 @@ static int list_nodes(struct gossip_peer *peer)
     return 0;
 }
 
-static void ask(const struct peer_shown *shown, const struct replica_id *store, struct gossip_update *update)
+static void ask(const struct retention_shown *shown, const struct replica_id *store,
+                struct gossip_update *update)
 {
     struct replica_buffer payload;
     replica_buffer_init(&payload);
@@ -290,21 +293,21 @@ static void ask(const struct peer_shown *shown, const struct replica_id *store, 
     replica_buffer_close(&payload);
 }
 
-int retention_shown_poll(struct gossip_peer *peer, bool hurries, uint64_t now_ms,
+int retention_shown_poll(struct gossip_retention *retention, bool hurries, uint64_t now_ms,
                          struct gossip_update *update)
 {
-    struct peer_shown *shown = &peer->shown;
-    const int rv = list_nodes(peer);
+    struct retention_shown *shown = &retention->shown;
+    const int rv = list_nodes(retention);
     if (rv != 0)
         return rv;
-    shown->round = gossip_random_next(&peer->random);
+    shown->round = gossip_random_next(retention->random);
     shown->hurries = hurries;
     shown->began_ms = now_ms;
     shown->awaited_n = 0;
     shown->volume = shown->silent = (struct replica_id){{0}};
-    for (size_t i = 0; i < peer->table.n; i++)
-        peer->table.items[i]->trim.polled_seq =
-            replica_volume_state(peer->table.items[i]->volume)->applied_seq;
+    for (size_t i = 0; i < retention->table->n; i++)
+        retention->table->items[i]->trim.polled_seq =
+            replica_volume_state(retention->table->items[i]->volume)->applied_seq;
     for (size_t i = 0; i < shown->reports_n; i++) {
         shown->reports[i].is_fresh = shown->reports[i].is_behind = false;
         shown->awaited_n += !shown->reports[i].is_silent;
@@ -346,16 +349,16 @@ static int read_entry(struct replica_pack_reader *reader, struct replica_id *ret
 }
 
 /* Whether the sender may read any volume that this node votes for. */
-static bool reads_any(const struct gossip_peer *peer, const struct gossip_principal *from)
+static bool reads_any(const struct gossip_retention *retention, const struct gossip_principal *from)
 {
-    for (size_t i = 0; i < peer->table.n; i++)
-        if (replication_may_read(&peer->replication, &peer->table.items[i]->id, from))
+    for (size_t i = 0; i < retention->table->n; i++)
+        if (replication_may_read(retention->replication, &retention->table->items[i]->id, from))
             return true;
     return false;
 }
 
 /* Keeps the entries about volumes that the sender may read. */
-static void store_entries(const struct gossip_peer *peer, const struct gossip_principal *from,
+static void store_entries(const struct gossip_retention *retention, const struct gossip_principal *from,
                           struct replica_pack_reader reader, size_t count, struct shown_report *report)
 {
     replica_buffer_clear(&report->entries);
@@ -365,16 +368,16 @@ static void store_entries(const struct gossip_peer *peer, const struct gossip_pr
         struct replica_shown shown;
         struct replica_id volume;
         (void)read_entry(&reader, &volume, &shown);
-        if (replica_id_is_zero(&volume) ? count == 3 && reads_any(peer, from)
-                                        : replication_may_read(&peer->replication, &volume, from))
+        if (replica_id_is_zero(&volume) ? count == 3 && reads_any(retention, from)
+                                        : replication_may_read(retention->replication, &volume, from))
             replica_buffer_append(&report->entries, reader.data + offset, reader.offset - offset);
     }
 }
 
-int retention_shown_receive(struct gossip_peer *peer, const struct gossip_message *message,
+int retention_shown_receive(struct gossip_retention *retention, const struct gossip_message *message,
                             struct gossip_update *update)
 {
-    struct peer_shown *shown = &peer->shown;
+    struct retention_shown *shown = &retention->shown;
     struct shown_report *report = find_report(shown, &message->from->store);
     struct replica_pack_reader reader, entries;
     struct replica_shown entry;
@@ -393,7 +396,7 @@ int retention_shown_receive(struct gossip_peer *peer, const struct gossip_messag
         return REPLICA_E_MALFORMED;
     if (report == NULL || round != shown->round || report->is_fresh)
         return 0;
-    store_entries(peer, message->from, entries, count, report);
+    store_entries(retention, message->from, entries, count, report);
     shown->volume = (struct replica_id){{0}};
     shown->awaited_n -= !report->is_silent;
     report->is_fresh = true;
@@ -406,16 +409,16 @@ int retention_shown_receive(struct gossip_peer *peer, const struct gossip_messag
 }
 
 /* Asks again those that have not answered, or gives up on them. Returns whether any is still waited for. */
-static bool check_missing(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+static bool check_missing(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
-    struct peer_shown *shown = &peer->shown;
+    struct retention_shown *shown = &retention->shown;
     bool waits = false;
     shown->silent = (struct replica_id){{0}};
     for (size_t i = 0; i < shown->reports_n; i++) {
         struct shown_report *report = &shown->reports[i];
         if (report->is_fresh)
             continue;
-        if (!gossip_member_is_alive(peer->member, &report->store)) {
+        if (!gossip_member_is_alive(retention->member, &report->store)) {
             replica_buffer_close(&report->entries);
             continue;
         }
@@ -432,12 +435,13 @@ static bool check_missing(struct gossip_peer *peer, uint64_t now_ms, struct goss
     return waits;
 }
 
-bool retention_shown_is_known(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+bool retention_shown_is_known(struct gossip_retention *retention, uint64_t now_ms,
+                              struct gossip_update *update)
 {
-    struct peer_shown *shown = &peer->shown;
-    if (now_ms >= shown->check_ms && !check_missing(peer, now_ms, update)) {
-        for (size_t i = 0; i < peer->table.n && replica_id_is_zero(&shown->silent); i++)
-            peer->table.items[i]->trim.answered_seq = peer->table.items[i]->trim.polled_seq;
+    struct retention_shown *shown = &retention->shown;
+    if (now_ms >= shown->check_ms && !check_missing(retention, now_ms, update)) {
+        for (size_t i = 0; i < retention->table->n && replica_id_is_zero(&shown->silent); i++)
+            retention->table->items[i]->trim.answered_seq = retention->table->items[i]->trim.polled_seq;
         return true;
     }
     if (now_ms >= shown->check_ms)
@@ -446,30 +450,31 @@ bool retention_shown_is_known(struct gossip_peer *peer, uint64_t now_ms, struct 
     return false;
 }
 
-void retention_shown_excuse(struct gossip_peer *peer, uint64_t now_ms)
+void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms)
 {
-    for (size_t i = 0; i < peer->shown.reports_n; i++)
-        if (peer->shown.reports[i].is_behind)
-            peer->shown.reports[i].excused_until_ms = now_ms + EXCUSED_MS;
+    for (size_t i = 0; i < retention->shown.reports_n; i++)
+        if (retention->shown.reports[i].is_behind)
+            retention->shown.reports[i].excused_until_ms = now_ms + EXCUSED_MS;
 }
 
-const struct replica_id *retention_shown_older_reader(const struct gossip_peer *peer,
+const struct replica_id *retention_shown_older_reader(const struct gossip_retention *retention,
                                                       const struct attached_volume *attached, uint64_t now_ms)
 {
     const struct attached_trim *trim = &attached->trim;
-    if (replica_id_is_zero(&peer->shown.older))
+    if (replica_id_is_zero(&retention->shown.older))
         return NULL;
     if (now_ms < trim->older_reader_ms + OLDER_READER_MS &&
-        gossip_member_is_alive(peer->member, &trim->older_reader))
+        gossip_member_is_alive(retention->member, &trim->older_reader))
         return &trim->older_reader;
     /* Other older readers may have been heard before that one, or before this node became a voter. */
-    return now_ms < trim->older_reader_ms + OLDER_READER_MS || trim->older_reader_ms == 0 ? &peer->shown.older
-                                                                                          : NULL;
+    return now_ms < trim->older_reader_ms + OLDER_READER_MS || trim->older_reader_ms == 0
+               ? &retention->shown.older
+               : NULL;
 }
 
 /* The snapshots of one volume */
 
-static bool is_listed(const struct peer_shown *shown, const struct replica_shown *entry)
+static bool is_listed(const struct retention_shown *shown, const struct replica_shown *entry)
 {
     for (size_t i = 0; i < shown->shown_n && entry->kind != REPLICA_SHOWN_WITH_OWN; i++)
         if (shown->shown[i].kind == entry->kind &&
@@ -479,7 +484,7 @@ static bool is_listed(const struct peer_shown *shown, const struct replica_shown
     return false;
 }
 
-static int add_shown(struct peer_shown *shown, struct replica_shown *entry)
+static int add_shown(struct retention_shown *shown, struct replica_shown *entry)
 {
     if (shown->shown_n == SHOWN_MAX || is_listed(shown, entry))
         return 0;
@@ -492,7 +497,7 @@ static int add_shown(struct peer_shown *shown, struct replica_shown *entry)
 }
 
 /* A snapshot that has all commits of this voter shows none of its history. */
-static int add_report(struct gossip_peer *peer, const struct attached_volume *attached,
+static int add_report(struct gossip_retention *retention, const struct attached_volume *attached,
                       struct shown_report *report, struct replica_pack_reader *reader, uint64_t now_ms)
 {
     const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
@@ -505,53 +510,56 @@ static int add_report(struct gossip_peer *peer, const struct attached_volume *at
             (entry.kind == REPLICA_SHOWN_SOON && now_ms < report->excused_until_ms))
             continue;
         report->is_behind = report->is_behind || entry.kind == REPLICA_SHOWN_SOON;
-        rv = add_shown(&peer->shown, &entry);
+        rv = add_shown(&retention->shown, &entry);
     }
     return rv;
 }
 
-static int add_remote(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms)
+static int add_remote(struct gossip_retention *retention, const struct attached_volume *attached,
+                      uint64_t now_ms)
 {
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < peer->shown.reports_n && !REPLICA_MUTANT(FREE_WHAT_OTHERS_SHOW); i++) {
-        struct shown_report *report = &peer->shown.reports[i];
+    for (size_t i = 0; rv == 0 && i < retention->shown.reports_n && !REPLICA_MUTANT(FREE_WHAT_OTHERS_SHOW);
+         i++) {
+        struct shown_report *report = &retention->shown.reports[i];
         struct replica_pack_reader reader;
         replica_pack_reader_init(&reader, report->entries.data, report->entries.size);
         if (replica_pack_skip(&reader) == 0)
-            rv = add_report(peer, attached, report, &reader, now_ms);
+            rv = add_report(retention, attached, report, &reader, now_ms);
     }
     return rv;
 }
 
-static int add_local(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms)
+static int add_local(struct gossip_retention *retention, const struct attached_volume *attached,
+                     uint64_t now_ms)
 {
-    struct shown_report *own = &peer->shown.own;
+    struct shown_report *own = &retention->shown.own;
     struct replica_pack_reader reader;
     size_t n;
     int rv;
-    own->store = peer->self;
+    own->store = retention->self;
     replica_buffer_clear(&own->entries);
-    rv = pack_entries(peer, &peer->self, &own->entries);
+    rv = pack_entries(retention, &retention->self, &own->entries);
     replica_pack_reader_init(&reader, own->entries.data, own->entries.size);
     if (rv == 0 && replica_pack_read_array(&reader, SIZE_MAX, &n) == 0)
-        rv = add_report(peer, attached, own, &reader, now_ms);
+        rv = add_report(retention, attached, own, &reader, now_ms);
     return rv;
 }
 
-int retention_shown_scope(struct gossip_peer *peer, const struct attached_volume *attached, uint64_t now_ms,
-                          struct replica_reclaim_scope *ret_scope)
+int retention_shown_scope(struct gossip_retention *retention, const struct attached_volume *attached,
+                          uint64_t now_ms, struct replica_reclaim_scope *ret_scope)
 {
-    struct peer_shown *shown = &peer->shown;
+    struct retention_shown *shown = &retention->shown;
     int rv = 0;
     if (!replica_id_equal(&shown->volume, &attached->id)) {
         shown->volume = attached->id;
         shown->shown_n = 0;
-        rv = add_remote(peer, attached, now_ms);
+        rv = add_remote(retention, attached, now_ms);
         shown->remote_n = shown->shown_n;
     }
     shown->shown_n = shown->remote_n;
     if (rv == 0)
-        rv = add_local(peer, attached, now_ms);
+        rv = add_local(retention, attached, now_ms);
     if (rv == 0)
         *ret_scope = (struct replica_reclaim_scope){.shown = shown->shown,
                                                     .shown_n = shown->shown_n,
@@ -560,7 +568,7 @@ int retention_shown_scope(struct gossip_peer *peer, const struct attached_volume
     return rv;
 }
 
-void retention_shown_close(struct peer_shown *shown)
+void retention_shown_close(struct retention_shown *shown)
 {
     free_reports(shown);
     replica_buffer_close(&shown->own.entries);

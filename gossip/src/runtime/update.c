@@ -1,7 +1,7 @@
 /* Filling an update: what a step wants written, sent, answered and ordered. */
 #include "gossip/step.h"
 
-#include "gossip/bucket.h"
+#include "gossip/bucket_order.h"
 #include "replica/mutant.h"
 
 #include <assert.h>

@@ -396,10 +396,11 @@ struct gossip_swarm {
     size_t answers_n;                     /* in the update when the step began */
     const struct gossip_control *control; /* for gossip/access.h */
     struct gossip_bucket *bucket;         /* NULL: no volume has one */
-    struct swarm_imports *imports;        /* NULL before the first use of a bucket */
-    int bucket_error;     /* IO, CORRUPT or NOMEM of the module bucket, which the step returns */
-    uint64_t cache_bytes; /* 0: unlimited */
-    bool no_memory;       /* an allocation failed: the step returns NOMEM */
+    const struct swarm_bucket_ops *bucket_ops;
+    struct swarm_imports *imports; /* NULL before the first use of a bucket */
+    int bucket_error;              /* IO, CORRUPT or NOMEM of the module bucket, which the step returns */
+    uint64_t cache_bytes;          /* 0: unlimited */
+    bool no_memory;                /* an allocation failed: the step returns NOMEM */
 
     struct swarm_table fetches, peers, ledgers;
     struct replica_id *volumes;

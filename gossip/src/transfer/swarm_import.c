@@ -1,8 +1,6 @@
 /* The states of an import, and the jobs through which it calls the module bucket. swarm_import.h has the overview. */
 #include "transfer/swarm_import_job.h"
 
-#include "peer/peer.h"
-
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,17 +18,15 @@ bool swarm_import_check(struct gossip_swarm *swarm, int rv)
     return rv == 0;
 }
 
-/* A node whose store has failed gets no results of orders. */
 static bool open_imports(struct gossip_swarm *swarm, const struct replica_id *volume)
 {
     struct swarm_imports *imports;
-    if (swarm->bucket == NULL || swarm->bucket->peer->failed != 0 ||
-        bucket_find(swarm->bucket, volume) == NULL)
+    if (swarm->bucket == NULL || !swarm->bucket_ops->is_readable(swarm->bucket, volume))
         return false;
     if (swarm->imports != NULL)
         return true;
     imports = calloc(1, sizeof *imports);
-    if (imports == NULL || bucket_read_new(swarm->bucket, &imports->reader) != 0) {
+    if (imports == NULL || swarm->bucket_ops->read_new(swarm->bucket, &imports->reader) != 0) {
         free(imports);
         return swarm_import_check(swarm, REPLICA_E_NOMEM);
     }
@@ -61,23 +57,24 @@ void swarm_import_close(struct gossip_swarm *swarm)
     swarm_table_close(&imports->blocks);
     for (size_t i = 0; i < SWARM_INDEXES_MAX; i++)
         free(imports->indexes[i].extents);
-    bucket_locate_close(&imports->locator);
-    bucket_read_destroy(&imports->reader);
+    swarm->bucket_ops->locate_close(&imports->locator);
+    swarm->bucket_ops->read_destroy(&imports->reader);
     free(imports);
 }
 
 static bool has_seat(const struct gossip_swarm *swarm, const struct replica_id *volume)
 {
-    return gossip_control_has_seat(swarm->bucket->peer->control, volume, &swarm->self);
+    return gossip_control_has_seat(swarm->control, volume, &swarm->self);
 }
 
 bool swarm_import_locate(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t slot,
                          struct replica_location *ret_location)
 {
-    return swarm_import_check(swarm, bucket_locate(swarm->bucket, &swarm->imports->locator,
-                                                   swarm_import_volume(swarm, fetch), &fetch->content, slot,
-                                                   fetch->import == NULL ? NULL : &fetch->import->avoided,
-                                                   ret_location));
+    return swarm_import_check(
+        swarm,
+        swarm->bucket_ops->locate(swarm->bucket, &swarm->imports->locator, swarm_import_volume(swarm, fetch),
+                                  &fetch->content, slot,
+                                  fetch->import == NULL ? NULL : &fetch->import->avoided, ret_location));
 }
 
 /* Jobs */
@@ -130,34 +127,32 @@ bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done)
     job->download.extents_n = job->extents_n;
     job->download.done = done;
     job->download.context = job;
-    return swarm_import_check(job->swarm, bucket_read_start(job->swarm->imports->reader, &job->download));
+    return swarm_import_check(
+        job->swarm, job->swarm->bucket_ops->read_start(job->swarm->imports->reader, &job->download));
 }
 
 bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request *request,
                         uint32_t silence_ms, bucket_done_fn *done)
 {
     struct gossip_swarm *swarm = job->swarm;
-    const struct gossip_volume *entry =
-        gossip_control_volume(swarm->bucket->peer->control, &job->download.volume);
+    const struct gossip_volume *entry = gossip_control_volume(swarm->control, &job->download.volume);
     const struct replica_id skipped = swarm->now_ms < swarm->imports->silent_until_ms
                                           ? swarm->imports->silent_tracker
                                           : (struct replica_id){{0}};
     job->state = SWARM_JOB_LEASING;
     job->began_ms = swarm->now_ms;
-    return entry != NULL && swarm_import_check(swarm, bucket_lease_ask(swarm->bucket, entry, request,
-                                                                       &skipped, silence_ms, done, job));
+    return entry != NULL &&
+           swarm_import_check(swarm, swarm->bucket_ops->lease_ask(swarm->bucket, entry, request, &skipped,
+                                                                  silence_ms, done, job));
 }
 
 /* The request goes to the quorum, and so never steps the swarm from within itself. */
 bool swarm_import_reload(struct swarm_job *job, bucket_done_fn *done)
 {
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
-                                                .volume = job->download.volume,
-                                                .mode = GOSSIP_RELOAD_QUORUM,
-                                                .stays = true,
-                                                .timeout_ms = job->swarm->options.request_ms_min};
+    struct gossip_swarm *swarm = job->swarm;
     job->state = SWARM_JOB_RELOADING;
-    return swarm_import_check(job->swarm, bucket_call_peer(job->swarm->bucket, &request, done, job));
+    return swarm_import_check(swarm, swarm->bucket_ops->reload(swarm->bucket, &job->download.volume,
+                                                               swarm->options.request_ms_min, done, job));
 }
 
 /* Whether a download failed for a reason that other objects share. */
@@ -178,7 +173,8 @@ struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const stru
     struct gossip_swarm *swarm = job->swarm;
     struct swarm_imports *imports = swarm->imports;
     const bool is_download = job->state == SWARM_JOB_LOADING || job->state == SWARM_JOB_INDEXING;
-    swarm_begin_step(swarm, bucket->time, bucket->update);
+    const struct gossip_running *running = swarm->bucket_ops->running(bucket);
+    swarm_begin_step(swarm, running->time, running->update);
     if (job->state == SWARM_JOB_LEASING && answer->code == REPLICA_E_UNAVAILABLE) {
         imports->silent_tracker = answer->from;
         imports->silent_until_ms = swarm->now_ms + SILENT_MS;
@@ -399,7 +395,7 @@ bool swarm_import_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, co
     import->reason = malloc(size);
     if (import->reason != NULL)
         memcpy(import->reason, answer->reason, size);
-    bucket_locate_forget(&swarm->imports->locator, &fetch->content);
+    swarm->bucket_ops->locate_forget(&swarm->imports->locator, &fetch->content);
     if (is_general(answer->code) ||
         (avoided->n == BUCKET_LOCATE_AVOIDED_MAX && import->reloads == ATTEMPTS_MAX)) {
         swarm_import_give_up(swarm, fetch);
@@ -441,8 +437,7 @@ void swarm_import_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch
 
 static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
 {
-    const struct gossip_volume *entry =
-        gossip_control_volume(swarm->bucket->peer->control, &job->download.volume);
+    const struct gossip_volume *entry = gossip_control_volume(swarm->control, &job->download.volume);
     char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
     const struct bucket_answer answer = {.code = REPLICA_E_UNAVAILABLE, .reason = reason};
     replica_catalog_object_key(&job->download.object, key);
@@ -481,7 +476,7 @@ void swarm_import_pump(struct gossip_swarm *swarm, bool is_timer, struct gossip_
     swarm_import_small_pump(swarm, is_timer);
     swarm_import_large_pump(swarm);
     abandon_stalled(swarm, update);
-    (void)swarm_import_check(swarm, bucket_read_flush(swarm->imports->reader));
+    (void)swarm_import_check(swarm, swarm->bucket_ops->read_flush(swarm->imports->reader));
 }
 
 bool swarm_import_is_due(const struct gossip_swarm *swarm)
@@ -502,6 +497,6 @@ bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *vo
         return false;
     if (fetch != NULL && fetch->import != NULL && !fetch->import->is_active)
         return false;
-    return swarm_import_check(
-        swarm, bucket_locate(swarm->bucket, &swarm->imports->locator, volume, content, 0, NULL, &location));
+    return swarm_import_check(swarm, swarm->bucket_ops->locate(swarm->bucket, &swarm->imports->locator,
+                                                               volume, content, 0, NULL, &location));
 }

@@ -2,8 +2,7 @@
 #ifndef GOSSIP_SRC_SWARM_IMPORT_JOB_H
 #define GOSSIP_SRC_SWARM_IMPORT_JOB_H
 
-#include "bucket/read/bucket_lease.h"
-#include "bucket/read/bucket_read.h"
+#include "transfer/swarm_bucket.h"
 #include "transfer/swarm_import.h"
 
 /* One request gets up to so many aligned chunks, or one block of an object. At 20 MB/s and 30 ms for each connection, the

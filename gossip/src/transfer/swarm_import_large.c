@@ -249,7 +249,7 @@ static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct
 {
     struct swarm_job *job = context;
     struct gossip_swarm *swarm = swarm_import_enter(bucket, job, answer);
-    bucket_locate_forget(&swarm->imports->locator, &job->content);
+    swarm->bucket_ops->locate_forget(&swarm->imports->locator, &job->content);
     if (job->import != NULL) {
         swarm_import_reconsider(swarm, job->import->fetch);
         swarm_import_large_detach(job);
@@ -388,7 +388,7 @@ static int on_leased(struct gossip_bucket *bucket, void *context, const struct b
     struct gossip_swarm *swarm = swarm_import_enter(bucket, job, answer);
     struct swarm_fetch *fetch = job->import == NULL ? NULL : job->import->fetch;
     struct bucket_lease_answer verdicts;
-    bucket_lease_read_answer(answer, job->request->units_n, job->request->most, &verdicts);
+    swarm->bucket_ops->lease_read_answer(answer, job->request->units_n, job->request->most, &verdicts);
     if (fetch != NULL)
         swarm_import_large_detach(job);
     if (fetch != NULL && may_start(fetch)) {

@@ -22,7 +22,7 @@
 
 static uint32_t window_max(const struct gossip_swarm *swarm)
 {
-    return swarm->bucket->options.requests;
+    return swarm->bucket_ops->requests_max(swarm->bucket);
 }
 
 void swarm_import_pace_init(struct gossip_swarm *swarm)

@@ -14,8 +14,6 @@
  * references it and its bytes match its id, and a fetch that its block has not completed uses its own location. */
 #include "transfer/swarm_import_job.h"
 
-#include "peer/peer.h"
-
 #include <assert.h>
 #include <stdlib.h>
 
@@ -219,8 +217,7 @@ static bool is_index_coming(const struct swarm_job *job)
 /* False: the size of the index is not known. */
 static bool start_block(struct swarm_job *job)
 {
-    struct gossip_bucket *bucket = job->swarm->bucket;
-    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, &job->download.volume);
+    struct gossip_swarm *swarm = job->swarm;
     struct swarm_index *index = find_index(job->swarm, &job->download.object);
     struct replica_object object;
     if (index != NULL) {
@@ -231,11 +228,9 @@ static bool start_block(struct swarm_job *job)
         job->state = SWARM_JOB_INDEXING;
         return true;
     }
-    bucket->update->reads++;
-    if (replica == NULL ||
-        !swarm_import_check(job->swarm, replica_catalog_object(replica_volume_map(replica),
-                                                               replica_volume_state(replica)->applied_seq,
-                                                               &job->download.object, &object)) ||
+    swarm->update->reads++;
+    if (!swarm_import_check(swarm, swarm->bucket_ops->find_object(swarm->bucket, &job->download.volume,
+                                                                  &job->download.object, &object)) ||
         object.index_size == 0)
         return false;
     job->download.size = object.index_size;
@@ -284,9 +279,8 @@ static void choose_files(struct swarm_job *job)
         }
         swarm->update->reads += 2;
         if (!is_wanted && replica_contents_state(swarm->contents, &extent->content) < REPLICA_CONTENTS_FILLED)
-            (void)swarm_import_check(swarm,
-                                     replica_map_refers(swarm->bucket->peer->map, &job->download.volume,
-                                                        &extent->content, &is_wanted));
+            (void)swarm_import_check(swarm, swarm->bucket_ops->refers(swarm->bucket, &job->download.volume,
+                                                                      &extent->content, &is_wanted));
         if (is_wanted)
             (void)swarm_import_add_extent(job, extent);
     }
@@ -383,7 +377,7 @@ static int on_leased(struct gossip_bucket *bucket, void *context, const struct b
     struct gossip_swarm *swarm = swarm_import_enter(bucket, job, answer);
     struct bucket_lease_answer verdicts;
     bool is_granted;
-    bucket_lease_read_answer(answer, 1, 1, &verdicts);
+    swarm->bucket_ops->lease_read_answer(answer, 1, 1, &verdicts);
     /* Without a tracker, only the node's own interest can justify a block. */
     is_granted =
         verdicts.verdicts[0] == BUCKET_LEASE_GRANTED && (answer->code == 0 || count_fetches(job) > 1);
@@ -550,8 +544,8 @@ bool swarm_import_is_coming(struct gossip_swarm *swarm, const struct replica_id 
             return true;
     }
     if (imports->blocks.n == 0 ||
-        !swarm_import_check(
-            swarm, bucket_locate(swarm->bucket, &imports->locator, volume, content, 0, NULL, &location)))
+        !swarm_import_check(swarm, swarm->bucket_ops->locate(swarm->bucket, &imports->locator, volume,
+                                                             content, 0, NULL, &location)))
         return false;
     job = find_block(swarm, &location);
     return job != NULL && is_in_progress(swarm, job);

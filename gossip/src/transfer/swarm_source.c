@@ -1,7 +1,7 @@
 /* Asking other stores for pieces, and what comes of it. */
 #include "transfer/swarm_import.h"
 
-#include "gossip/bucket.h"
+#include "gossip/bucket_order.h"
 #include "replica/error.h"
 
 #define WRONG_BYTES "sends bytes that do not match their hash"

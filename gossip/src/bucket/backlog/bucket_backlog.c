@@ -5,9 +5,9 @@
 
 #include "bucket/backlog/bucket_gaps.h"
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 #include "replica/backlog.h"
 #include "replica/mutant.h"
+#include "retention/retention.h"
 #include "volume/quorum/quorum_voter.h"
 
 #include <stdlib.h>
@@ -47,10 +47,9 @@ struct bucket_backlog {
 static const struct attached_volume *find_trusted(const struct gossip_bucket *bucket,
                                                   const struct bucket_volume *volume)
 {
-    const struct gossip_peer *peer = bucket->peer;
-    const struct attached_volume *attached = attached_volume_find(&peer->table, &volume->id);
-    return gossip_control_has_seat(peer->control, &volume->id, &peer->self) &&
-                   quorum_cover_is_trusted(&peer->quorum, attached)
+    const struct attached_volume *attached = attached_volume_find(bucket->table, &volume->id);
+    return gossip_control_has_seat(bucket->control, &volume->id, &bucket->self) &&
+                   quorum_cover_is_trusted(bucket->quorum, attached)
                ? attached
                : NULL;
 }
@@ -80,13 +79,13 @@ static int stop_at_name(void *context, struct replica_path path)
 static int seed_content(void *context, const struct replica_content_id *content)
 {
     const struct seeding *seeding = context;
-    const struct gossip_peer *peer = seeding->bucket->peer;
+    const struct gossip_bucket *bucket = seeding->bucket;
     bool is_in_bucket = false;
-    int rv = replica_contents_state(peer->contents, content) >= REPLICA_CONTENTS_FILLED;
+    int rv = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
     seeding->bucket->update->reads += 3;
     if (rv == 0)
-        rv = retention_kept_is_in_bucket(peer, &replica_volume_state(seeding->replica)->id, content,
-                                         &is_in_bucket);
+        rv = retention_kept_is_in_bucket(bucket->retention, &replica_volume_state(seeding->replica)->id,
+                                         content, &is_in_bucket);
     if (rv == 0 && !is_in_bucket)
         rv = replica_map_reference_current_names(replica_volume_map(seeding->replica), content, stop_at_name,
                                                  NULL);
@@ -107,7 +106,7 @@ static int seed(struct gossip_bucket *bucket, struct bucket_backlog *backlog,
                                    seed_content, &seeding);
     if (rv == 0) {
         replica_backlog_set_seeded(replica, &bucket->update->log);
-        retention_usage_rescan(bucket->peer);
+        retention_usage_rescan(bucket->retention);
     }
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
@@ -126,7 +125,7 @@ static void count_record(const struct gossip_bucket *bucket, struct bucket_backl
     struct pass *pass = &backlog->pass;
     pass->found.contents++;
     pass->found.bytes += bytes;
-    if (replica_contents_state(bucket->peer->contents, content) < REPLICA_CONTENTS_FILLED)
+    if (replica_contents_state(bucket->contents, content) < REPLICA_CONTENTS_FILLED)
         return;
     pass->found.stored_bytes += bytes;
     pass->has_watched = pass->has_watched || replica_content_id_equal(content, &backlog->watched);
@@ -140,10 +139,10 @@ static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *b
     struct gossip_update *update = bucket->update;
     bool is_in_version, is_needed = false;
     uint64_t bytes = 0;
-    int rv = replica_map_refers(bucket->peer->map, &attached->id, content, &is_in_version);
+    int rv = replica_map_refers(bucket->map, &attached->id, content, &is_in_version);
     update->reads += 4;
     if (rv == 0 && !is_in_version)
-        rv = replica_volume_need_exists(bucket->peer->log, &attached->id, content, &is_needed);
+        rv = replica_volume_need_exists(bucket->log, &attached->id, content, &is_needed);
     if (rv == 0 && (is_in_version || is_needed))
         rv = bucket_gaps_each(attached->volume, content, &update->reads,
                               REPLICA_MUTANT(BUCKET_PRUNE_BY_CLAIM) ? replica_catalog_is_usable
@@ -154,7 +153,7 @@ static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *b
     if (bytes == 0)
         replica_backlog_remove(attached->volume, content, &update->log);
     if (bytes == 0 && is_in_version)
-        retention_usage_write(bucket->peer, &attached->id, content);
+        retention_usage_write(bucket->retention, &attached->id, content);
     if (bytes > 0 && is_in_version)
         count_record(bucket, backlog, content, bytes);
     backlog->pass.records += bytes > 0;
@@ -166,7 +165,7 @@ static void end_pass(struct gossip_bucket *bucket, struct bucket_backlog *backlo
     struct pass *pass = &backlog->pass;
     const bool has_progress = !pass->has_watched || pass->found.stored_bytes < backlog->least_bytes;
     if (pass->found.stored_bytes < backlog->last.found.stored_bytes)
-        gossip_swarm_note_space(bucket->peer->swarm);
+        gossip_swarm_note_space(bucket->swarm);
     pass->is_running = false;
     pass->found.number = backlog->last.found.number + 1;
     pass->found.progress_ms = has_progress ? bucket->time.now_ms : backlog->last.found.progress_ms;

@@ -11,7 +11,6 @@
 #include "bucket/backlog/bucket_delegate.h"
 #include "bucket/backlog/bucket_gaps.h"
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 #include "replica/backlog.h"
 #include "replica/merkle.h"
 
@@ -192,14 +191,14 @@ static int note_absent(const struct collecting *collecting, const struct replica
 /* The data of a proposal waits until its commit is applied, because the commit may be given up. */
 static int collect_content(const struct collecting *collecting, const struct replica_content_id *content)
 {
-    const struct gossip_peer *peer = collecting->bucket->peer;
+    const struct gossip_bucket *bucket = collecting->bucket;
     bool is_in_version;
-    const int rv = replica_map_refers(peer->map, &replica_volume_state(collecting->replica)->id, content,
+    const int rv = replica_map_refers(bucket->map, &replica_volume_state(collecting->replica)->id, content,
                                       &is_in_version);
     collecting->bucket->update->reads += 4;
     if (rv != 0 || !is_in_version)
         return rv;
-    return replica_contents_state(peer->contents, content) >= REPLICA_CONTENTS_FILLED
+    return replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED
                ? add_item(collecting, content)
                : note_absent(collecting, content);
 }
@@ -412,7 +411,7 @@ static struct bucket_answer find_obstacle(const struct gossip_bucket *bucket,
     if (bucket_owner_is_fenced(bucket, volume))
         return (struct bucket_answer){.code = REPLICA_E_READONLY,
                                       .reason = "another volume has taken over the prefix in the bucket"};
-    if (!gossip_configuration_has_seat(&entry->configuration, &bucket->peer->self))
+    if (!gossip_configuration_has_seat(&entry->configuration, &bucket->self))
         return (struct bucket_answer){.code = REPLICA_E_STALE,
                                       .reason = "the node is no longer a voter of the volume; try again"};
     return (struct bucket_answer){.code = 0};

@@ -5,7 +5,6 @@
 
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 
 #define SILENCE_MS 3000
 #define STALL_MS   60000 /* without progress of the backlog, after which the other voter counts as failed */
@@ -22,9 +21,8 @@ struct replica_id bucket_delegate_target(const struct gossip_bucket *bucket,
     const struct gossip_configuration *configuration = &entry->configuration;
     struct replica_id target = {{0}};
     for (size_t i = 0;
-         i < configuration->voters_n && !replica_id_equal(&configuration->voters[i], &bucket->peer->self);
-         i++)
-        if (gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]))
+         i < configuration->voters_n && !replica_id_equal(&configuration->voters[i], &bucket->self); i++)
+        if (gossip_member_is_alive(bucket->member, &configuration->voters[i]))
             target = configuration->voters[i];
     return target;
 }

@@ -5,8 +5,8 @@
 #include "bucket/check/bucket_inventory.h"
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/scope.h"
-#include "peer/peer.h"
 #include "replica/backlog.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,8 +72,7 @@ static int visit_kept(void *context, const struct replica_content_id *content)
     if (walking->check->is_second_run && !bucket_id_set_has(&walking->check->reread, &key))
         return 0;
     if (content->length > 0 && !bucket_id_set_has(&walking->check->seen, &key))
-        rv = replica_map_refers(walking->bucket->peer->map, &walking->check->volume->id, content,
-                                &is_in_version);
+        rv = replica_map_refers(walking->bucket->map, &walking->check->volume->id, content, &is_in_version);
     walking->bucket->update->reads += 2;
     if (rv != 0 || !is_in_version)
         return rv;
@@ -307,8 +306,7 @@ const struct bucket_part bucket_check_part = {.tick = tick_checks, .close = clos
 size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_id *volume,
                             struct replica_id *ret_stores, size_t max)
 {
-    const struct gossip_peer *peer = bucket->peer;
-    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    const struct attached_volume *attached = attached_volume_find(bucket->table, volume);
     const struct bucket_volume *found = bucket_find(bucket, volume);
     bool is_repairing = false;
     size_t n = 0, first;
@@ -317,7 +315,7 @@ size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_i
         if (check == NULL || check->stage != CHECK_FILES || !check->totals.repairs)
             continue;
         is_repairing = true;
-        if (n < max && !replica_id_equal(&check->caller.store, &peer->self))
+        if (n < max && !replica_id_equal(&check->caller.store, &bucket->self))
             ret_stores[n++] = check->caller.store;
     }
     if (!is_repairing || attached->readers_n == 0)
@@ -325,8 +323,8 @@ size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_i
     first = (size_t)gossip_random_below(&bucket->random, attached->readers_n);
     for (size_t i = 0; i < attached->readers_n && n < max; i++) {
         const struct replica_id *reader = &attached->readers[(first + i) % attached->readers_n];
-        if (!gossip_control_has_seat(peer->control, volume, reader) &&
-            gossip_member_is_alive(peer->member, reader))
+        if (!gossip_control_has_seat(bucket->control, volume, reader) &&
+            gossip_member_is_alive(bucket->member, reader))
             ret_stores[n++] = *reader;
     }
     return n;
@@ -338,7 +336,7 @@ void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct 
                                struct replica_buffer *out)
 {
     const struct gossip_bucket_check *check = request->bucket->check;
-    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, &request->volume);
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &request->volume);
     replica_pack_array(out, REQUEST_ITEMS);
     replica_pack_id(out, &check->id);
     replica_pack_uint(out, check->page);

@@ -7,7 +7,6 @@
 #include "bucket/check/bucket_check.h"
 
 #include "bucket/backlog/bucket_gaps.h"
-#include "peer/peer.h"
 #include "replica/backlog.h"
 #include "replica/merkle.h"
 
@@ -86,7 +85,7 @@ static int stop_at_any(void *context, struct replica_path path)
  * voter's time. */
 static int is_excused(const struct searching *searching, bool *ret_is)
 {
-    const struct gossip_peer *peer = searching->bucket->peer;
+    const struct gossip_bucket *bucket = searching->bucket;
     const struct replica_volume *replica = bucket_replica(searching->bucket, searching->check->volume);
     const struct replica_volume_state *state = replica_volume_state(replica);
     const struct item *item = &searching->item;
@@ -97,8 +96,8 @@ static int is_excused(const struct searching *searching, bool *ret_is)
     if (rv != 0 || (!replica_id_is_zero(&item->object) && !item->is_retired))
         return rv;
     if (is_recorded || searching->has_locations) {
-        *ret_is =
-            is_recorded && replica_contents_state(peer->contents, &item->content) >= REPLICA_CONTENTS_FILLED;
+        *ret_is = is_recorded &&
+                  replica_contents_state(bucket->contents, &item->content) >= REPLICA_CONTENTS_FILLED;
         return 0;
     }
     rv = replica_map_reference_current_names(replica_volume_map(replica), &item->content, stop_at_any, NULL);

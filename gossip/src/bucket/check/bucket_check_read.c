@@ -7,7 +7,6 @@
  *   COLLECTING ─▸ READING ─▸ JUDGING ─▸ PROMOTING ─▸ the next batch */
 #include "bucket/check/bucket_check.h"
 
-#include "peer/peer.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 

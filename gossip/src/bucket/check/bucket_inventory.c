@@ -3,6 +3,7 @@
 
 #include "bucket/format/bucket_page.h"
 #include "replica/volume.h"
+#include "volume/replication/attached_volume.h"
 
 #define SCAN_RECORDS 200 /* in one step */
 #define PAGE_ENDED   1   /* a visitor's result */
@@ -21,7 +22,7 @@ struct inventory {
 
 static const struct replica_volume *replica_of(const struct inventory *inventory)
 {
-    return gossip_peer_volume(inventory->bucket->peer, &inventory->job.entry.id);
+    return attached_volume_replica(inventory->bucket->table, &inventory->job.entry.id);
 }
 
 static int compare_object(void *context, const struct replica_object *object)

@@ -1,8 +1,8 @@
 #include "bucket/gc/bucket_audit.h"
 
 #include "bucket/gc/bucket_usage.h"
-#include "peer/peer.h"
 #include "replica/mutant.h"
+#include "retention/retention.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -30,7 +30,7 @@ static int fail_poll(struct gossip_bucket *bucket, struct bucket_poll *poll, int
 
 static int end_poll(struct gossip_bucket *bucket, struct bucket_poll *poll)
 {
-    if (!is_in_force(gossip_control_volume(bucket->peer->control, &poll->volume), poll->epoch))
+    if (!is_in_force(gossip_control_volume(bucket->control, &poll->volume), poll->epoch))
         return fail_poll(bucket, poll, REPLICA_E_BUSY, VOTERS_CHANGE);
     return poll->done(bucket, poll->context, &(struct bucket_answer){.reason = ""});
 }
@@ -55,9 +55,9 @@ static bool add_needs(struct bucket_poll *poll, const struct bucket_answer *answ
 static int hear_voter(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct bucket_poll *poll = context;
-    if (answer->code != 0 || !add_needs(poll, answer, replica_id_equal(&answer->from, &bucket->peer->self))) {
+    if (answer->code != 0 || !add_needs(poll, answer, replica_id_equal(&answer->from, &bucket->self))) {
         char name[GOSSIP_NAME_MAX + 1], reason[BUCKET_REASON_MAX];
-        gossip_member_name(bucket->peer->member, &answer->from, name);
+        gossip_member_name(bucket->member, &answer->from, name);
         snprintf(reason, sizeof reason, "all voters must confirm a deletion, and %s did not: %.1000s", name,
                  answer->code != 0 ? answer->reason : "its answer is malformed");
         return fail_poll(bucket, poll, answer->code != 0 ? answer->code : REPLICA_E_IO, reason);
@@ -83,7 +83,7 @@ int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *
     replica_pack_bin(&payload, poll->objects, poll->n * REPLICA_ID_SIZE);
     for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
         question.to = configuration->voters[i];
-        if (REPLICA_MUTANT(BUCKET_AUDIT_ALONE) && !replica_id_equal(&question.to, &bucket->peer->self))
+        if (REPLICA_MUTANT(BUCKET_AUDIT_ALONE) && !replica_id_equal(&question.to, &bucket->self))
             continue;
         poll->waiting++;
         rv = bucket_remote_ask(bucket, &question, hear_voter, poll);
@@ -242,7 +242,7 @@ static int continue_audit(struct gossip_bucket *bucket, struct bucket_volume *vo
     }
     state = replica_volume_state(bucket_replica(bucket, volume));
     if (!replica_vector_covers(&state->applied, &audit->retirements) || state->map_lost ||
-        !retention_kept_is_known(bucket->peer)) {
+        !retention_kept_is_known(bucket->retention)) {
         gossip_update_wake(bucket->update, bucket->time.now_ms + LOOK_AGAIN_MS);
         if (bucket->time.now_ms >= audit->deadline_ms)
             end_audit(volume, REPLICA_E_BUSY, "it is still catching up");

@@ -3,7 +3,7 @@
 
 #include "bucket/gc/bucket_round.h"
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
+#include "retention/retention.h"
 
 #include <stdlib.h>
 
@@ -172,7 +172,8 @@ static int end_round(struct gossip_bucket *bucket, struct bucket_collector *coll
 static bool is_ready(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
 {
     const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, volume));
-    return bucket_owner_is_confirmed(volume) && retention_kept_is_known(bucket->peer) && !state->map_lost;
+    return bucket_owner_is_confirmed(volume) && retention_kept_is_known(bucket->retention) &&
+           !state->map_lost;
 }
 
 /* All objects count as young, so the usual rules retire none. A round can outlive its run. */

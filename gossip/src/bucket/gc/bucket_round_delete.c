@@ -9,7 +9,6 @@
 
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
-#include "peer/peer.h"
 #include "replica/mutant.h"
 
 #include <stdio.h>
@@ -149,7 +148,7 @@ static int evacuate_next(struct bucket_round *round)
         &bucket_entry(round->bucket, round->volume)->configuration;
     while (round->evacuated_n < configuration->voters_n) {
         const struct replica_id *voter = &configuration->voters[round->evacuated_n++];
-        if (!replica_id_equal(voter, &round->bucket->peer->self))
+        if (!replica_id_equal(voter, &round->bucket->self))
             return ask_to_evacuate(round, voter);
     }
     return start_audit(round, delete_unneeded);
@@ -160,7 +159,7 @@ static int on_evacuated(struct gossip_bucket *bucket, void *round, const struct 
 {
     char name[GOSSIP_NAME_MAX + 1], reason[BUCKET_REASON_MAX] = "";
     if (answer->code != 0) {
-        gossip_member_name(bucket->peer->member, &answer->from, name);
+        gossip_member_name(bucket->member, &answer->from, name);
         snprintf(reason, sizeof reason, "%s could not repack the old versions that it keeps: %.1000s", name,
                  answer->reason);
     }

@@ -1,7 +1,6 @@
 #include "bucket/gc/bucket_shares.h"
 
 #include "bucket/bucket_id_set.h"
-#include "peer/peer.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
@@ -71,8 +70,7 @@ static const uint8_t *find_chunk_id(struct walk *walk, uint32_t slot)
     if (walk->page != chunk / REPLICA_PAGE_CHUNKS) {
         walk->page = chunk / REPLICA_PAGE_CHUNKS;
         walk->bucket->update->reads++;
-        if (replica_contents_read_ids(walk->bucket->peer->contents, walk->content, walk->page, &walk->ids) !=
-            0)
+        if (replica_contents_read_ids(walk->bucket->contents, walk->content, walk->page, &walk->ids) != 0)
             replica_buffer_clear(&walk->ids);
     }
     return walk->ids.size == 0 ? NULL

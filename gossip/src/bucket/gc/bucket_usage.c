@@ -1,8 +1,8 @@
 #include "bucket/gc/bucket_usage.h"
 
-#include "peer/peer.h"
 #include "replica/coverage.h"
 #include "replica/mutant.h"
+#include "retention/retention.h"
 
 #include <stdlib.h>
 
@@ -72,8 +72,8 @@ int bucket_usage_is_referenced(struct gossip_bucket *bucket, const struct bucket
     const struct replica_content_id *content = &group->locations[0].extent.content;
     bucket->update->reads += REFERENCE_READS;
     if (REPLICA_MUTANT(BUCKET_DELETE_WHAT_IS_PREPARED))
-        return replica_map_refers(bucket->peer->map, &volume->id, content, ret_is);
-    return retention_kept_refers(bucket->peer, &volume->id, content, ret_is);
+        return replica_map_refers(bucket->map, &volume->id, content, ret_is);
+    return retention_kept_refers(bucket->retention, &volume->id, content, ret_is);
 }
 
 /* `counts` gets the location as its context. */

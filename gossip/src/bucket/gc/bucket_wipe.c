@@ -3,10 +3,9 @@
 #include "bucket/gc/bucket_collect.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
-#include "gossip/bucket_wipe.h"
-#include "peer/peer.h"
 #include "replica/purge.h"
 #include "replica/purge_bucket.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -112,7 +111,7 @@ int bucket_wipe_purged(struct gossip_bucket *bucket, struct bucket_volume *volum
     if (is_due || volume->wiper == NULL ||
         !replica_vector_covers(&replica_volume_state(replica)->applied, &applied))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it has not erased the files yet");
-    else if (bucket_point_is_running(volume) && !replica_id_equal(&caller->store, &bucket->peer->self))
+    else if (bucket_point_is_running(volume) && !replica_id_equal(&caller->store, &bucket->self))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it is writing a recovery point");
     else
         accept_poll(bucket, volume->wiper, &id, caller);
@@ -124,7 +123,7 @@ static int on_polled(struct gossip_bucket *bucket, void *wiper, const struct buc
     char name[GOSSIP_NAME_MAX + 1], reason[BUCKET_REASON_MAX];
     if (answer->code == 0)
         return end_call(bucket, wiper, answer);
-    gossip_member_name(bucket->peer->member, &answer->from, name);
+    gossip_member_name(bucket->member, &answer->from, name);
     snprintf(reason, sizeof reason, "all voters must confirm the purge, and %s did not: %.1000s", name,
              answer->reason);
     return end_call(bucket, wiper, &(struct bucket_answer){.code = answer->code, .reason = reason});
@@ -272,8 +271,7 @@ static int tick_wiper(struct gossip_bucket *bucket, struct bucket_volume *volume
     const struct gossip_volume *entry = bucket_entry(bucket, volume);
     int rv;
     if (replica_purge_state(bucket_replica(bucket, volume))->records_n == 0 || entry->deleted ||
-        entry->bucket.is_fenced ||
-        !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self)) {
+        entry->bucket.is_fenced || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self)) {
         close_wiper(bucket, volume);
         return 0;
     }
@@ -315,13 +313,12 @@ static bool has_reached_goal(const struct replica_volume *replica)
            replica_purge_bucket_load(replica, &wiped) == 0 && replica_id_equal(&wiped, &goal);
 }
 
-bool gossip_peer_bucket_is_wiped(const struct gossip_peer *peer, const struct replica_id *volume,
-                                 const char **ret_reason)
+bool bucket_wipe_is_complete(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                             const char **ret_reason)
 {
-    const struct gossip_bucket *bucket = peer->bucket;
-    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, volume);
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, volume);
     *ret_reason = NULL;
-    if (replica == NULL || gossip_control_volume(peer->control, volume) == NULL)
+    if (replica == NULL || gossip_control_volume(bucket->control, volume) == NULL)
         return false;
     for (size_t i = 0; i < bucket->volumes_n; i++) {
         const struct bucket_volume *each = bucket->volumes[i];

@@ -22,5 +22,8 @@
  * whether no wipe has ever polled it → nothing, or BUSY. */
 bucket_method_fn bucket_wipe_purged, bucket_wipe_wiped;
 extern const struct bucket_part bucket_wipe_part;
+/* As gossip_peer_bucket_is_wiped. */
+bool bucket_wipe_is_complete(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                             const char **ret_reason);
 
 #endif

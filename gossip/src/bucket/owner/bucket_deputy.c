@@ -1,7 +1,6 @@
 #include "bucket/owner/bucket_deputy.h"
 
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 
 #include <stdlib.h>
 
@@ -52,8 +51,8 @@ static int tick_deputy(struct gossip_bucket *bucket, struct bucket_volume *volum
     const struct gossip_volume *entry = bucket_entry(bucket, volume);
     const struct replica_id first = bucket_first_voter(bucket, entry, NULL);
     struct bucket_deputy *deputy = volume->deputy;
-    if (entry->deleted || entry->bucket.is_fenced || replica_id_equal(&first, &bucket->peer->self) ||
-        !gossip_configuration_is_voter(&entry->configuration, &bucket->peer->self)) {
+    if (entry->deleted || entry->bucket.is_fenced || replica_id_equal(&first, &bucket->self) ||
+        !gossip_configuration_is_voter(&entry->configuration, &bucket->self)) {
         close_deputy(bucket, volume);
         return 0;
     }

@@ -8,7 +8,6 @@
 #include "bucket/owner/bucket_owner.h"
 
 #include "bucket/format/bucket_record.h"
-#include "peer/peer.h"
 #include "replica/mutant.h"
 
 #include <stdio.h>
@@ -228,7 +227,7 @@ static int tick_owner(struct gossip_bucket *bucket, struct bucket_volume *volume
         follow_epoch(bucket, volume->owner);
     if (bucket_owner_is_fenced(bucket, volume)) /* The name of a deleted volume may be another's by now. */
         return entry->deleted ? 0 : fence_when_due(bucket, volume->owner, entry);
-    if (!replica_id_equal(&archiver, &bucket->peer->self) || bucket->is_stopping ||
+    if (!replica_id_equal(&archiver, &bucket->self) || bucket->is_stopping ||
         bucket_owner_is_silent(bucket, volume)) {
         if (volume->owner != NULL)
             volume->owner->sign_at_ms = 0; /* The next archiver may withdraw the sign. */

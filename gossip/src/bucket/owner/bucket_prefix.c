@@ -1,8 +1,8 @@
 #include "bucket/owner/bucket_prefix.h"
 
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 #include "replica/bookkeeping.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 
@@ -47,8 +47,8 @@ int bucket_prefix_check_parents(struct gossip_bucket *bucket, const char *addres
 const struct gossip_volume *bucket_prefix_predecessor(const struct gossip_bucket *bucket, const char *address)
 {
     const struct gossip_volume *last = NULL;
-    for (size_t i = 0; i < gossip_control_volumes(bucket->peer->control); i++) {
-        const struct gossip_volume *entry = gossip_control_volume_at(bucket->peer->control, i);
+    for (size_t i = 0; i < gossip_control_volumes(bucket->control); i++) {
+        const struct gossip_volume *entry = gossip_control_volume_at(bucket->control, i);
         if (entry->deleted && strcmp(entry->bucket.address, address) == 0 &&
             (last == NULL || entry->deleted_ms > last->deleted_ms))
             last = entry;
@@ -77,7 +77,7 @@ static int compare_owner(struct gossip_bucket *bucket, void *context, const stru
 int bucket_prefix_check_abandoned(struct gossip_bucket *bucket, const struct gossip_volume *predecessor,
                                   bucket_done_fn *done, void *context)
 {
-    const struct replica_volume *replica = gossip_peer_volume(bucket->peer, &predecessor->id);
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &predecessor->id);
     struct bucket_job *job = bucket_job_new(bucket, sizeof *job, predecessor, done, context);
     if (job == NULL)
         return REPLICA_E_NOMEM;

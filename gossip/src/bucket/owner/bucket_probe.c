@@ -3,7 +3,7 @@
 #include "bucket/format/bucket_page.h"
 #include "bucket/owner/bucket_prefix.h"
 #include "gossip/bucket_address.h"
-#include "peer/peer.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -241,7 +241,7 @@ static void explain(const struct gossip_bucket *bucket, struct bucket_probe *pro
                     const struct replica_id *voter, int code, const char *reason, size_t n)
 {
     char name[GOSSIP_NAME_MAX + 1];
-    gossip_member_name(bucket->peer->member, voter, name);
+    gossip_member_name(bucket->member, voter, name);
     probe->code = code == REPLICA_E_EXISTS     ? REPLICA_E_REFUSED
                   : code == REPLICA_E_NOTFOUND ? REPLICA_E_IO
                                                : code;
@@ -346,11 +346,10 @@ static bool is_target(const struct gossip_bucket *bucket, const struct replica_i
                       const struct gossip_member_record *record)
 {
     if ((record->features & GOSSIP_FEATURE_BUCKETS) == 0 ||
-        !gossip_member_is_alive(bucket->peer->member, &record->store))
+        !gossip_member_is_alive(bucket->member, &record->store))
         return false;
-    return replica_id_is_zero(volume)
-               ? (record->roles & GOSSIP_MEMBER_VOTE) != 0
-               : gossip_control_has_seat(bucket->peer->control, volume, &record->store);
+    return replica_id_is_zero(volume) ? (record->roles & GOSSIP_MEMBER_VOTE) != 0
+                                      : gossip_control_has_seat(bucket->control, volume, &record->store);
 }
 
 static int ask_targets(struct gossip_bucket *bucket, struct bucket_probe *probe,
@@ -359,8 +358,7 @@ static int ask_targets(struct gossip_bucket *bucket, struct bucket_probe *probe,
     struct gossip_member_record record;
     size_t cursor = 0;
     int rv = 0;
-    while (rv == 0 && probe->waiting_n < TARGETS_MAX &&
-           gossip_member_next(bucket->peer->member, &cursor, &record))
+    while (rv == 0 && probe->waiting_n < TARGETS_MAX && gossip_member_next(bucket->member, &cursor, &record))
         if (is_target(bucket, volume, &record))
             rv = ask_target(bucket, probe, &record.store, NULL);
     return rv;
@@ -369,7 +367,7 @@ static int ask_targets(struct gossip_bucket *bucket, struct bucket_probe *probe,
 int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
 {
     const char *address = request->bucket->address;
-    const struct gossip_volume *owner = gossip_bucket_address_owner(bucket->peer->control, address);
+    const struct gossip_volume *owner = gossip_bucket_address_owner(bucket->control, address);
     struct bucket_probe *probe;
     int rv = gossip_bucket_address_is_valid(address, strlen(address))
                  ? add_probe(bucket, address, strlen(address), &probe)
@@ -386,7 +384,7 @@ int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_
     probe->deadline_ms =
         probe->began_ms + (uint64_t)(request->timeout_ms > 0 ? request->timeout_ms : TIMEOUT_MS) * 3 / 4;
     gossip_update_wake(bucket->update, probe->deadline_ms);
-    if (!gossip_bucket_address_may_choose(&bucket->peer->principal)) {
+    if (!gossip_bucket_address_may_choose(bucket->principal)) {
         note_failure(probe, REPLICA_E_DENIED, GOSSIP_BUCKET_ADDRESS_DENIED);
     } else if (owner != NULL) {
         probe->code = REPLICA_E_REFUSED;

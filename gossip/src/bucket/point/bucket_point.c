@@ -4,7 +4,6 @@
 #include "bucket/point/bucket_point_state.h"
 
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -62,7 +61,7 @@ void bucket_point_set_last(struct gossip_bucket *bucket, struct bucket_points *p
                            struct bucket_point *point)
 {
     const bool is_of_volume = replica_id_equal(&point->archive.volume, &points->volume->id);
-    const bool is_own = is_of_volume && replica_id_equal(&point->archive.store, &bucket->peer->self);
+    const bool is_own = is_of_volume && replica_id_equal(&point->archive.store, &bucket->self);
     bucket_record_close_point(&points->last);
     points->last = *point;
     if (!is_of_volume) /* The dots of a former volume mean nothing here. */

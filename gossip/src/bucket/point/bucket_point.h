@@ -7,6 +7,7 @@
 
 #include "bucket/bucket_job.h"
 #include "bucket/format/bucket_record.h"
+#include "gossip/bucket_status.h"
 
 /* bucket_point_find.c */
 
@@ -47,5 +48,8 @@ bucket_method_fn bucket_point_status;
 /* Carries out GOSSIP_BUCKET_STOP. */
 int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
 bucket_method_fn bucket_point_stop_state;
+/* As gossip_peer_bucket_status. */
+bool bucket_point_status_find(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                              struct gossip_bucket_status *ret_status);
 
 #endif

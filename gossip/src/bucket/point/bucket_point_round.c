@@ -18,8 +18,9 @@
 
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
+#include "replica/horizon.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdlib.h>
 
@@ -53,7 +54,7 @@ static struct replica_volume *replica_of(const struct gossip_bucket *bucket, con
 static void hold_history(struct gossip_bucket *bucket, const struct point_round *round, bool holds)
 {
     struct attached_volume *attached =
-        bucket->update == NULL ? NULL : attached_volume_find(&bucket->peer->table, &round->job.entry.id);
+        bucket->update == NULL ? NULL : attached_volume_find(bucket->table, &round->job.entry.id);
     if (attached != NULL)
         attached->trim.is_archiving = holds;
 }

@@ -5,7 +5,6 @@
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/bucket_status.h"
-#include "peer/peer.h"
 #include "replica/hlc.h"
 
 #include <stdio.h>
@@ -40,7 +39,7 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
     const struct bucket_backlog_status backlog = bucket_backlog_status(bucket, volume);
     const struct bucket_points *points = volume->points;
     const char *error = bucket_owner_error(bucket, volume);
-    *status = (struct gossip_bucket_status){.archiver = bucket->peer->self,
+    *status = (struct gossip_bucket_status){.archiver = bucket->self,
                                             .backlog_bytes = backlog.bytes,
                                             .is_fenced = bucket_owner_is_fenced(bucket, volume)};
     if (error[0] == '\0' && points != NULL)
@@ -60,14 +59,13 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
     }
 }
 
-bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct replica_id *volume,
-                               struct gossip_bucket_status *ret_status)
+bool bucket_point_status_find(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                              struct gossip_bucket_status *ret_status)
 {
-    const struct gossip_bucket *bucket = peer->bucket;
-    const struct gossip_volume *entry = gossip_control_volume(peer->control, volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, volume);
     const struct replica_id archiver =
         entry == NULL ? (struct replica_id){{0}} : bucket_choose_archiver(bucket, entry);
-    for (size_t i = 0; replica_id_equal(&archiver, &peer->self) && i < bucket->volumes_n; i++)
+    for (size_t i = 0; replica_id_equal(&archiver, &bucket->self) && i < bucket->volumes_n; i++)
         if (replica_id_equal(&bucket->volumes[i]->id, volume)) {
             describe(bucket, bucket->volumes[i], ret_status);
             return true;
@@ -97,8 +95,7 @@ static bool is_in_last_point(const struct gossip_bucket *bucket, const struct bu
         return false;
     if (!replica_id_equal(&archive->volume, &points->volume->id))
         return true; /* This volume was recovered from that point. */
-    return replica_id_equal(&archive->store, &bucket->peer->self) &&
-           points->lag.walked_seq <= archive->end_seq;
+    return replica_id_equal(&archive->store, &bucket->self) && points->lag.walked_seq <= archive->end_seq;
 }
 
 static int count_place(struct gossip_bucket *bucket, struct bucket_points *points)

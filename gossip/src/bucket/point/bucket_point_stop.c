@@ -12,7 +12,7 @@
 
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/bucket_status.h"
-#include "peer/peer.h"
+#include "volume/quorum/quorum.h"
 
 #define FLUSHES_MAX     4 /* A failure may be due to an archiver that has just left. */
 #define FLUSH_SILENT_MS 3000
@@ -33,11 +33,6 @@ struct point_stop {
     size_t polled_n;     /* voters that need not be asked again */
     uint64_t poll_at_ms; /* 0: no poll is waiting */
 };
-
-void gossip_peer_bucket_begin_stop(struct gossip_peer *peer)
-{
-    peer->bucket->is_stopping = true;
-}
 
 int bucket_point_stop_state(struct gossip_bucket *bucket, struct bucket_volume *volume,
                             const struct bucket_caller *caller, const struct gossip_principal *from,
@@ -106,8 +101,8 @@ static int poll_voters(struct gossip_bucket *bucket, struct point_stop *stop)
                                                  .to = configuration->voters[stop->polled_n],
                                                  .method = BUCKET_METHOD_STOP_STATE,
                                                  .silence_ms = POLL_SILENT_MS};
-        if (!replica_id_equal(&question.to, &bucket->peer->self) &&
-            gossip_member_is_alive(bucket->peer->member, &question.to))
+        if (!replica_id_equal(&question.to, &bucket->self) &&
+            gossip_member_is_alive(bucket->member, &question.to))
             return bucket_remote_ask(bucket, &question, on_state, stop);
     }
     return end_poll(bucket, stop);
@@ -156,7 +151,7 @@ static bool has_live_majority(const struct gossip_bucket *bucket,
 {
     size_t alive_n = 0;
     for (size_t i = 0; i < configuration->voters_n; i++)
-        alive_n += gossip_member_is_alive(bucket->peer->member, &configuration->voters[i]);
+        alive_n += gossip_member_is_alive(bucket->member, &configuration->voters[i]);
     return alive_n > configuration->voters_n / 2;
 }
 
@@ -217,7 +212,7 @@ int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_req
     struct bucket_volume *volume = bucket_find(bucket, &request->volume);
     struct bucket_points *points;
     bucket->is_stopping = true;
-    if (volume == NULL || !gossip_control_has_seat(bucket->peer->control, &volume->id, &bucket->peer->self) ||
+    if (volume == NULL || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self) ||
         bucket_owner_is_silent(bucket, volume)) {
         gossip_update_answer(bucket->update, request->token, 0, NULL, false);
         return 0;

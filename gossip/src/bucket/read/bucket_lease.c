@@ -1,7 +1,6 @@
 #include "bucket/read/bucket_lease.h"
 
 #include "bucket/read/bucket_read.h"
-#include "peer/peer.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -43,7 +42,7 @@ static struct replica_id choose_tracker(const struct gossip_bucket *bucket, cons
     uint64_t best_rank = 0;
     for (size_t i = 0; i < configuration->voters_n; i++) {
         const struct replica_id *voter = &configuration->voters[i];
-        const uint64_t rank = (uint64_t)gossip_member_is_alive(bucket->peer->member, voter) << 63 |
+        const uint64_t rank = (uint64_t)gossip_member_is_alive(bucket->member, voter) << 63 |
                               (uint64_t)!replica_id_equal(voter, skipped) << 62 |
                               gossip_mix(subject ^ hash_id(voter)) >> 2;
         if (rank >= best_rank) {
@@ -151,7 +150,7 @@ static uint64_t hash_zone(const struct gossip_bucket *bucket, const struct repli
 {
     struct gossip_member_record record;
     uint64_t hash = 0;
-    if (!gossip_member_find(bucket->peer->member, store, &record))
+    if (!gossip_member_find(bucket->member, store, &record))
         return 0;
     for (const char *at = record.zone; *at != '\0'; at++)
         hash = gossip_mix(hash ^ (uint8_t)*at);
@@ -178,7 +177,7 @@ static bool stands(const struct gossip_bucket *bucket, const struct bucket_lease
 {
     uint32_t age_ms = request->age_ms;
     if (replica_id_is_zero(&lease->lessee) || replica_id_equal(&lease->lessee, asker) ||
-        !gossip_member_is_alive(bucket->peer->member, &lease->lessee))
+        !gossip_member_is_alive(bucket->member, &lease->lessee))
         return false;
     for (size_t i = 0; i < request->known_n; i++)
         if (replica_id_equal(&request->known[i].store, &lease->lessee))
@@ -234,13 +233,12 @@ static void decide(struct gossip_bucket *bucket, struct bucket_lease *leases,
 static bool serves_itself(const struct gossip_bucket *bucket, const struct bucket_caller *caller,
                           const struct bucket_lease_request *request)
 {
-    struct gossip_peer *peer = bucket->peer;
     bool refers = false;
     bucket->update->reads += 2;
     return request->content.length <= REPLICA_CHUNK_SIZE && request->age_ms == BUCKET_LEASE_NEVER &&
-           hash_zone(bucket, &caller->store) == hash_zone(bucket, &peer->self) &&
-           replica_contents_state(peer->contents, &request->content) >= REPLICA_CONTENTS_FILLED &&
-           replica_map_refers(peer->map, &caller->volume, &request->content, &refers) == 0 && refers;
+           hash_zone(bucket, &caller->store) == hash_zone(bucket, &bucket->self) &&
+           replica_contents_state(bucket->contents, &request->content) >= REPLICA_CONTENTS_FILLED &&
+           replica_map_refers(bucket->map, &caller->volume, &request->content, &refers) == 0 && refers;
 }
 
 int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
@@ -259,7 +257,7 @@ int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
     if (reads == NULL || reads->leases == NULL)
         return REPLICA_E_NOMEM;
     if (serves_itself(bucket, caller, &request))
-        (void)refer(&answer, &bucket->peer->self);
+        (void)refer(&answer, &bucket->self);
     else
         decide(bucket, reads->leases, &request, &caller->store, &answer);
     replica_pack_array(&out, 2);

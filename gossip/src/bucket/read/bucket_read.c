@@ -7,7 +7,6 @@
 #include "bucket/read/bucket_read.h"
 
 #include "bucket/bucket_data_key.h"
-#include "peer/peer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,7 +82,7 @@ static struct url *find_url(struct bucket_reader *reader, const struct bucket_do
 static int fail(struct bucket_download *download, int code, const char *cause)
 {
     struct gossip_bucket *bucket = download->reader->bucket;
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &download->volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
     char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
     replica_catalog_object_key(&download->object, key);
     if (entry == NULL || (strstr(cause, key) != NULL && strstr(cause, entry->bucket.address) != NULL))
@@ -134,14 +133,14 @@ static int send_order(struct bucket_download *download, const struct gossip_volu
 
 int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download)
 {
-    const struct gossip_peer *peer = reader->bucket->peer;
-    const struct gossip_volume *entry = gossip_control_volume(peer->control, &download->volume);
+    const struct gossip_bucket *bucket = reader->bucket;
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
     const struct url *url;
     download->reader = reader;
     download->may_renew = false;
     if (entry == NULL)
         return REPLICA_E_NOTFOUND;
-    if (gossip_control_has_seat(peer->control, &download->volume, &peer->self))
+    if (gossip_control_has_seat(bucket->control, &download->volume, &bucket->self))
         return send_order(download, entry, NULL);
     url = find_url(reader, download);
     download->may_renew = url != NULL;
@@ -230,7 +229,7 @@ static int resume_waiting(const struct batch *batch, const struct replica_id *ob
                           const struct signature *signature)
 {
     struct bucket_reader *reader = batch->reader;
-    const struct gossip_volume *entry = gossip_control_volume(reader->bucket->peer->control, &batch->volume);
+    const struct gossip_volume *entry = gossip_control_volume(reader->bucket->control, &batch->volume);
     const struct url *url = signature->code == 0 ? add_url(batch, object, signature) : NULL;
     char cause[BUCKET_REASON_MAX / 2] = "the volume no longer exists";
     struct swarm_link resumed;

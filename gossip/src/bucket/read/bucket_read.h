@@ -8,33 +8,9 @@
 #define GOSSIP_SRC_BUCKET_READ_H
 
 #include "bucket/bucket.h"
-#include "transfer/swarm_table.h"
+#include "transfer/swarm_bucket.h"
 
 /* bucket_locate.c */
-
-/* A large content has thousands of locations, so those of the most recently used ones stay in memory. */
-#define BUCKET_LOCATE_CACHED 16
-/* Objects that have failed, and that one fetch avoids. */
-#define BUCKET_LOCATE_AVOIDED_MAX 8
-
-struct bucket_located {
-    struct replica_id volume;
-    struct replica_content_id content;
-    uint64_t seq, used;
-    struct replica_location *locations;
-    size_t n, capacity;
-};
-
-/* It starts as zeros. */
-struct bucket_locator {
-    struct bucket_located cached[BUCKET_LOCATE_CACHED], scratch;
-    uint64_t uses;
-};
-
-struct bucket_avoided {
-    struct replica_id objects[BUCKET_LOCATE_AVOIDED_MAX];
-    size_t n;
-};
 
 /* The best location of a slot in the newest map: one that is not retired, and then one that is verified. avoided may be
  * NULL. Errors: NOTFOUND (also if the volume has no bucket), CORRUPT, IO, NOMEM. */
@@ -46,23 +22,6 @@ void bucket_locate_forget(struct bucket_locator *locator, const struct replica_c
 void bucket_locate_close(struct bucket_locator *locator);
 
 /* bucket_read.c */
-
-struct bucket_reader;
-
-/* The caller owns it, and keeps it and its extents until `done` is invoked. A failure's reason names the bucket and the
- * object. */
-struct bucket_download {
-    struct replica_id volume, object;
-    const struct replica_extent *extents; /* They are stored, and reported by PIECE events. */
-    size_t extents_n;
-    uint64_t size; /* Without extents, so many bytes from the start of the object are the answer's data. */
-    bucket_done_fn *done;
-    void *context;
-    /* Private: */
-    struct bucket_reader *reader;
-    struct swarm_link waiting; /* for a URL */
-    bool may_renew;            /* Its URL came from the cache, and may have been revoked. */
-};
 
 /* Errors: NOMEM. */
 int bucket_read_new(struct gossip_bucket *bucket, struct bucket_reader **ret_reader);

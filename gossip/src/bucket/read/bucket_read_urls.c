@@ -4,7 +4,6 @@
 
 #include "bucket/bucket_data_key.h"
 #include "gossip/access.h"
-#include "peer/peer.h"
 
 #include <stdlib.h>
 
@@ -104,7 +103,7 @@ static int sign(struct gossip_bucket *bucket, const struct bucket_volume *volume
     }
     if (rv != 0)
         return rv;
-    if (gossip_access_check(bucket->peer->control, &access) != 0) {
+    if (gossip_access_check(bucket->control, &access) != 0) {
         pack_item(item, REPLICA_E_UNAVAILABLE, UNRECORDED, sizeof UNRECORDED - 1, 0);
         return 0;
     }

@@ -16,10 +16,10 @@
 #include "bucket/point/bucket_point.h"
 #include "cluster/control/control.h"
 #include "gossip/bucket_address.h"
-#include "peer/peer.h"
 #include "replica/archive_import.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -190,7 +190,7 @@ static int take_fenced(struct gossip_bucket *bucket, void *context, const struct
 static int fence_and_create(struct gossip_bucket *bucket, struct recovery *recovery)
 {
     const struct gossip_volume *owner =
-        gossip_bucket_address_owner(bucket->peer->control, recovery->request.address);
+        gossip_bucket_address_owner(bucket->control, recovery->request.address);
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
     if (owner == NULL || strcmp(owner->bucket.address, recovery->request.address) != 0 ||
         owner->bucket.epoch >= recovery->entry.bucket.epoch)
@@ -273,11 +273,10 @@ static const char *find_objection(const struct gossip_bucket *bucket, const stru
     if (recovery->request.needs_encryption && !is_encrypted(recovery))
         return "its newest recovery point is not encrypted. If the volume was encrypted, that point is "
                "forged, so delete it; otherwise use --allow-unencrypted";
-    if ((point->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 &&
-        !bucket->peer->principal.is_encrypted)
+    if ((point->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 && !bucket->principal->is_encrypted)
         return "the volume requires encrypted storage; run the command on a node whose data directory is "
                "encrypted";
-    if (has_older_member(bucket->peer->control, point->features))
+    if (has_older_member(bucket->control, point->features))
         return "a voter of this cluster lacks features that the volume uses; upgrade all voters first";
     return NULL;
 }
@@ -349,10 +348,10 @@ static int take_claim(struct gossip_bucket *bucket, void *context, const struct 
  * recovery that was interrupted here. */
 static bool is_owner_alive(const struct gossip_bucket *bucket, const struct bucket_ownership *ownership)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &ownership->owner);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &ownership->owner);
     if (entry != NULL)
         return !entry->deleted && !entry->bucket.is_fenced;
-    return ownership->is_alive && gossip_peer_volume(bucket->peer, &ownership->owner) == NULL;
+    return ownership->is_alive && attached_volume_replica(bucket->table, &ownership->owner) == NULL;
 }
 
 static int take_ownership(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -380,19 +379,19 @@ static int take_ownership(struct gossip_bucket *bucket, void *context, const str
 
 /* Requests */
 
-static bool can_vote(const struct gossip_peer *peer)
+static bool can_vote(const struct gossip_bucket *bucket)
 {
     struct gossip_member_record record;
-    return gossip_bucket_address_may_choose(&peer->principal) &&
-           (gossip_configuration_has_seat(gossip_control_members(peer->control), &peer->self) ||
-            (gossip_member_find(peer->member, &peer->self, &record) &&
+    return gossip_bucket_address_may_choose(bucket->principal) &&
+           (gossip_configuration_has_seat(gossip_control_members(bucket->control), &bucket->self) ||
+            (gossip_member_find(bucket->member, &bucket->self, &record) &&
              (record.roles & GOSSIP_MEMBER_VOTE) != 0));
 }
 
 /* The control log would refuse the volume for these reasons, but only after the claim. */
 static int take_lookup(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    const struct gossip_control *control = bucket->peer->control;
+    const struct gossip_control *control = bucket->control;
     struct recovery *recovery = context;
     const struct gossip_bucket_recovery *request = &recovery->request;
     const struct gossip_volume *owner = gossip_bucket_address_owner(control, request->address);
@@ -402,7 +401,7 @@ static int take_lookup(struct gossip_bucket *bucket, void *context, const struct
                     request->name);
     if (answer->code != REPLICA_E_NOTFOUND)
         return fail(bucket, recovery, answer->code, "%s", answer->reason);
-    if (!can_vote(bucket->peer))
+    if (!can_vote(bucket))
         return fail(bucket, recovery, REPLICA_E_DENIED, NOT_A_VOTER);
     if (has_older_member(control, GOSSIP_FEATURE_BUCKETS))
         return fail(bucket, recovery, REPLICA_E_REFUSED,
@@ -452,7 +451,7 @@ int bucket_recover_request(struct gossip_bucket *bucket, uint64_t token,
     if (!gossip_volume_name_valid(request->name, strlen(request->name)) ||
         !gossip_bucket_address_is_valid(request->address, strlen(request->address)))
         return fail(bucket, recovery, REPLICA_E_INVALID, "the volume's name or the bucket's URL is invalid");
-    if (!gossip_bucket_address_may_choose(&bucket->peer->principal))
+    if (!gossip_bucket_address_may_choose(bucket->principal))
         return fail(bucket, recovery, REPLICA_E_DENIED, NOT_A_VOTER);
     bucket->update->again = true;
     return call_control(

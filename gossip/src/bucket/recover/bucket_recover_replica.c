@@ -4,9 +4,9 @@
  *   READING ──▶ RETIRING ──▶ SEALING ──▶ CHECKPOINTING ──▶ SYNCING */
 #include "bucket/recover/bucket_recover.h"
 
-#include "peer/peer.h"
 #include "replica/archive_import.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -49,18 +49,17 @@ int bucket_recover_replica_new(struct gossip_bucket *bucket, const struct gossip
                                const struct bucket_point *point, uint64_t until_ms,
                                struct bucket_recover_replica **ret_replica)
 {
-    struct gossip_peer *peer = bucket->peer;
-    const struct replica_archive_import_options options = {.archive = point->archive,
-                                                           .until_ms = until_ms,
-                                                           .actor = {.store = peer->self, .epoch = 1},
-                                                           .times_ms =
-                                                               peer->replication.options.history_min_ms / 4};
+    const struct replica_archive_import_options options = {
+        .archive = point->archive,
+        .until_ms = until_ms,
+        .actor = {.store = bucket->self, .epoch = 1},
+        .times_ms = bucket->replication->options.history_min_ms / 4};
     struct bucket_recover_replica *replica = calloc(1, sizeof *replica);
     int rv = replica == NULL ? REPLICA_E_NOMEM : bucket_record_copy_point(point, &replica->point);
     if (rv == 0)
         rv = replica_archive_import_new(&options, &replica->import);
     if (rv == 0)
-        rv = attached_volume_open(&peer->table, &entry->id, &bucket->update->log, &replica->attached);
+        rv = attached_volume_open(bucket->table, &entry->id, &bucket->update->log, &replica->attached);
     if (rv != 0) {
         bucket_recover_replica_destroy(bucket, &replica);
         return rv;
@@ -68,7 +67,7 @@ int bucket_recover_replica_new(struct gossip_bucket *bucket, const struct gossip
     replica->entry = *entry;
     gossip_random_id(&bucket->random, &replica->commit);
     /* Without its record in the log, a crash would leave records in the map that nothing erases. */
-    replica->batch = peer->batch;
+    replica->batch = bucket->running->batch;
     bucket->update->sync = bucket->update->again = true;
     *ret_replica = replica;
     return 0;
@@ -255,7 +254,7 @@ int bucket_recover_replica_read(struct gossip_bucket *bucket, struct bucket_reco
     rv = request_parts(bucket, replica);
     if (rv != 0)
         return rv;
-    if (bucket->peer->synced < replica->batch || count_unapplied(replica) > UNAPPLIED_MAX)
+    if (bucket->running->synced < replica->batch || count_unapplied(replica) > UNAPPLIED_MAX)
         return wait_for_store(bucket);
     if (replica->imported_n == replica->point.archive.parts_n)
         return count_unapplied(replica) > 0 ? wait_for_store(bucket) : check_time(replica, ret_reason);
@@ -318,11 +317,11 @@ static int checkpoint(struct gossip_bucket *bucket, struct bucket_recover_replic
     if (count_unapplied(replica) > 0 || attached->checkpointing)
         return wait_for_store(bucket);
     if (replica_volume_state(attached->volume)->checkpoint_seq < count_commits(replica)) {
-        rv = apply_checkpoint(&bucket->peer->replication, attached, bucket->update);
+        rv = apply_checkpoint(bucket->replication, attached, bucket->update);
         return rv != 0 ? rv : wait_for_store(bucket);
     }
     rv = replica_archive_import_finish(replica->import, attached->volume, &bucket->update->log);
-    replica->batch = bucket->peer->batch;
+    replica->batch = bucket->running->batch;
     attached_volume_mark(attached, replica->batch, bucket->update);
     replica->stage = SYNCING;
     return rv != 0 ? rv : wait_for_store(bucket);
@@ -338,7 +337,7 @@ int bucket_recover_replica_seal(struct gossip_bucket *bucket, struct bucket_reco
     if (replica->stage == CHECKPOINTING)
         return checkpoint(bucket, replica);
     if (replica->stage == SYNCING)
-        return bucket->peer->synced < replica->batch ? wait_for_store(bucket) : 0;
+        return bucket->running->synced < replica->batch ? wait_for_store(bucket) : 0;
     if (!may_import(bucket, replica))
         return go_on(bucket);
     if (replica->stage == RETIRING)

@@ -9,9 +9,10 @@
 #include "bucket/write/bucket_confirm.h"
 #include "gossip/access.h"
 #include "gossip/scope.h"
-#include "peer/peer.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum.h"
+#include "volume/quorum/quorum_bucket.h"
 
 #include <stdlib.h>
 
@@ -49,21 +50,12 @@ struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const s
     return ticket;
 }
 
-int bucket_register_refusal(const struct gossip_volume *entry, const char **ret_reason)
-{
-    *ret_reason = entry->deleted
-                      ? "the volume was deleted"
-                      : "the volume is read-only, because it was recovered elsewhere and that copy now "
-                        "owns its bucket; write to the recovered volume";
-    return entry->deleted ? REPLICA_E_DELETED : entry->bucket.is_fenced ? REPLICA_E_READONLY : 0;
-}
-
 /* True if the caller has been answered. */
 static bool refuses(struct gossip_bucket *bucket, const struct bucket_volume *volume,
                     const struct bucket_caller *caller)
 {
     const char *reason;
-    const int code = bucket_register_refusal(bucket_entry(bucket, volume), &reason);
+    const int code = quorum_bucket_refusal(bucket_entry(bucket, volume), &reason);
     if (code != 0)
         bucket_remote_fail(bucket, caller, code, reason);
     return code != 0;
@@ -203,7 +195,7 @@ static int check_size(struct gossip_bucket *bucket, struct registration *registr
 static bool is_from_seat(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
                          const struct gossip_principal *from)
 {
-    return gossip_control_from_seat(bucket->peer->control, &volume->id, from) ||
+    return gossip_control_from_seat(bucket->control, &volume->id, from) ||
            REPLICA_MUTANT(BUCKET_VERIFY_ANY_WRITER);
 }
 
@@ -343,7 +335,7 @@ static int on_copied(struct gossip_bucket *bucket, void *context, const struct b
 static int order_copy(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
-    const struct gossip_volume *origin = gossip_control_volume(bucket->peer->control, &registration->origin);
+    const struct gossip_volume *origin = gossip_control_volume(bucket->control, &registration->origin);
     const struct bucket_answer gone = {.code = REPLICA_E_DELETED, .reason = "the source volume was deleted"};
     struct gossip_bucket_order *order;
     if (has_failed(bucket, registration, origin == NULL ? &gone : answer) || origin == NULL)
@@ -374,10 +366,10 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
     read_sizes(payload, &source);
     if (replica_pack_read_array(payload, BUCKET_REGISTER_LOCATIONS_MAX, &n) != 0)
         return REPLICA_E_MALFORMED;
-    origin = gossip_control_volume(bucket->peer->control, &origin_id);
+    origin = gossip_control_volume(bucket->control, &origin_id);
     if (origin == NULL || origin->bucket.address[0] == '\0' || !gossip_scope_allows(from, origin, false) ||
-        !gossip_scope_allows(&bucket->peer->principal, origin, false) ||
-        gossip_access_check_copy(bucket->peer->control, &origin_id, &from->store, &volume->id) != 0) {
+        !gossip_scope_allows(bucket->principal, origin, false) ||
+        gossip_access_check_copy(bucket->control, &origin_id, &from->store, &volume->id) != 0) {
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "the source volume has no bucket, or this node or the voter may not read it");
         return 0;

@@ -24,8 +24,6 @@ struct bucket_ticket {
 };
 struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const struct replica_id *writer,
                                            uint64_t size, uint64_t index_size);
-/* DELETED or READONLY, with a constant reason, if nothing may be added to the volume's bucket; otherwise 0. */
-int bucket_register_refusal(const struct gossip_volume *entry, const char **ret_reason);
 /* Whether a copy of an object is usable in the target. Each encrypted volume has its own keys. */
 bool bucket_register_can_copy(const struct gossip_volume *origin, const struct gossip_volume *target);
 /* Looks an object up in the newest catalog. Errors: STALE (it is retired), NOTFOUND, CORRUPT, IO, NOMEM. */

@@ -7,8 +7,8 @@
 
 #include "bucket/bucket_job.h"
 #include "bucket/write/bucket_quota.h"
-#include "peer/peer.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum.h"
 
 #include <stdlib.h>
 
@@ -250,7 +250,7 @@ static int take_inherited(struct gossip_bucket *bucket, const struct registratio
 /* The copy of a location that is verified in the origin is verified, too. AGAIN until 0. */
 static int confirm_copies(struct gossip_bucket *bucket, struct registration *registration)
 {
-    struct replica_volume *origin = gossip_peer_volume(bucket->peer, &registration->origin);
+    struct replica_volume *origin = attached_volume_replica(bucket->table, &registration->origin);
     for (; origin != NULL && registration->confirmed < registration->locations_n; registration->confirmed++) {
         struct replica_location *copy = &registration->locations[registration->confirmed];
         const struct replica_location source = {.extent = copy->extent,

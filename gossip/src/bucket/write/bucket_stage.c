@@ -15,8 +15,8 @@
 
 #include "bucket/gc/bucket_collect.h"
 #include "bucket/write/bucket_confirm.h"
-#include "peer/peer.h"
 #include "replica/mutant.h"
+#include "retention/retention.h"
 #include "transfer/swarm_table.h"
 
 #include <stdlib.h>
@@ -339,9 +339,8 @@ static int match_item(struct gossip_bucket *bucket, struct stage *stage, const s
 {
     const struct written *written = find_written(stage->volume->stages, &item->content);
     bool is_known = written != NULL && written->is_scanned;
-    const int rv = written != NULL
-                       ? 0
-                       : replica_map_refers(bucket->peer->map, &stage->volume->id, &item->content, &is_known);
+    const int rv =
+        written != NULL ? 0 : replica_map_refers(bucket->map, &stage->volume->id, &item->content, &is_known);
     bucket->update->reads++;
     if (rv != 0 || (is_known && replica_id_is_zero(&stage->origin)))
         return rv;
@@ -377,9 +376,10 @@ static int match(struct gossip_bucket *bucket, struct stage *stage)
 
 static struct replica_volume *find_origin(const struct gossip_bucket *bucket, const struct stage *stage)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &stage->origin);
-    return entry == NULL || entry->bucket.address[0] == '\0' ? NULL
-                                                             : gossip_peer_volume(bucket->peer, &entry->id);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &stage->origin);
+    return entry == NULL || entry->bucket.address[0] == '\0'
+               ? NULL
+               : attached_volume_replica(bucket->table, &entry->id);
 }
 
 static int on_ids_fetched(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -442,7 +442,7 @@ static int plan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
     item->is_planned = true;
     /* The base of this derived content is not in the bucket yet. The voters have it, and need only the changed chunks. */
     if (stage->planner.lacks_unchanged && !item->is_claimed_by_others && !stage->status.has_insisted &&
-        replica_contents_is_derived(bucket->peer->contents, &item->content)) {
+        replica_contents_is_derived(bucket->contents, &item->content)) {
         stage->plan.spans_n = stage->spans_before;
         stage->plan.reused_n = stage->reused_before;
     }
@@ -472,7 +472,7 @@ static int examine_catalog(struct gossip_bucket *bucket, const struct stage *sta
     verdict->is_trusted = verdict->is_covered && REPLICA_MUTANT(BUCKET_TRUST_ANY_CLAIM);
     if (rv == 0 && verdict->is_covered && !verdict->is_trusted)
         rv = replica_catalog_covers(replica_volume_map(replica), seq, content, &bucket->update->reads,
-                                    bucket_stage_plan_is_trusted, &bucket->peer->self, &verdict->is_trusted);
+                                    bucket_stage_plan_is_trusted, &bucket->self, &verdict->is_trusted);
     return rv;
 }
 
@@ -481,18 +481,17 @@ static int examine_catalog(struct gossip_bucket *bucket, const struct stage *sta
 static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage, struct item *item,
                         bool *ret_needs)
 {
-    const struct gossip_peer *peer = bucket->peer;
     const bool is_copy = !replica_id_is_zero(&stage->origin), insists = stage->status.has_insisted;
     const struct written *written = find_written(stage->volume->stages, &item->content);
     const bool is_own = is_copy || written != NULL;
     struct verdict verdict = {.is_here = false};
-    int rv = replica_map_refers(peer->map, &stage->volume->id, &item->content, &verdict.is_in_volume);
+    int rv = replica_map_refers(bucket->map, &stage->volume->id, &item->content, &verdict.is_in_volume);
     bucket->update->reads += 2;
     *ret_needs = false;
     if (rv != 0 || (verdict.is_in_volume && !is_own && !insists))
         return rv;
-    if (!is_copy && replica_contents_state(peer->contents, &item->content) < REPLICA_CONTENTS_FILLED &&
-        !replica_contents_is_derived(peer->contents, &item->content))
+    if (!is_copy && replica_contents_state(bucket->contents, &item->content) < REPLICA_CONTENTS_FILLED &&
+        !replica_contents_is_derived(bucket->contents, &item->content))
         return 0;
     rv = examine_catalog(bucket, stage, &item->content, &verdict);
     item->is_claimed_by_others =
@@ -679,7 +678,7 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }
     if (stage->phase == UPLOADING && now_ms >= stage->check_at_ms) {
-        rv = retention_kept_refers(bucket->peer, &stage->volume->id,
+        rv = retention_kept_refers(bucket->retention, &stage->volume->id,
                                    &stage->items[stage->at++ % stage->n].content, &is_referenced);
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }

@@ -20,17 +20,6 @@ int bucket_stage_add(struct bucket_volume *volume, const struct replica_id *comm
 int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct replica_id *commit, const struct replica_id *origin);
 
-struct bucket_stage_status {
-    bool is_done;
-    struct bucket_upload_progress progress;
-    /* When it is done: */
-    struct replica_vector deps; /* covers the locations on which the commit relies */
-    bool has_rest;              /* Some new data has to go to the voters. */
-    bool has_insisted;          /* A repetition would upload nothing more. */
-    int code;                   /* of the upload that failed */
-    const char *reason;         /* with a code; borrowed until the stage ends */
-    bool is_fatal; /* The voters would rely on another node's claim instead of fetching the data. */
-};
 /* False: the commit has no stage. */
 bool bucket_stage_status(const struct bucket_volume *volume, const struct replica_id *commit,
                          struct bucket_stage_status *ret_status);

@@ -4,7 +4,6 @@
  * in *windows*: first the slots of the ids, then the chunks of each page. */
 #include "bucket/write/bucket_stage.h"
 
-#include "peer/peer.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
@@ -63,7 +62,7 @@ int bucket_stage_plan_begin(struct gossip_bucket *bucket, struct stage_planner *
     planner->slot = 0;
     planner->source = planner->is_copy ? *content : *previous;
     planner->lacks_unchanged =
-        !planner->is_copy && replica_contents_derived_base(bucket->peer->contents, content, &planner->source);
+        !planner->is_copy && replica_contents_derived_base(bucket->contents, content, &planner->source);
     rv = list_usable(bucket, replica, content, &planner->own);
     if (rv == 0)
         rv = list_usable(bucket, planner->is_copy ? origin : replica, &planner->source, &planner->reusable);
@@ -86,7 +85,7 @@ void bucket_stage_plan_close(struct stage_planner *planner)
 static int compare_page(struct gossip_bucket *bucket, struct stage_planner *planner, uint32_t page,
                         struct window *window)
 {
-    struct replica_contents *contents = bucket->peer->contents;
+    struct replica_contents *contents = bucket->contents;
     const struct replica_buffer *ids = &planner->ids, *others = &planner->source_ids;
     struct replica_hash zero;
     int rv = replica_contents_read_ids(contents, &planner->source, page, &planner->source_ids);
@@ -137,7 +136,7 @@ static void mark_located(struct gossip_bucket *bucket, const struct stage_planne
     for (size_t i = 0; i < planner->own.n; i++) {
         uint32_t at, end;
         intersect(window, window->first, &planner->own.items[i].extent, &at, &end);
-        if (at < end && bucket_stage_plan_is_trusted(&bucket->peer->self, &planner->own.items[i]))
+        if (at < end && bucket_stage_plan_is_trusted(&bucket->self, &planner->own.items[i]))
             memset(window->states + at, SLOT_LOCATED, end - at);
     }
 }

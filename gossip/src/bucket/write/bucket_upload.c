@@ -2,8 +2,8 @@
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "bucket/owner/bucket_owner.h"
-#include "peer/peer.h"
 #include "replica/merkle.h"
+#include "volume/quorum/quorum.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -124,12 +124,12 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
 static bool may_be_quiet(const struct gossip_bucket *bucket, const struct upload *upload)
 {
     return upload->plan.is_hasty &&
-           !gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
+           !gossip_control_has_seat(bucket->control, &upload->volume->id, &bucket->self);
 }
 
 void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct upload *upload)
 {
-    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
+    struct attached_volume *attached = attached_volume_find(bucket->table, &upload->volume->id);
     if (may_be_quiet(bucket, upload) && upload->packer.span == upload->plan.spans_n)
         attached->quiet_until_ms = bucket->time.now_ms + QUIET_MS;
 }
@@ -137,7 +137,7 @@ void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct u
 /* Makes this node apply the upload's locations, so that another attempt finds them. */
 static void pull(struct gossip_bucket *bucket, const struct upload *upload)
 {
-    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &upload->volume->id);
+    struct attached_volume *attached = attached_volume_find(bucket->table, &upload->volume->id);
     if (attached == NULL)
         return;
     attached->quiet_until_ms =
@@ -303,8 +303,7 @@ static size_t count_undigested(const struct upload *upload)
 /* AGAIN: no transfer can be added now. A voter issues its own ids, so it makes the check of bucket_register.c itself. */
 static int add_new(struct gossip_bucket *bucket, struct upload *upload)
 {
-    const bool is_seat =
-        gossip_control_has_seat(bucket->peer->control, &upload->volume->id, &bucket->peer->self);
+    const bool is_seat = gossip_control_has_seat(bucket->control, &upload->volume->id, &bucket->self);
     struct bucket_span missing;
     uint32_t count;
     int rv;
@@ -334,8 +333,8 @@ static int add_new(struct gossip_bucket *bucket, struct upload *upload)
 static int add_copy(struct gossip_bucket *bucket, struct upload *upload)
 {
     const struct replica_location *first = &upload->plan.reused[upload->reused];
-    struct replica_volume *origin = gossip_peer_volume(bucket->peer, &upload->plan.origin);
-    const struct gossip_volume *entry = gossip_control_volume(bucket->peer->control, &upload->plan.origin);
+    struct replica_volume *origin = attached_volume_replica(bucket->table, &upload->plan.origin);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &upload->plan.origin);
     struct replica_object source;
     uint64_t needed = 0;
     size_t n = 0;
@@ -427,7 +426,7 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
     int refusal, rv = 0;
     if (volume->uploads == NULL)
         return 0;
-    refusal = bucket_register_refusal(bucket_entry(bucket, volume), &reason);
+    refusal = quorum_bucket_refusal(bucket_entry(bucket, volume), &reason);
     for (const struct upload *upload = volume->uploads->first; upload != NULL; upload = upload->next)
         (void)add_load(upload, &load);
     for (struct upload *upload = volume->uploads->first; upload != NULL && rv == 0; upload = upload->next) {

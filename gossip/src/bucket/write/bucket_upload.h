@@ -10,6 +10,7 @@
 #define GOSSIP_SRC_BUCKET_UPLOAD_H
 
 #include "bucket/bucket.h"
+#include "volume/quorum/quorum_bucket.h"
 
 /* Slots of a content that are to be uploaded. */
 struct bucket_span {
@@ -49,10 +50,6 @@ void bucket_upload_close_plan(struct bucket_plan *plan);
 int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume, struct bucket_plan *plan,
                       bucket_done_fn *done, void *context);
 
-struct bucket_upload_progress {
-    uint64_t bytes, total;
-    bool is_moving; /* Data is being transferred, and a transfer that stalls ends with an error of its own. */
-};
 /* Zeros if there is no such upload. */
 struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume *volume, const void *context);
 

@@ -1,7 +1,6 @@
 /* Packs the spans of an upload into objects, in their order. Chunks of zeros become holes. */
 #include "bucket/write/bucket_upload_transfer.h"
 
-#include "peer/peer.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -47,7 +46,7 @@ static int is_hole(struct gossip_bucket *bucket, struct packer *packer,
     if (replica_merkle_chunk_size(content->length, chunk) < REPLICA_CHUNK_SIZE)
         return 0;
     if (packer->ids.size == 0 || packer->page != page) {
-        const int rv = replica_contents_read_ids(bucket->peer->contents, content, page, &packer->ids);
+        const int rv = replica_contents_read_ids(bucket->contents, content, page, &packer->ids);
         bucket->update->reads += PAGE_READS;
         packer->page = page;
         if (rv != 0) {

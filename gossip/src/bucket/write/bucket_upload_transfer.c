@@ -7,7 +7,6 @@
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "bucket/bucket_data_key.h"
-#include "peer/peer.h"
 
 #include <stdlib.h>
 
@@ -321,14 +320,13 @@ static int on_digest(struct gossip_bucket *bucket, void *context, const struct b
 
 static int begin_sending(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    const struct gossip_peer *peer = bucket->peer;
     struct bucket_ticket ticket;
-    if (!gossip_control_has_seat(peer->control, &transfer->upload->volume->id, &peer->self)) {
+    if (!gossip_control_has_seat(bucket->control, &transfer->upload->volume->id, &bucket->self)) {
         transfer->stage = TRANSFER_DIGESTING;
         return bucket_call_shell(bucket, new_body_order(bucket, transfer, GOSSIP_BUCKET_DIGEST), on_digest,
                                  transfer);
     }
-    ticket = bucket_register_issue(bucket, &peer->self, transfer->object.size, transfer->object.index_size);
+    ticket = bucket_register_issue(bucket, &bucket->self, transfer->object.size, transfer->object.index_size);
     return put(bucket, transfer, &ticket, NULL, 0);
 }
 
@@ -348,7 +346,7 @@ static int on_fetched(struct gossip_bucket *bucket, void *context, const struct 
 static int fetch_extent(struct gossip_bucket *bucket, struct transfer *transfer,
                         const struct replica_extent *extent, bool may_fetch)
 {
-    struct replica_contents *contents = bucket->peer->contents;
+    struct replica_contents *contents = bucket->contents;
     const struct replica_content_id *content = &extent->content;
     const uint32_t end = extent->first + extent->count;
     int rv = 0;

@@ -154,6 +154,7 @@ struct gossip_quorum {
     const struct gossip_control *control;
     struct replica_views *views;
     struct gossip_bucket *bucket; /* uploads the data of commits */
+    const struct quorum_bucket_ops *bucket_ops;
     struct gossip_principal self; /* our own credential */
     int failed;                   /* the code with which a write or sync failed: this store votes no more */
     uint64_t

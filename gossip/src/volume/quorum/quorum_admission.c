@@ -471,7 +471,7 @@ int quorum_admission_event(struct gossip_quorum *quorum, const struct gossip_quo
 
 /* Returns whether the writer's piece is progress. */
 static bool take_proof(const struct gossip_quorum *quorum, struct admission *admission,
-                       const struct gossip_peer_event *event, struct gossip_update *update)
+                       const struct gossip_swarm_event *event, struct gossip_update *update)
 {
     const size_t at = find_challenge(admission, &event->content);
     if (at == admission->open_n ||
@@ -486,7 +486,7 @@ static bool take_proof(const struct gossip_quorum *quorum, struct admission *adm
     return true;
 }
 
-void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_peer_event *event,
+void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_swarm_event *event,
                                struct gossip_update *update)
 {
     for (struct admission *each = quorum->admissions; each != NULL; each = each->next) {

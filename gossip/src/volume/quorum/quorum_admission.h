@@ -12,7 +12,7 @@
 #ifndef GOSSIP_SRC_QUORUM_ADMISSION_H
 #define GOSSIP_SRC_QUORUM_ADMISSION_H
 
-#include "gossip/peer.h"
+#include "gossip/swarm.h"
 #include "volume/quorum/quorum.h"
 
 #define QUORUM_CHALLENGES_MAX 256 /* open for one proposal, and so in one message */
@@ -29,7 +29,7 @@ int quorum_admission_check(struct gossip_quorum *quorum, const struct gossip_quo
 int quorum_admission_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct gossip_update *update);
 /* event: of kind PIECE. */
-void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_peer_event *event,
+void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_swarm_event *event,
                                struct gossip_update *update);
 void quorum_admission_on_vouched(struct gossip_quorum *quorum, const struct replica_id *origin,
                                  const struct replica_content_id *contents, size_t n,
@@ -51,7 +51,7 @@ void quorum_challenge_pieces(const struct replica_id *writer, const struct repli
                              const struct replica_content_id *content, const struct replica_piece *pieces,
                              size_t n, struct gossip_update *update);
 /* Whether a PIECE event shows that its source has the content's top piece. */
-bool quorum_challenge_is_met(const struct gossip_peer_event *event);
+bool quorum_challenge_is_met(const struct gossip_swarm_event *event);
 /* Asks the voters of origin which of the contents it references. */
 void quorum_challenge_origin(const struct gossip_quorum *quorum, const struct replica_id *origin,
                              const struct replica_content_id *contents, size_t n,

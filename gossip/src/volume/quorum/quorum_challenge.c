@@ -45,7 +45,7 @@ void quorum_challenge_writer(const struct replica_id *writer, const struct repli
     replica_buffer_close(&payload);
 }
 
-bool quorum_challenge_is_met(const struct gossip_peer_event *event)
+bool quorum_challenge_is_met(const struct gossip_swarm_event *event)
 {
     return replica_top_piece_is(&event->content, event->piece) &&
            (event->code == 0 || event->code == REPLICA_E_ABSENT || event->code == REPLICA_E_NOSPACE);

@@ -98,7 +98,7 @@ int quorum_possession_advance(struct possession *possession, const struct posses
 }
 
 /* The store verifies a chunk before it finds that there is no space. */
-bool quorum_possession_on_piece(struct possession *possession, const struct gossip_peer_event *event)
+bool quorum_possession_on_piece(struct possession *possession, const struct gossip_swarm_event *event)
 {
     if (!replica_content_id_equal(&event->content, &possession->content))
         return false;

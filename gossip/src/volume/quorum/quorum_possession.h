@@ -8,7 +8,7 @@
 #ifndef GOSSIP_SRC_QUORUM_POSSESSION_H
 #define GOSSIP_SRC_QUORUM_POSSESSION_H
 
-#include "gossip/peer.h"
+#include "gossip/swarm.h"
 #include "replica/contents_unproven.h"
 
 /* Begins as zeros with a content. */
@@ -34,7 +34,7 @@ struct possession_claim {
 int quorum_possession_advance(struct possession *possession, const struct possession_claim *claim,
                               struct gossip_update *update);
 /* Takes a PIECE event from the writer. Returns whether it is a verified piece of this content. */
-bool quorum_possession_on_piece(struct possession *possession, const struct gossip_peer_event *event);
+bool quorum_possession_on_piece(struct possession *possession, const struct gossip_swarm_event *event);
 /* Treats the open requests as lost. */
 void quorum_possession_repeat(struct possession *possession);
 

@@ -65,13 +65,13 @@ struct lacking {
 
 /* What a commit remembers of its upload to the bucket. */
 struct commit_upload {
-    size_t offset;               /* The ops before this byte have been added to the stage. */
-    uint64_t bytes, total_bytes; /* its progress */
-    char *failure;               /* why it failed, for users; NULL: it did not */
-    bool is_complete;            /* No new data has to go to the voters. */
-    bool may_insist;             /* If the voters have no space, another attempt may upload more. */
-    bool has_asked;              /* a voter about its conflicts */
-    bool is_repeating;           /* The commit has ended, and that attempt follows. */
+    size_t offset;                     /* The ops before this byte have been added to the stage. */
+    uint64_t bytes, total_bytes;       /* its progress */
+    char *failure;                     /* why it failed, for users; NULL: it did not */
+    bool is_complete;                  /* No new data has to go to the voters. */
+    bool may_insist;                   /* If the voters have no space, another attempt may upload more. */
+    const struct gossip_quorum *asker; /* Not NULL: it has asked a voter for conflicts. */
+    bool is_repeating;                 /* The commit has ended, and that attempt follows. */
 };
 
 /* One view's commit in flight. */

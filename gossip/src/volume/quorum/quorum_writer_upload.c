@@ -1,11 +1,8 @@
 /* The phase UPLOADING of a commit to a volume with a bucket: its new data goes there (bucket/write/bucket_stage.h), and the
  * commits of the locations become part of its deps. The voters fetch whatever the bucket did not get. */
-#include "bucket/write/bucket_conflicts.h"
-#include "bucket/write/bucket_register.h"
-#include "bucket/write/bucket_stage.h"
-#include "peer/peer.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_bucket.h"
 #include "volume/quorum/quorum_writer.h"
 
 #include <assert.h>
@@ -20,21 +17,21 @@ bool quorum_writer_upload_is_due(const struct gossip_quorum *quorum, const struc
 {
     return commit->role != COMMIT_MERGED &&
            !(commit->is_given && commit->tag.action == REPLICA_TAG_CATALOG) &&
-           bucket_find(quorum->bucket, &commit->volume) != NULL;
+           quorum->bucket_ops->find(quorum->bucket, &commit->volume) != NULL;
 }
 
 int quorum_writer_upload_note_written(const struct gossip_quorum *quorum, const struct commit *commit,
                                       const struct replica_content_id *content)
 {
-    struct bucket_volume *volume = bucket_find(quorum->bucket, &commit->volume);
-    return volume == NULL ? 0 : bucket_stage_note_written(volume, content);
+    struct bucket_volume *volume = quorum->bucket_ops->find(quorum->bucket, &commit->volume);
+    return volume == NULL ? 0 : quorum->bucket_ops->stage_note_written(volume, content);
 }
 
 int quorum_writer_upload_refusal(const struct gossip_volume *volume, const char **ret_reason)
 {
     return REPLICA_MUTANT(BUCKET_COMMIT_WHEN_FENCED) && !volume->deleted
                ? 0
-               : bucket_register_refusal(volume, ret_reason);
+               : quorum_bucket_refusal(volume, ret_reason);
 }
 
 static bool has_content(const struct replica_entry *entry)
@@ -54,16 +51,16 @@ static int add_op(struct gossip_quorum *quorum, const struct commit *commit, str
     int rv = REPLICA_E_NOTFOUND;
     replica_version_init(&previous);
     if (content->length > REPLICA_CHUNK_SIZE) {
-        struct replica_volume *replica = bucket_replica(quorum->bucket, volume);
+        struct replica_volume *replica = attached_volume_find(quorum->table, &commit->volume)->volume;
         rv = replica_map_get(replica_volume_map(replica), &name, replica_volume_state(replica)->applied_seq,
                              &previous);
         update->reads++;
     }
     if (rv == 0 || rv == REPLICA_E_NOTFOUND)
-        rv = bucket_stage_add(volume, &commit->id, content,
-                              rv == 0 && !previous.tombstone && has_content(&previous.entry)
-                                  ? &previous.entry.blob.content
-                                  : NULL);
+        rv = quorum->bucket_ops->stage_add(volume, &commit->id, content,
+                                           rv == 0 && !previous.tombstone && has_content(&previous.entry)
+                                               ? &previous.entry.blob.content
+                                               : NULL);
     replica_version_close(&previous);
     return rv;
 }
@@ -86,7 +83,7 @@ static int add_ops(struct gossip_quorum *quorum, struct commit *commit, struct b
     commit->upload.offset = reader.offset;
     if (rv != 0 || reader.offset < reader.size)
         return rv != 0 ? rv : REPLICA_E_AGAIN;
-    return bucket_stage_start(quorum->bucket, volume, &commit->id, &commit->origin);
+    return quorum->bucket_ops->stage_start(quorum->bucket, volume, &commit->id, &commit->origin);
 }
 
 static void report(struct gossip_quorum *quorum, struct commit *commit,
@@ -137,7 +134,7 @@ int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commi
 int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
 {
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, &commit->volume);
-    struct bucket_volume *volume = bucket_find(quorum->bucket, &commit->volume);
+    struct bucket_volume *volume = quorum->bucket_ops->find(quorum->bucket, &commit->volume);
     struct bucket_stage_status status;
     const char *reason;
     int rv;
@@ -152,28 +149,30 @@ int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, st
         commit->progress_at_ms = quorum->time.now_ms;
         update->again = true;
     }
-    if (rv != 0 || !bucket_stage_status(volume, &commit->id, &status))
+    if (rv != 0 || !quorum->bucket_ops->stage_status(volume, &commit->id, &status))
         return rv;
     if (!status.is_done) {
         report(quorum, commit, &status.progress, update);
         return REPLICA_E_AGAIN;
     }
     rv = note_result(quorum, commit, entry, &status, update);
-    bucket_stage_end(quorum->bucket, volume, &commit->id);
+    quorum->bucket_ops->stage_end(quorum->bucket, volume, &commit->id);
     return rv;
 }
 
 static int on_conflicts(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct commit *commit = context;
-    struct attached_volume *attached = attached_volume_find(&bucket->peer->table, &commit->volume);
-    bucket->update->again = true;
+    const struct gossip_quorum *quorum = commit->upload.asker;
+    const struct gossip_running *running = quorum->bucket_ops->running(bucket);
+    struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    running->update->again = true;
     if (answer->code == 0 || attached == NULL) {
-        commit->retry_at_ms = commit->beside_until_ms = bucket->time.now_ms;
+        commit->retry_at_ms = commit->beside_until_ms = running->time.now_ms;
         return 0;
     }
     attached->quiet_until_ms = 0;
-    gossip_update_note(bucket->update, GOSSIP_NOTE_PULL, &commit->volume, &answer->from, NULL);
+    gossip_update_note(running->update, GOSSIP_NOTE_PULL, &commit->volume, &answer->from, NULL);
     return 0;
 }
 
@@ -184,19 +183,19 @@ int quorum_writer_upload_ask_conflicts(const struct gossip_quorum *quorum, struc
     for (size_t i = 0; i < commit->beside_n; i++)
         (void)replica_vector_raise(&concurrent, &commit->beside[i].actor, commit->beside[i].seq);
     commit->retry_at_ms = commit->beside_until_ms = quorum->time.now_ms + CROWD_WAIT_MS;
-    commit->upload.has_asked = true;
-    return bucket_conflicts_ask(quorum->bucket, &commit->volume, &commit->dot.actor.store, &commit->id,
-                                &concurrent, on_conflicts, commit);
+    commit->upload.asker = quorum;
+    return quorum->bucket_ops->conflicts_ask(quorum->bucket, &commit->volume, &commit->dot.actor.store,
+                                             &commit->id, &concurrent, on_conflicts, commit);
 }
 
 void quorum_writer_upload_end(const struct gossip_quorum *quorum, struct commit *commit)
 {
     struct bucket_volume *volume =
-        commit->phase == COMMIT_UPLOADING ? bucket_find(quorum->bucket, &commit->volume) : NULL;
+        commit->phase == COMMIT_UPLOADING ? quorum->bucket_ops->find(quorum->bucket, &commit->volume) : NULL;
     if (volume != NULL)
-        bucket_stage_end(quorum->bucket, volume, &commit->id);
-    if (commit->upload.has_asked)
-        bucket_call_forget(quorum->bucket, commit);
+        quorum->bucket_ops->stage_end(quorum->bucket, volume, &commit->id);
+    if (commit->upload.asker != NULL)
+        quorum->bucket_ops->call_forget(quorum->bucket, commit);
     free(commit->upload.failure);
     commit->upload = (struct commit_upload){.failure = NULL};
 }
@@ -205,11 +204,11 @@ void quorum_writer_upload_end(const struct gossip_quorum *quorum, struct commit 
 int quorum_writer_upload_insist(struct gossip_quorum *quorum, struct commit *commit,
                                 struct gossip_update *update)
 {
-    struct bucket_volume *volume = bucket_find(quorum->bucket, &commit->volume);
+    struct bucket_volume *volume = quorum->bucket_ops->find(quorum->bucket, &commit->volume);
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     if (!commit->upload.may_insist || volume == NULL || view == NULL)
         return REPLICA_E_REFUSED;
-    bucket_stage_insist(quorum->bucket, volume);
+    quorum->bucket_ops->stage_insist(quorum->bucket, volume);
     if (commit->role == COMMIT_PART)
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN,
                                       "the voters have no space for the data", update);

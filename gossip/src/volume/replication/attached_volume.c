@@ -317,3 +317,10 @@ void attached_volume_synced(struct attached_volume *attached, uint64_t synced)
     attached->marks_n -= done;
     memmove(attached->marks, attached->marks + done, attached->marks_n * sizeof attached->marks[0]);
 }
+
+struct replica_volume *attached_volume_replica(const struct attached_volume_table *table,
+                                               const struct replica_id *id)
+{
+    const struct attached_volume *attached = attached_volume_find(table, id);
+    return attached == NULL ? NULL : attached->volume;
+}

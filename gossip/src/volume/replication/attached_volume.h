@@ -125,6 +125,9 @@ void attached_volume_table_init(struct attached_volume_table *table, struct repl
 void attached_volume_table_close(struct attached_volume_table *table,
                                  void (*close_voting)(struct attached_voting *voting));
 
+/* NULL: the volume is not attached. */
+struct replica_volume *attached_volume_replica(const struct attached_volume_table *table,
+                                               const struct replica_id *id);
 struct attached_volume *attached_volume_find(const struct attached_volume_table *table,
                                              const struct replica_id *volume);
 

@@ -1,0 +1,80 @@
+/* The interfaces through which the swarm and the writer, which are lower layers, reach this module. */
+#include "bucket/read/bucket_lease.h"
+#include "bucket/read/bucket_read.h"
+#include "bucket/write/bucket_conflicts.h"
+#include "bucket/write/bucket_stage.h"
+#include "volume/replication/attached_volume.h"
+
+static const struct gossip_running *running_step(const struct gossip_bucket *bucket)
+{
+    return bucket->running;
+}
+
+/* A node whose store has failed gets no results of orders. */
+static bool is_readable(struct gossip_bucket *bucket, const struct replica_id *volume)
+{
+    return bucket->running->failed == 0 && bucket_find(bucket, volume) != NULL;
+}
+
+static uint32_t requests_max(const struct gossip_bucket *bucket)
+{
+    return bucket->options.requests;
+}
+
+static int find_object(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                       const struct replica_id *id, struct replica_object *ret_object)
+{
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, volume);
+    if (replica == NULL)
+        return REPLICA_E_NOTFOUND;
+    return replica_catalog_object(replica_volume_map(replica), replica_volume_state(replica)->applied_seq, id,
+                                  ret_object);
+}
+
+static int map_refers(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                      const struct replica_content_id *content, bool *ret_refers)
+{
+    return replica_map_refers(bucket->map, volume, content, ret_refers);
+}
+
+static int reload_catalog(struct gossip_bucket *bucket, const struct replica_id *volume, uint32_t timeout_ms,
+                          bucket_done_fn *done, void *context)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
+                                                .volume = *volume,
+                                                .mode = GOSSIP_RELOAD_QUORUM,
+                                                .stays = true,
+                                                .timeout_ms = timeout_ms};
+    return bucket_call_peer(bucket, &request, done, context);
+}
+
+const struct swarm_bucket_ops bucket_interfaces_swarm = {
+    .running = running_step,
+    .is_readable = is_readable,
+    .requests_max = requests_max,
+    .find_object = find_object,
+    .refers = map_refers,
+    .reload = reload_catalog,
+    .locate = bucket_locate,
+    .locate_forget = bucket_locate_forget,
+    .locate_close = bucket_locate_close,
+    .read_new = bucket_read_new,
+    .read_destroy = bucket_read_destroy,
+    .read_start = bucket_read_start,
+    .read_flush = bucket_read_flush,
+    .lease_ask = bucket_lease_ask,
+    .lease_read_answer = bucket_lease_read_answer,
+};
+
+const struct quorum_bucket_ops bucket_interfaces_quorum = {
+    .running = running_step,
+    .find = bucket_find,
+    .call_forget = bucket_call_forget,
+    .conflicts_ask = bucket_conflicts_ask,
+    .stage_add = bucket_stage_add,
+    .stage_start = bucket_stage_start,
+    .stage_status = bucket_stage_status,
+    .stage_end = bucket_stage_end,
+    .stage_insist = bucket_stage_insist,
+    .stage_note_written = bucket_stage_note_written,
+};

@@ -1,0 +1,58 @@
+#include "retention/retention.h"
+
+#include "retention/purge.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed)
+{
+    const int rv = retention_pins_load(retention);
+    retention->evict.limit = limit;
+    return rv != 0 ? rv : retention_usage_init(retention, limit, seed);
+}
+
+void retention_close(struct gossip_retention *retention)
+{
+    free(retention->collect.before);
+    free(retention->collect.now);
+    cache_close(&retention->usage.cache);
+    retention_pins_close(retention);
+    retention_reclaim_close(&retention->reclaim);
+    retention_shown_close(&retention->shown);
+    retention_purge_close(retention);
+    retention_history_close(&retention->history);
+    replica_buffer_close(&retention->forget.position);
+}
+
+int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
+{
+    int rv = retention_history_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_reclaim_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_release_some(retention, update);
+    if (rv == 0)
+        rv = retention_collect(retention, time, update);
+    if (rv == 0)
+        rv = retention_evict(retention, time, update);
+    if (rv == 0)
+        rv = retention_usage_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_forget(retention, time, update);
+    return rv;
+}
+
+void retention_check_invariants(const struct gossip_retention *retention)
+{
+    const struct retention_collect *collect = &retention->collect;
+    const struct retention_pins *pins = &retention->pins;
+    assert(collect->now_n <= COLLECT_UNNAMED_MAX);
+    assert(collect->now_n == 0 || collect->pass.begun);
+    if (collect->now_n > 1) /* it is searched by halves in the next pass */
+        assert(replica_content_id_compare(&collect->now[collect->now_n - 2],
+                                          &collect->now[collect->now_n - 1]) < 0);
+    assert(pins->lasting_n <= pins->n);
+    for (size_t i = 0; i < pins->n; i++)
+        assert((pins->items[i]->token == 0) == (i < pins->lasting_n));
+}

@@ -12,14 +12,15 @@ static void volume(const uint8_t *data, size_t n)
     struct replica_pack_reader reader;
     struct replica_buffer out;
     replica_pack_reader_init(&reader, data, n);
-    if (control_record_read_volume(&reader, &first) != 0)
+    if (REPLICA_READ(&reader, control_record_code_volume, &first) != 0)
         return;
     assert(first.configuration.voters_n <= GOSSIP_VOTERS_MAX &&
            control_record_name_valid(first.name, strlen(first.name)));
     replica_buffer_init(&out);
-    control_record_pack_volume(&out, &first);
+    REPLICA_ENCODE(&out, control_record_code_volume, &first);
     replica_pack_reader_init(&reader, out.data, out.size);
-    assert(control_record_read_volume(&reader, &second) == 0 && replica_pack_reader_finish(&reader) == 0);
+    assert(REPLICA_READ(&reader, control_record_code_volume, &second) == 0 &&
+           replica_pack_reader_finish(&reader) == 0);
     assert(strcmp(first.name, second.name) == 0 && first.configuration.epoch == second.configuration.epoch);
     replica_buffer_close(&out);
 }
@@ -31,7 +32,7 @@ static void proposal(const uint8_t *data, size_t n)
     if (control_record_decode_proposal(data, n, &first) != 0)
         return;
     replica_buffer_init(&out);
-    control_record_pack_proposal(&out, &first);
+    REPLICA_ENCODE(&out, control_record_code_proposal, &first);
     assert(control_record_decode_proposal(out.data, out.size, &second) == 0);
     assert(first.kind == second.kind && strcmp(first.name, second.name) == 0 &&
            first.voters_n == second.voters_n && first.time_ms == second.time_ms);
@@ -44,13 +45,14 @@ static void outcome(const uint8_t *data, size_t n)
     struct replica_pack_reader reader;
     struct replica_buffer out;
     replica_pack_reader_init(&reader, data, n);
-    if (control_record_read_outcome(&reader, &first) != 0)
+    if (REPLICA_READ(&reader, control_record_code_outcome, &first) != 0)
         return;
     assert(first.code <= 0); /* whether it means anything is the receiver's question */
     replica_buffer_init(&out);
-    control_record_pack_outcome(&out, &first);
+    REPLICA_ENCODE(&out, control_record_code_outcome, &first);
     replica_pack_reader_init(&reader, out.data, out.size);
-    assert(control_record_read_outcome(&reader, &second) == 0 && replica_pack_reader_finish(&reader) == 0);
+    assert(REPLICA_READ(&reader, control_record_code_outcome, &second) == 0 &&
+           replica_pack_reader_finish(&reader) == 0);
     assert(first.code == second.code && first.index == second.index);
     replica_buffer_close(&out);
 }

@@ -41,7 +41,7 @@ static void join(struct gossip_control *control, struct replica_kv *kv, const st
     replica_buffer_init(&payload);
     replica_pack_array(&payload, 9);
     replica_pack_id(&payload, &CLUSTER);
-    control_record_pack_members(&payload, &members);
+    REPLICA_ENCODE(&payload, control_record_code_members, &members);
     replica_pack_id(&payload, &from->store);
     for (unsigned i = 0; i < 5; i++)
         replica_pack_uint(&payload, 0);

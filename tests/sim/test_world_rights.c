@@ -206,7 +206,7 @@ static void pack_proposal(const struct rights *rights, enum control_kind kind, c
     strcpy(proposal.name, name);
     strcpy(proposal.new_name, new_name);
     control_head(rights, out, 1);
-    control_record_pack_proposal(out, &proposal);
+    REPLICA_ENCODE(out, control_record_code_proposal, &proposal);
 }
 
 static void make_look_up(const struct rights *rights, const struct gossip_principal *from,
@@ -236,7 +236,7 @@ static void make_outcome(const struct rights *rights, const struct gossip_princi
     struct control_outcome outcome = {.index = 1};
     control_head(rights, out, 1);
     outcome.id = from->store;
-    control_record_pack_outcome(out, &outcome);
+    REPLICA_ENCODE(out, control_record_code_outcome, &outcome);
 }
 
 /* As one that has nothing, so that the receiver has something to tell. */

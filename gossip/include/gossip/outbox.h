@@ -10,6 +10,7 @@
 #define GOSSIP_OUTBOX_H
 
 #include "gossip/step.h"
+#include "replica/list.h"
 
 /* Of sends that wait for a sync: a disk that stands still must not eat the memory. Peers ask again. */
 #define GOSSIP_OUTBOX_BYTES_MAX ((size_t)64 << 20)
@@ -24,12 +25,11 @@ struct gossip_outbox_handler {
     void (*lost)(void *context, const struct gossip_answer *answer);
 };
 
-struct gossip_outbox_item;
 struct gossip_outbox {
     struct gossip_outbox_handler handler;
-    struct gossip_outbox_item *first, **end; /* in the order of their batches */
-    size_t n, bytes;                         /* that wait */
-    uint64_t dropped;                        /* sends, because of GOSSIP_OUTBOX_BYTES_MAX */
+    struct replica_list waiting; /* in the order of their batches */
+    size_t bytes;                /* that wait */
+    uint64_t dropped;            /* sends, because of GOSSIP_OUTBOX_BYTES_MAX */
     bool failed;
 };
 

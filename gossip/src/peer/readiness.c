@@ -129,12 +129,9 @@ static void ask_log_member(struct gossip_peer *peer, struct poll *poll, size_t s
                            struct gossip_update *update)
 {
     const struct gossip_control *control = peer->control;
-    struct replica_buffer payload;
     uint64_t last = control_log_last(&control->log), term = 0;
     if (!replica_id_equal(&poll->configuration.voters[seat], &peer->self)) {
-        control_message_begin(control, &payload, 1);
-        replica_pack_uint(&payload, poll->round);
-        control_send(&poll->configuration.voters[seat], CONTROL_RETURN, &payload, false, update);
+        control_amnesia_ask(control, &poll->configuration.voters[seat], poll->round, update);
     } else if (!control->is_checking && control_log_term(&control->log, last, &term)) {
         note_log_end(poll, seat, term, last);
     }

@@ -9,7 +9,7 @@
 #include <string.h>
 
 struct gossip_outbox_item {
-    struct gossip_outbox_item *next;
+    struct replica_link link;
     uint64_t batch;
     bool is_answer;
     struct gossip_send send;
@@ -21,27 +21,22 @@ struct gossip_outbox_item {
 void gossip_outbox_init(struct gossip_outbox *outbox, const struct gossip_outbox_handler *handler)
 {
     *outbox = (struct gossip_outbox){.handler = *handler};
-    outbox->end = &outbox->first;
 }
 
 /* The item that waits longest, out of the queue and the caller's to free. */
 static struct gossip_outbox_item *take_first(struct gossip_outbox *outbox)
 {
-    struct gossip_outbox_item *item = outbox->first;
+    struct gossip_outbox_item *item =
+        REPLICA_ITEM(replica_list_pop(&outbox->waiting), struct gossip_outbox_item, link);
     assert(item != NULL);
-    assert(outbox->n > 0);
     assert(outbox->bytes >= sizeof *item + item->size);
-    outbox->first = item->next;
-    if (outbox->first == NULL)
-        outbox->end = &outbox->first;
     outbox->bytes -= sizeof *item + item->size;
-    outbox->n--;
     return item;
 }
 
 void gossip_outbox_close(struct gossip_outbox *outbox)
 {
-    while (outbox->first != NULL)
+    while (outbox->waiting.n > 0)
         free(take_first(outbox));
     outbox->failed = false;
 }
@@ -59,10 +54,8 @@ static struct gossip_outbox_item *add_item(struct gossip_outbox *outbox, uint64_
     item->size = size;
     if (size > 0)
         memcpy(item->payload, payload, size);
-    *outbox->end = item;
-    outbox->end = &item->next;
+    replica_list_append(&outbox->waiting, &item->link);
     outbox->bytes += sizeof *item + size;
-    outbox->n++;
     return item;
 }
 
@@ -123,7 +116,8 @@ bool gossip_outbox_take(struct gossip_outbox *outbox, const struct gossip_update
 void gossip_outbox_synced(struct gossip_outbox *outbox, uint64_t synced)
 {
     const struct gossip_outbox_handler *handler = &outbox->handler;
-    while (outbox->first != NULL && outbox->first->batch <= synced) {
+    while (outbox->waiting.n > 0 &&
+           REPLICA_ITEM(outbox->waiting.first, struct gossip_outbox_item, link)->batch <= synced) {
         struct gossip_outbox_item *item = take_first(outbox); /* whoever is answered may cause another step */
         if (item->is_answer)
             handler->answer(handler->context, &item->answer, item->payload);
@@ -136,7 +130,7 @@ void gossip_outbox_synced(struct gossip_outbox *outbox, uint64_t synced)
 void gossip_outbox_fail(struct gossip_outbox *outbox)
 {
     outbox->failed = true;
-    while (outbox->first != NULL) {
+    while (outbox->waiting.n > 0) {
         struct gossip_outbox_item *item = take_first(outbox);
         if (item->is_answer)
             outbox->handler.lost(outbox->handler.context, &item->answer);
@@ -146,17 +140,12 @@ void gossip_outbox_fail(struct gossip_outbox *outbox)
 
 void gossip_outbox_check_invariants(const struct gossip_outbox *outbox, uint64_t synced)
 {
-    struct gossip_outbox_item *const *end = &outbox->first;
-    size_t n = 0, bytes = 0;
-    for (const struct gossip_outbox_item *item = outbox->first; item != NULL; item = item->next) {
+    size_t bytes = 0;
+    REPLICA_LIST_EACH (struct gossip_outbox_item, item, &outbox->waiting, link) {
         assert(item->batch > synced);
         synced = item->batch - 1; /* the next one's is the same, or later */
         bytes += sizeof *item + item->size;
-        end = &item->next;
-        n++;
     }
-    assert(end == outbox->end);
-    assert(n == outbox->n);
     assert(bytes == outbox->bytes);
-    assert(!outbox->failed || n == 0);
+    assert(!outbox->failed || outbox->waiting.n == 0);
 }

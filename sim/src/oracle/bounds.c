@@ -20,8 +20,8 @@ void bounds_look(struct world *world, size_t node)
     if (update->sends_n + update->answers_n > SENDS_MAX || update->bytes.size > BYTES_MAX)
         world_fail(world, "node %zu said %zu things in one step, %zu bytes", node,
                    update->sends_n + update->answers_n, update->bytes.size);
-    if (world->nodes[node].outbox.n > HELD_MAX)
-        world_fail(world, "node %zu: %zu words wait for a sync", node, world->nodes[node].outbox.n);
+    if (world->nodes[node].outbox.waiting.n > HELD_MAX)
+        world_fail(world, "node %zu: %zu words wait for a sync", node, world->nodes[node].outbox.waiting.n);
 }
 
 /* A volume's only voter, to whom nobody could give it again, keeps a longer log. */

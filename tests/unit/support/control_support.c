@@ -125,7 +125,7 @@ static void answered(struct control_net *net, const struct gossip_answer *answer
         memcpy(call->reason, reason, n);
         return;
     }
-    assert_int_equal(control_record_read_volume(&reader, &volume), 0);
+    assert_int_equal(REPLICA_READ(&reader, control_record_code_volume, &volume), 0);
     call->found = true;
     call->id = volume.id;
 }
@@ -226,7 +226,7 @@ static uint64_t registry_digest(const struct control_registry *registry)
     struct replica_buffer bytes;
     replica_buffer_init(&bytes);
     for (size_t i = 0; i < registry->n; i++)
-        control_record_pack_volume(&bytes, registry->by_id[i]);
+        REPLICA_ENCODE(&bytes, control_record_code_volume, registry->by_id[i]);
     digest = mix(digest, bytes.data == NULL ? (const uint8_t *)"" : bytes.data, bytes.size);
     replica_buffer_close(&bytes);
     return digest | 1; /* never 0 */
@@ -705,4 +705,11 @@ bool control_net_agreed(struct control_net *net)
             return false;
     }
     return true;
+}
+
+void net_begin_message(const struct gossip_control *control, struct replica_buffer *out, size_t fields)
+{
+    replica_buffer_init(out);
+    replica_pack_array(out, fields + 1);
+    replica_pack_id(out, control->visible ? &control->cluster : &(struct replica_id){{0}});
 }

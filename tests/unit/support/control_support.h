@@ -147,4 +147,7 @@ struct replica_id control_net_store(size_t i);
 uint64_t
 control_net_digest(const struct gossip_control *control); /* of all that a bad message must not change */
 
+/* Starts a message of that node. The caller appends so many fields. */
+void net_begin_message(const struct gossip_control *control, struct replica_buffer *out, size_t fields);
+
 #endif

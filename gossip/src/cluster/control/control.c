@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIELDS_MAX 32 /* of a message of a newer version */
-
 void gossip_control_options_default(struct gossip_control_options *options)
 {
     *options = (struct gossip_control_options){.begin = GOSSIP_BEGIN_ALONE,
@@ -94,37 +92,50 @@ void gossip_control_destroy(struct gossip_control **control)
 
 /* Messages */
 
-int control_open(const struct gossip_message *message, size_t fields, struct control_input *ret_input)
+void control_code_head(struct replica_codec *c, struct replica_id *cluster)
 {
-    size_t n;
-    replica_pack_reader_init(&ret_input->reader, message->payload, message->size);
-    replica_pack_read_array(&ret_input->reader, FIELDS_MAX, &n);
-    replica_pack_read_id(&ret_input->reader, &ret_input->cluster);
-    if (ret_input->reader.failed || n < fields + 1)
-        return REPLICA_E_MALFORMED;
-    ret_input->rest = n - fields - 1;
-    return 0;
+    replica_codec_begin(c);
+    replica_codec_id(c, cluster);
 }
 
-int control_close(struct control_input *input)
+int control_read_cluster(const struct gossip_message *message, struct replica_id *ret_cluster)
 {
-    control_record_skip(&input->reader, input->rest, 0);
-    return replica_pack_reader_finish(&input->reader);
+    struct replica_pack_reader reader = {.data = message->payload, .size = message->size};
+    return REPLICA_READ(&reader, control_code_head, ret_cluster);
 }
 
-void control_message_begin(const struct gossip_control *control, struct replica_buffer *out, size_t fields)
+static void code_empty(struct replica_codec *c, struct replica_id *cluster)
 {
-    static const struct replica_id NONE;
-    replica_buffer_init(out);
-    replica_pack_array(out, fields + 1);
-    replica_pack_id(out, control->visible ? &control->cluster : &NONE);
+    control_code_head(c, cluster);
+    replica_codec_end(c);
 }
 
-void control_send(const struct replica_id *to, enum control_message type, struct replica_buffer *payload,
+int control_read_empty(const struct gossip_message *message)
+{
+    struct replica_id cluster;
+    return REPLICA_DECODE(message->payload, message->size, code_empty, &cluster);
+}
+
+void control_begin_message(const struct gossip_control *control, struct replica_codec *c)
+{
+    struct replica_id cluster = control->visible ? control->cluster : (struct replica_id){{0}};
+    control_code_head(c, &cluster);
+}
+
+void control_send(const struct replica_id *to, enum control_message type, struct replica_codec *c,
                   bool durable, struct gossip_update *update)
 {
-    gossip_update_send(update, to, GOSSIP_MODULE_CONTROL, (uint8_t)type, payload, durable);
-    replica_buffer_close(payload);
+    replica_codec_end(c);
+    gossip_update_send(update, to, GOSSIP_MODULE_CONTROL, (uint8_t)type, c->out, durable);
+    replica_buffer_close(c->out);
+}
+
+void control_send_empty(const struct gossip_control *control, const struct replica_id *to,
+                        enum control_message type, bool durable, struct gossip_update *update)
+{
+    struct replica_codec c = {.out = &(struct replica_buffer){0}};
+    control_begin_message(control, &c);
+    control_send(to, type, &c, durable, update);
 }
 
 int control_member_index(const struct gossip_control *control, const struct replica_id *store)
@@ -144,14 +155,6 @@ bool control_from_peer(const struct gossip_control *control, const struct gossip
     return message->from->role == GOSSIP_ROLE_VOTER &&
            control_peer_index(control, &message->from->store) >= 0 &&
            !replica_id_equal(&message->from->store, &control->self);
-}
-
-/* Whether a message names our cluster; those by which a cluster is found are judged where they are read. */
-static bool of_this_cluster(const struct gossip_control *control, const struct gossip_message *message)
-{
-    struct control_input input;
-    return control->visible && control_open(message, 0, &input) == 0 &&
-           replica_id_equal(&input.cluster, &control->cluster);
 }
 
 static int route_raft(struct gossip_control *control, const struct gossip_message *message,
@@ -176,7 +179,7 @@ static int route_raft(struct gossip_control *control, const struct gossip_messag
 static int route(struct gossip_control *control, const struct gossip_message *message,
                  struct gossip_update *update)
 {
-    struct control_input input;
+    struct replica_id cluster;
     switch (message->type) {
     case CONTROL_PULL:
         return control_serve_message(control, message, update);
@@ -190,9 +193,9 @@ static int route(struct gossip_control *control, const struct gossip_message *me
     default:
         break;
     }
-    if (control_open(message, 0, &input) != 0 || message->type == 0 || message->type > CONTROL_ERA)
+    if (control_read_cluster(message, &cluster) != 0 || message->type == 0 || message->type > CONTROL_ERA)
         return REPLICA_E_MALFORMED;
-    if (!of_this_cluster(control, message))
+    if (!control->visible || !replica_id_equal(&cluster, &control->cluster))
         return control->visible ? REPLICA_E_DENIED : 0; /* others may know our cluster before we do */
     switch (message->type) {
     case CONTROL_WHO:

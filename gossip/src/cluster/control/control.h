@@ -90,7 +90,7 @@ struct control_entry {
     enum control_kind kind;
     struct replica_id id; /* of the proposal */
     uint32_t features;    /* that the proposal enables */
-    uint8_t *bytes;
+    const uint8_t *bytes;
     size_t size;
 };
 
@@ -312,20 +312,40 @@ struct gossip_control {
     uint64_t era_ms;   /* when to tell of a takeover next */
 };
 
-/* Messages: an array of the cluster's id, then `fields`, then whatever a newer version adds. */
+/* Messages: a record of the cluster's id and of the fields that `code` describes. */
 
-struct control_input {
-    struct replica_pack_reader reader;
-    struct replica_id cluster;
-    size_t rest;
-};
+#define CONTROL_SEND(control, to, type, code, value, durable, update)                                        \
+    do {                                                                                                     \
+        struct replica_codec message_ = {.out = &(struct replica_buffer){0}};                                \
+        control_begin_message(control, &message_);                                                           \
+        code(&message_, (__typeof__((void)0, *(value)) *)(value));                                           \
+        control_send(to, type, &message_, durable, update);                                                  \
+    } while (0)
 
-int control_open(const struct gossip_message *message, size_t fields, struct control_input *ret_input);
-int control_close(struct control_input *input);
-void control_message_begin(const struct gossip_control *control, struct replica_buffer *out, size_t fields);
-/* Closes the buffer. */
-void control_send(const struct replica_id *to, enum control_message type, struct replica_buffer *payload,
+/* Errors: MALFORMED. */
+#define CONTROL_READ(message, code, value)                                                                   \
+    __extension__({                                                                                          \
+        struct replica_pack_reader input_ = {.data = (message)->payload, .size = (message)->size};           \
+        struct replica_codec message_ = {.reader = &input_};                                                 \
+        control_code_head(&message_, &(struct replica_id){{0}});                                             \
+        code(&message_, value);                                                                              \
+        replica_codec_end(&message_);                                                                        \
+        replica_pack_reader_finish(&input_);                                                                 \
+    })
+
+/* The parts of these macros. control_send closes the codec's buffer. */
+void control_code_head(struct replica_codec *c, struct replica_id *cluster);
+void control_begin_message(const struct gossip_control *control, struct replica_codec *c);
+void control_send(const struct replica_id *to, enum control_message type, struct replica_codec *c,
                   bool durable, struct gossip_update *update);
+
+/* For messages without fields. Errors: MALFORMED. */
+void control_send_empty(const struct gossip_control *control, const struct replica_id *to,
+                        enum control_message type, bool durable, struct gossip_update *update);
+int control_read_empty(const struct gossip_message *message);
+/* The cluster that a message names, which is zero if its sender has none. Errors: MALFORMED. */
+int control_read_cluster(const struct gossip_message *message, struct replica_id *ret_cluster);
+
 int control_member_index(const struct gossip_control *control, const struct replica_id *store);
 /* Whether a message comes from another member of this cluster's log, under a credential that may vote. */
 bool control_from_member(const struct gossip_control *control, const struct gossip_message *message);
@@ -337,6 +357,8 @@ bool control_is_member(const struct gossip_control *control); /* of a log that h
 void control_check_invariants(const struct gossip_control *control);
 
 /* control_log.c */
+/* Only the term and the bytes, which a decoded entry borrows. */
+void control_log_code_entry(struct replica_codec *c, struct control_entry *entry);
 uint64_t control_log_last(const struct control_log *log);
 bool control_log_term(const struct control_log *log, uint64_t index,
                       uint64_t *ret_term); /* false: not there */
@@ -386,6 +408,8 @@ int control_takeover_message(struct gossip_control *control, const struct gossip
                              struct gossip_update *update);
 
 /* control_begin.c */
+void control_begin_code_ask(struct replica_codec *c, uint32_t *expect);
+void control_begin_code_fresh(struct replica_codec *c, struct control_fresh *fresh);
 int control_begin_load(struct gossip_control *control);
 void control_begin_start(struct gossip_control *control, struct gossip_update *update);
 void control_begin_timer(struct gossip_control *control, struct gossip_update *update);
@@ -486,6 +510,12 @@ int control_fetch_message(struct gossip_control *control, const struct gossip_me
                           struct gossip_update *update);
 
 /* control_amnesia.c */
+struct control_returned {
+    uint64_t round, term, last, last_term;
+};
+void control_amnesia_ask(const struct gossip_control *control, const struct replica_id *to, uint64_t round,
+                         struct gossip_update *update);
+void control_amnesia_code_returned(struct replica_codec *c, struct control_returned *returned);
 void control_amnesia_check(struct gossip_control *control);
 void control_amnesia_timer(struct gossip_control *control, struct gossip_update *update);
 int control_amnesia_message(struct gossip_control *control, const struct gossip_message *message,
@@ -539,25 +569,39 @@ bool control_bucket_explain(const struct control_proposal *proposal, const struc
                             char ret_reason[CONTROL_BUCKET_REASON_MAX]);
 
 /* control_verdict.c */
-#define CONTROL_OUTCOMES_FIELDS 3
-#define CONTROL_SINCE_NONE      CONTROL_NUMBER_MAX /* No outcomes were asked for, or sent. */
+#define CONTROL_SINCE_NONE CONTROL_NUMBER_MAX /* No outcomes were asked for, or sent. */
 /* The outcomes in a STATE message: all that the sender remembers after index `since`. */
 struct control_outcomes {
     uint64_t since, forgotten;
-    size_t n;
-    struct replica_pack_reader reader; /* at the first outcome */
+    struct record_items items;
 };
 void control_verdict_announce(struct gossip_update *update); /* leaves the note VERDICT */
-void control_verdict_pack(const struct control_registry *registry, uint64_t since,
-                          struct replica_buffer *out);
-/* Reads the outcomes of a registry at `index`, if the message has any. A bad field fails the reader. */
-void control_verdict_read(struct control_input *input, uint64_t index, struct control_outcomes *ret_outcomes);
+/* The result borrows from `encoded`. */
+struct control_outcomes control_verdict_list(const struct control_registry *registry, uint64_t since,
+                                             struct replica_buffer *encoded);
+/* Whether a registry at `index` can have these outcomes. */
+bool control_verdict_are_valid(struct control_outcomes outcomes, uint64_t index);
 /* Adds the outcomes to a copy. Returns how many of the new ones are verdicts. */
 size_t control_verdict_copy(struct gossip_control *control, const struct control_outcomes *outcomes,
                             struct gossip_update *update);
 
 /* control_serve.c */
-#define CONTROL_STATE_FIELDS 8
+struct control_pull {
+    uint64_t cursor;
+    uint32_t expect;
+    struct replica_id promised;
+    uint64_t since; /* of the outcomes that are wanted */
+};
+struct control_state {
+    struct gossip_configuration members;
+    struct replica_id leader;
+    uint64_t term, index, count, cursor, next;
+    struct record_items volumes;
+    uint64_t fingerprint; /* of the registry, if index equals cursor; 0: none */
+    struct control_outcomes outcomes;
+};
+void control_serve_code_pull(struct replica_codec *c, struct control_pull *pull);
+void control_serve_code_state(struct replica_codec *c, struct control_state *state);
 /* Answers a voter as to a pull from the beginning. */
 void control_serve_all(struct gossip_control *control, const struct replica_id *to,
                        struct gossip_update *update);

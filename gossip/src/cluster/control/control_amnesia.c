@@ -26,18 +26,32 @@ void control_amnesia_check(struct gossip_control *control)
         control->peers[i].answered = false;
 }
 
+static void code_round(struct replica_codec *c, uint64_t *round)
+{
+    replica_codec_uint(c, round, UINT64_MAX);
+}
+
+void control_amnesia_code_returned(struct replica_codec *c, struct control_returned *returned)
+{
+    replica_codec_uint(c, &returned->round, UINT64_MAX);
+    replica_codec_uint(c, &returned->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &returned->last, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &returned->last_term, CONTROL_NUMBER_MAX);
+}
+
+void control_amnesia_ask(const struct gossip_control *control, const struct replica_id *to, uint64_t round,
+                         struct gossip_update *update)
+{
+    CONTROL_SEND(control, to, CONTROL_RETURN, code_round, &round, false, update);
+}
+
 static void ask_members(struct gossip_control *control, struct gossip_update *update)
 {
     assert(control->is_checking);
     control->check_ms = control->now_ms + (uint64_t)control->options.heartbeat_ms;
-    for (size_t i = 0; i < control->seats.n; i++) {
-        struct replica_buffer payload;
-        if ((int)i == control->self_index || control->peers[i].answered)
-            continue;
-        control_message_begin(control, &payload, 1);
-        replica_pack_uint(&payload, control->check_round);
-        control_send(&control->seats.stores[i], CONTROL_RETURN, &payload, false, update);
-    }
+    for (size_t i = 0; i < control->seats.n; i++)
+        if ((int)i != control->self_index && !control->peers[i].answered)
+            control_amnesia_ask(control, &control->seats.stores[i], control->check_round, update);
 }
 
 /* Enough members have answered. In the newest term that any of them is in, this one may have voted before it
@@ -77,21 +91,12 @@ void control_amnesia_timer(struct gossip_control *control, struct gossip_update 
 static int on_return(struct gossip_control *control, const struct gossip_message *message,
                      struct gossip_update *update)
 {
-    uint64_t round, last = control_log_last(&control->log), last_term = 0;
-    struct control_input input;
-    struct replica_buffer payload;
-    if (control_open(message, 1, &input) != 0)
+    struct control_returned own = {.term = control->term, .last = control_log_last(&control->log)};
+    if (CONTROL_READ(message, code_round, &own.round) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, UINT64_MAX, &round);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    control_log_term(&control->log, last, &last_term);
-    control_message_begin(control, &payload, 4);
-    replica_pack_uint(&payload, round);
-    replica_pack_uint(&payload, control->term);
-    replica_pack_uint(&payload, last);
-    replica_pack_uint(&payload, last_term);
-    control_send(&message->from->store, CONTROL_RETURNED, &payload, true, update);
+    control_log_term(&control->log, own.last, &own.last_term);
+    CONTROL_SEND(control, &message->from->store, CONTROL_RETURNED, control_amnesia_code_returned, &own, true,
+                 update);
     return 0;
 }
 
@@ -99,25 +104,18 @@ static int on_returned(struct gossip_control *control, const struct gossip_messa
                        struct gossip_update *update)
 {
     int from = control_member_index(control, &message->from->store);
-    uint64_t round, term, last, last_term;
-    struct control_input input;
-    if (control_open(message, 4, &input) != 0)
+    struct control_returned other;
+    if (CONTROL_READ(message, control_amnesia_code_returned, &other) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, UINT64_MAX, &round);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &last);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &last_term);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!control->is_checking || round != control->check_round)
+    if (!control->is_checking || other.round != control->check_round)
         return 0;
     assert(from >= 0); /* only members are heard here */
     control->peers[from].answered = true;
-    control->others_term = term > control->others_term ? term : control->others_term;
-    if (last_term > control->others_last_term ||
-        (last_term == control->others_last_term && last > control->others_last)) {
-        control->others_last_term = last_term;
-        control->others_last = last;
+    control->others_term = other.term > control->others_term ? other.term : control->others_term;
+    if (other.last_term > control->others_last_term ||
+        (other.last_term == control->others_last_term && other.last > control->others_last)) {
+        control->others_last_term = other.last_term;
+        control->others_last = other.last;
     }
     control_amnesia_timer(control, update);
     return 0;

@@ -26,7 +26,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define BEGIN_FIELDS  2
 #define BEGIN_SHARE   4  /* a node that waits asks so many times as often as one that copies */
 #define BEGIN_FANOUT  16 /* members asked at a time, in turn: the N may be hidden among others */
 #define HEARD_PERIODS 12 /* without a word for so many periods a fresh node is gone */
@@ -50,43 +49,35 @@ static bool is_fresh(const struct gossip_control *control)
 
 /* On disk */
 
-static void write_identity(struct gossip_control *control, struct gossip_update *update)
+static void code_identity(struct replica_codec *c, struct gossip_control *control)
 {
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, BEGIN_FIELDS);
-    replica_pack_id(&value, &control->cluster);
-    replica_pack_id(&value, &control->promised);
-    if (value.failed)
-        update->failed = true;
-    replica_kv_batch_put(&update->log, "Rb", 2, value.data, value.size);
-    replica_buffer_close(&value);
+    replica_codec_begin(c);
+    replica_codec_id(c, &control->cluster);
+    replica_codec_id(c, &control->promised);
+    replica_codec_end_exact(c);
 }
 
-static int decode_identity(struct gossip_control *control, const struct replica_buffer *value)
+void control_begin_code_ask(struct replica_codec *c, uint32_t *expect)
 {
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, value->data, value->size);
-    replica_pack_read_array(&reader, BEGIN_FIELDS, &n);
-    replica_pack_read_id(&reader, &control->cluster);
-    replica_pack_read_id(&reader, &control->promised);
-    if (replica_pack_reader_finish(&reader) != 0 || n != BEGIN_FIELDS)
-        return REPLICA_E_CORRUPT;
-    return 0;
+    replica_codec_uint(c, expect, GOSSIP_CONTROL_MEMBERS_MAX);
+}
+
+void control_begin_code_fresh(struct replica_codec *c, struct control_fresh *fresh)
+{
+    replica_codec_uint(c, &fresh->expect, GOSSIP_CONTROL_MEMBERS_MAX);
+    replica_codec_id(c, &fresh->promised);
+}
+
+static void write_identity(struct gossip_control *control, struct gossip_update *update)
+{
+    RECORD_PUT(update, "Rb", 2, code_identity, control);
 }
 
 int control_begin_load(struct gossip_control *control)
 {
-    struct replica_buffer value;
-    int rv;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(control->kv, "Rb", 2, &value);
-    if (rv == 0)
-        rv = decode_identity(control, &value);
-    replica_buffer_close(&value);
+    const int rv = RECORD_GET(control->kv, "Rb", 2, 0, code_identity, control);
     control->visible = !replica_id_is_zero(&control->cluster);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return rv;
 }
 
 /* Becoming part of a cluster */
@@ -180,11 +171,8 @@ static bool is_near(const struct gossip_control *control, const struct control_f
 static void send_fresh(const struct gossip_control *control, const struct replica_id *to,
                        struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 2);
-    replica_pack_uint(&payload, control->options.expect);
-    replica_pack_id(&payload, &control->promised);
-    control_send(to, CONTROL_FRESH, &payload, true, update);
+    const struct control_fresh fresh = {.expect = control->options.expect, .promised = control->promised};
+    CONTROL_SEND(control, to, CONTROL_FRESH, control_begin_code_fresh, &fresh, true, update);
 }
 
 void control_begin_heard(struct gossip_control *control, const struct gossip_message *message,
@@ -276,13 +264,11 @@ static void gather(struct gossip_control *control, bool ask, struct gossip_updat
         return;
     }
     for (size_t i = 0; ask && i < control->fresh_n; i++) {
-        struct replica_buffer payload;
         if (control->fresh[i].promised_us || !is_near(control, &control->fresh[i]) ||
             control->fresh[i].expect != control->options.expect)
             continue;
-        control_message_begin(control, &payload, 1);
-        replica_pack_uint(&payload, control->options.expect);
-        control_send(&control->fresh[i].store, CONTROL_ASK, &payload, true, update);
+        CONTROL_SEND(control, &control->fresh[i].store, CONTROL_ASK, control_begin_code_ask,
+                     &control->options.expect, true, update);
     }
 }
 
@@ -302,14 +288,9 @@ static void try_found(struct gossip_control *control, bool ask, struct gossip_up
 static int on_ask(struct gossip_control *control, const struct gossip_message *message,
                   struct gossip_update *update)
 {
-    struct replica_buffer payload;
     struct replica_id founder;
-    struct control_input input;
-    uint64_t expect;
-    if (control_open(message, 1, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, GOSSIP_CONTROL_MEMBERS_MAX, &expect);
-    if (control_close(&input) != 0)
+    uint32_t expect;
+    if (CONTROL_READ(message, control_begin_code_ask, &expect) != 0)
         return REPLICA_E_MALFORMED;
     if (expect == 0) {
         control_init_asked(control, &message->from->store, update);
@@ -318,30 +299,23 @@ static int on_ask(struct gossip_control *control, const struct gossip_message *m
     if (!is_fresh(control) || !expects(control) || expect != control->options.expect ||
         control_init_has_granted(control) || control_told_is_known(control))
         return 0;
-    control_begin_heard(control, message, (uint32_t)expect, &message->from->store, false, update);
+    control_begin_heard(control, message, expect, &message->from->store, false, update);
     founder = choose_founder(control);
     if (!replica_id_equal(&founder, &message->from->store))
         return 0;
     promise(control, &founder, update);
-    control_message_begin(control, &payload, 0);
-    control_send(&message->from->store, CONTROL_PROMISE, &payload, true, update);
+    control_send_empty(control, &message->from->store, CONTROL_PROMISE, true, update);
     return 0;
 }
 
 static int on_fresh(struct gossip_control *control, const struct gossip_message *message,
                     struct gossip_update *update)
 {
-    struct control_input input;
-    struct replica_id promised;
-    uint64_t expect;
-    if (control_open(message, 2, &input) != 0)
+    struct control_fresh fresh;
+    if (CONTROL_READ(message, control_begin_code_fresh, &fresh) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, GOSSIP_CONTROL_MEMBERS_MAX, &expect);
-    replica_pack_read_id(&input.reader, &promised);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    control_begin_heard(control, message, (uint32_t)expect, &promised, false, update);
-    control_init_rival(control, (uint32_t)expect, &promised, update);
+    control_begin_heard(control, message, fresh.expect, &fresh.promised, false, update);
+    control_init_rival(control, fresh.expect, &fresh.promised, update);
     try_found(control, false, update);
     return 0;
 }
@@ -349,8 +323,7 @@ static int on_fresh(struct gossip_control *control, const struct gossip_message 
 static int on_promise(struct gossip_control *control, const struct gossip_message *message,
                       struct gossip_update *update)
 {
-    struct control_input input;
-    if (control_open(message, 0, &input) != 0 || control_close(&input) != 0)
+    if (control_read_empty(message) != 0)
         return REPLICA_E_MALFORMED;
     control_init_granted(control, &message->from->store);
     if (!is_fresh(control) || !expects(control) || message->from->role != GOSSIP_ROLE_VOTER ||
@@ -386,14 +359,12 @@ int control_begin_message_in(struct gossip_control *control, const struct gossip
 static bool ask_one(const struct gossip_control *control, const struct replica_id *store,
                     struct gossip_update *update)
 {
-    struct replica_buffer payload;
     if (replica_id_equal(store, &control->self) || !gossip_member_is_alive(control->member, store))
         return false;
-    control_message_begin(control, &payload, 3);
-    replica_pack_uint(&payload, 0);
-    replica_pack_uint(&payload, expects(control) ? control->options.expect : 0);
-    replica_pack_id(&payload, &control->promised);
-    control_send(store, CONTROL_PULL, &payload, true, update);
+    const struct control_pull pull = {.expect = expects(control) ? control->options.expect : 0,
+                                      .promised = control->promised,
+                                      .since = CONTROL_SINCE_NONE};
+    CONTROL_SEND(control, store, CONTROL_PULL, control_serve_code_pull, &pull, true, update);
     return true;
 }
 

@@ -122,38 +122,22 @@ int control_change_request(const struct gossip_control *control, const struct go
 
 /* Reports */
 
+static void code_report(struct replica_codec *c, struct gossip_report *report)
+{
+    replica_codec_id(c, &report->volume);
+    replica_codec_uint(c, &report->epoch, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &report->phase, GOSSIP_PHASE_FINAL);
+    replica_codec_bool(c, &report->current);
+    replica_codec_vector(c, &report->held);
+    replica_codec_uint(c, &report->promised, UINT64_MAX);
+    replica_codec_uint(c, &report->lacking, UINT64_MAX);
+}
+
 void gossip_control_report(const struct gossip_control *control, const struct gossip_report *report,
                            struct gossip_update *update)
 {
-    for (size_t i = 0; control->visible && i < control->seats.n; i++) {
-        struct replica_buffer payload;
-        control_message_begin(control, &payload, 7);
-        replica_pack_id(&payload, &report->volume);
-        replica_pack_uint(&payload, report->epoch);
-        replica_pack_uint(&payload, report->phase);
-        replica_pack_bool(&payload, report->current);
-        replica_vector_pack(&payload, &report->held);
-        replica_pack_uint(&payload, report->promised);
-        replica_pack_uint(&payload, report->lacking);
-        control_send(&control->seats.stores[i], CONTROL_REPORT, &payload, true, update);
-    }
-}
-
-static int read_report(const struct gossip_message *message, struct gossip_report *ret_report)
-{
-    struct control_input input;
-    uint64_t phase;
-    if (control_open(message, 7, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_id(&input.reader, &ret_report->volume);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ret_report->epoch);
-    replica_pack_read_uint(&input.reader, GOSSIP_PHASE_FINAL, &phase);
-    replica_pack_read_bool(&input.reader, &ret_report->current);
-    replica_vector_read(&input.reader, &ret_report->held);
-    replica_pack_read_uint(&input.reader, UINT64_MAX, &ret_report->promised);
-    replica_pack_read_uint(&input.reader, UINT64_MAX, &ret_report->lacking);
-    ret_report->phase = (enum gossip_phase)phase;
-    return control_close(&input);
+    for (size_t i = 0; control->visible && i < control->seats.n; i++)
+        CONTROL_SEND(control, &control->seats.stores[i], CONTROL_REPORT, code_report, report, true, update);
 }
 
 int control_change_message(struct gossip_control *control, const struct gossip_message *message,
@@ -162,7 +146,7 @@ int control_change_message(struct gossip_control *control, const struct gossip_m
     struct gossip_report report;
     if (message->from->role != GOSSIP_ROLE_VOTER)
         return REPLICA_E_DENIED;
-    if (read_report(message, &report) != 0)
+    if (CONTROL_READ(message, code_report, &report) != 0)
         return REPLICA_E_MALFORMED;
     if (control_is_member(control) && control->role == CONTROL_LEADING)
         control_drive_report(control, &message->from->store, &report, update);

@@ -52,15 +52,12 @@ void control_copy_unmask(struct gossip_control *control)
 static void pull(struct gossip_control *control, struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 4);
-    replica_pack_uint(&payload, copy->cursor);
-    replica_pack_uint(&payload, control->visible || control->options.begin != GOSSIP_BEGIN_EXPECT
-                                    ? 0
-                                    : control->options.expect);
-    replica_pack_id(&payload, &control->promised);
-    replica_pack_uint(&payload, copy->whole ? 0 : control->registry.complete);
-    control_send(&copy->source, CONTROL_PULL, &payload, false, update);
+    const bool expects = !control->visible && control->options.begin == GOSSIP_BEGIN_EXPECT;
+    const struct control_pull request = {.cursor = copy->cursor,
+                                         .expect = expects ? control->options.expect : 0,
+                                         .promised = control->promised,
+                                         .since = copy->whole ? 0 : control->registry.complete};
+    CONTROL_SEND(control, &copy->source, CONTROL_PULL, control_serve_code_pull, &request, false, update);
     copy->next_ms = control->now_ms + control->options.copy_ms;
     gossip_update_wake(update, copy->next_ms);
 }
@@ -177,60 +174,28 @@ void control_copy_urgently(struct gossip_control *control, const struct replica_
 
 /* Taking over */
 
-struct state {
-    struct gossip_configuration members;
-    struct replica_id leader;
-    uint64_t term, index, count, cursor, next;
-    uint64_t fingerprint; /* of the registry, if index equals cursor; 0: none */
-    size_t volumes_n;
-    struct control_outcomes outcomes;
-};
-
-/* ret_volumes: a reader at the first volume. Reads through all of it first. */
-static int read_state(const struct gossip_message *message, struct control_input *ret_input,
-                      struct state *ret_state, struct replica_pack_reader *ret_volumes)
+/* Reads through all volumes, so that a bad message changes nothing. */
+static bool is_valid_state(const struct control_state *state)
 {
-    struct replica_pack_reader *reader = &ret_input->reader;
-    struct state state = {.term = 0};
-    uint64_t last;
-    if (control_open(message, CONTROL_STATE_FIELDS, ret_input) != 0)
-        return REPLICA_E_MALFORMED;
-    control_record_read_members(reader, &state.members);
-    replica_pack_read_id(reader, &state.leader);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &state.term);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &state.index);
-    replica_pack_read_uint(reader, GOSSIP_VOLUMES_MAX, &state.count);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &state.cursor);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &state.next);
-    replica_pack_read_array(reader, GOSSIP_VOLUMES_MAX, &state.volumes_n);
-    *ret_volumes = *reader;
-    last = state.cursor;
-    for (size_t i = 0; i < state.volumes_n; i++) {
+    struct replica_pack_reader volumes = state->volumes.reader;
+    uint64_t last = state->cursor;
+    for (size_t i = 0; i < state->volumes.n; i++) {
         struct gossip_volume volume;
-        if (control_record_read_volume(reader, &volume) != 0 || volume.index <= last ||
-            volume.index > state.next)
-            return REPLICA_E_MALFORMED;
+        if (REPLICA_READ(&volumes, control_record_code_volume, &volume) != 0 || volume.index <= last ||
+            volume.index > state->next)
+            return false;
         last = volume.index;
     }
-    if (ret_input->rest > 0 &&
-        replica_pack_peek(reader) == REPLICA_PACK_INT) { /* earlier versions end before it */
-        replica_pack_read_uint(reader, UINT64_MAX, &state.fingerprint);
-        ret_input->rest--;
-    }
-    control_verdict_read(ret_input, state.index, &state.outcomes);
-    if (control_close(ret_input) != 0 || replica_id_is_zero(&ret_input->cluster) ||
-        (state.index > state.cursor && (state.next > state.index || state.next <= state.cursor)))
-        return REPLICA_E_MALFORMED;
-    *ret_state = state;
-    return 0;
+    return control_verdict_are_valid(state->outcomes, state->index) &&
+           (state->index <= state->cursor || (state->next <= state->index && state->next > state->cursor));
 }
 
-static int stage(struct control_copy *copy, const struct state *state, struct replica_pack_reader *volumes)
+static int stage(struct control_copy *copy, struct record_items volumes)
 {
-    for (size_t i = 0; i < state->volumes_n; i++) {
+    for (size_t i = 0; i < volumes.n; i++) {
         struct gossip_volume volume;
         size_t at = 0;
-        if (control_record_read_volume(volumes, &volume) != 0)
+        if (REPLICA_READ(&volumes.reader, control_record_code_volume, &volume) != 0)
             return REPLICA_E_MALFORMED;
         while (at < copy->staged_n && !replica_id_equal(&copy->staged[at].id, &volume.id))
             at++;
@@ -263,7 +228,7 @@ static size_t count_after(const struct gossip_control *control)
 }
 
 /* Returns how many verdicts are new. */
-static size_t take_outcomes(struct gossip_control *control, const struct state *state,
+static size_t take_outcomes(struct gossip_control *control, const struct control_state *state,
                             struct gossip_update *update)
 {
     struct control_registry *registry = &control->registry;
@@ -277,7 +242,8 @@ static size_t take_outcomes(struct gossip_control *control, const struct state *
     return control_verdict_copy(control, &state->outcomes, update);
 }
 
-static void take_over(struct gossip_control *control, const struct state *state, struct gossip_update *update)
+static void take_over(struct gossip_control *control, const struct control_state *state,
+                      struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
     struct control_registry *registry = &control->registry;
@@ -316,7 +282,7 @@ static void take_over(struct gossip_control *control, const struct state *state,
         control_copy_news(control, update);
 }
 
-static void finish_copy(struct gossip_control *control, const struct state *state,
+static void finish_copy(struct gossip_control *control, const struct control_state *state,
                         struct gossip_update *update)
 {
     struct replica_id source = control->copy.source;
@@ -329,7 +295,7 @@ static void finish_copy(struct gossip_control *control, const struct state *stat
         end_pull(control); /* some expired while we pulled: again at the next interval */
 }
 
-static void follow_hint(struct gossip_control *control, const struct state *state)
+static void follow_hint(struct gossip_control *control, const struct control_state *state)
 {
     if (replica_id_is_zero(&state->leader) || state->term < control->hint_term ||
         control_member_index(control, &state->leader) < 0)
@@ -342,20 +308,20 @@ static void follow_hint(struct gossip_control *control, const struct state *stat
 }
 
 /* Whether a state comes from one of the members that it names, under a credential that may vote. */
-static bool is_own_member(const struct gossip_message *message, const struct state *state)
+static bool is_own_member(const struct gossip_message *message, const struct control_state *state)
 {
     return message->from->role == GOSSIP_ROLE_VOTER &&
            gossip_configuration_has_seat(&state->members, &message->from->store);
 }
 
 /* The next volumes of the pull under way. */
-static int take_volumes(struct gossip_control *control, const struct state *state,
-                        struct replica_pack_reader *volumes, struct gossip_update *update)
+static int take_volumes(struct gossip_control *control, const struct control_state *state,
+                        struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
     int rv;
     assert(state->next > copy->cursor); /* or the same volumes would be pulled for ever */
-    rv = stage(copy, state, volumes);
+    rv = stage(copy, state->volumes);
     if (rv == REPLICA_E_NOMEM)
         update->failed = true;
     if (rv != 0) {
@@ -372,7 +338,7 @@ static int take_volumes(struct gossip_control *control, const struct state *stat
 }
 
 /* Whether the source is ahead of this copy, or is level with it and supplies what the copy has dropped. */
-static bool has_more(const struct gossip_control *control, const struct state *state)
+static bool has_more(const struct gossip_control *control, const struct control_state *state)
 {
     const struct control_registry *registry = &control->registry;
     if (state->index <= state->cursor)
@@ -383,8 +349,7 @@ static bool has_more(const struct gossip_control *control, const struct state *s
 
 /* A state that a member of the log sent. */
 static int take_state(struct gossip_control *control, const struct replica_id *from,
-                      const struct state *state, struct replica_pack_reader *volumes,
-                      struct gossip_update *update)
+                      const struct control_state *state, struct gossip_update *update)
 {
     const struct control_claim claim = {.index = state->index,
                                         .count = state->count,
@@ -414,20 +379,20 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
         end_pull(control);
         return 0;
     }
-    return take_volumes(control, state, volumes, update);
+    return take_volumes(control, state, update);
 }
 
 static int on_state(struct gossip_control *control, const struct gossip_message *message,
                     struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
-    struct replica_pack_reader volumes;
-    struct control_input input;
-    struct state state;
-    if (read_state(message, &input, &state, &volumes) != 0)
+    struct replica_id cluster;
+    struct control_state state;
+    if (control_read_cluster(message, &cluster) != 0 || replica_id_is_zero(&cluster) ||
+        CONTROL_READ(message, control_serve_code_state, &state) != 0 || !is_valid_state(&state))
         return REPLICA_E_MALFORMED;
     if (message->from->role == GOSSIP_ROLE_CLIENT ||
-        (control->visible && !replica_id_equal(&input.cluster, &control->cluster)))
+        (control->visible && !replica_id_equal(&cluster, &control->cluster)))
         return REPLICA_E_DENIED;
     if ((!control->visible || (is_orphan(control) && !control_from_member(control, message))) &&
         !is_own_member(message, &state)) {
@@ -435,7 +400,7 @@ static int on_state(struct gossip_control *control, const struct gossip_message 
         return 0;
     }
     if (!control->visible) {
-        if (!control_begin_adopt(control, &message->from->store, &input.cluster, &state.members, update))
+        if (!control_begin_adopt(control, &message->from->store, &cluster, &state.members, update))
             return REPLICA_E_DENIED;
         copy->source = message->from->store; /* asked by us or not, it is as good an answer as any */
         copy->cursor = 0;
@@ -443,7 +408,7 @@ static int on_state(struct gossip_control *control, const struct gossip_message 
         return 0; /* asked while we were looking for the cluster, or for its members: we know them by now */
     control_members_learn(control, &state.members, update);
     if (control_from_member(control, message))
-        return take_state(control, &message->from->store, &state, &volumes, update);
+        return take_state(control, &message->from->store, &state, update);
     /* it was a member of the log, and has told who the members are now */
     copy->news = true;
     end_pull(control);
@@ -452,15 +417,17 @@ static int on_state(struct gossip_control *control, const struct gossip_message 
 
 /* News */
 
+static void code_news(struct replica_codec *c, uint64_t *index)
+{
+    replica_codec_uint(c, index, CONTROL_NUMBER_MAX);
+}
+
 static void send_news(const struct gossip_control *control, const struct replica_id *to,
                       struct gossip_update *update)
 {
-    struct replica_buffer payload;
     if (control_member_index(control, to) >= 0)
         return;
-    control_message_begin(control, &payload, 1);
-    replica_pack_uint(&payload, control->registry.index);
-    control_send(to, CONTROL_NEWS, &payload, true, update);
+    CONTROL_SEND(control, to, CONTROL_NEWS, code_news, &control->registry.index, true, update);
 }
 
 void control_copy_news(struct gossip_control *control, struct gossip_update *update)
@@ -496,14 +463,11 @@ void control_copy_behind(struct gossip_control *control, const struct replica_id
 static int on_news(struct gossip_control *control, const struct gossip_message *message,
                    struct gossip_update *update)
 {
-    struct control_input input;
+    struct replica_id cluster;
     uint64_t index;
-    if (control_open(message, 1, &input) != 0)
+    if (control_read_cluster(message, &cluster) != 0 || CONTROL_READ(message, code_news, &index) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &index);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (control->visible && !replica_id_equal(&input.cluster, &control->cluster))
+    if (control->visible && !replica_id_equal(&cluster, &control->cluster))
         return REPLICA_E_DENIED;
     if (!control->visible)
         control_copy_from(control, &message->from->store, update);

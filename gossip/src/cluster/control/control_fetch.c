@@ -16,38 +16,40 @@ bool control_fetch_is_fed(const struct gossip_control *control)
     return control->keeps_log && (!control_members_is_lost(control) || REPLICA_MUTANT(HEAR_LEADERS_ONLY));
 }
 
+struct fetch_request {
+    uint64_t index, snapshot, offset;
+};
+
+static void code_fetch(struct replica_codec *c, struct fetch_request *fetch)
+{
+    replica_codec_uint(c, &fetch->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &fetch->snapshot, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &fetch->offset, CONTROL_SNAPSHOT_MAX);
+}
+
 void control_fetch_from(struct gossip_control *control, const struct replica_id *member,
                         struct gossip_update *update)
 {
     const struct control_snapshot *in = &control->in;
     bool begun = replica_id_equal(&in->from, member);
-    struct replica_buffer payload;
     assert(control->keeps_log); /* others copy the registry */
-    control_message_begin(control, &payload, 3);
-    replica_pack_uint(&payload, control->registry.index);
-    replica_pack_uint(&payload, begun ? in->index : 0);
-    replica_pack_uint(&payload, begun ? in->bytes.size : 0);
-    control_send(member, CONTROL_FETCH, &payload, false, update);
+    const struct fetch_request fetch = {control->registry.index, begun ? in->index : 0,
+                                        begun ? in->bytes.size : 0};
+    CONTROL_SEND(control, member, CONTROL_FETCH, code_fetch, &fetch, false, update);
 }
 
 static int on_fetch(struct gossip_control *control, const struct gossip_message *message,
                     struct gossip_update *update)
 {
-    struct control_input input;
-    uint64_t index, snapshot, offset;
-    if (control_open(message, 3, &input) != 0)
+    struct fetch_request fetch;
+    if (CONTROL_READ(message, code_fetch, &fetch) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &index);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &snapshot);
-    replica_pack_read_uint(&input.reader, CONTROL_SNAPSHOT_MAX, &offset);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!control->keeps_log || index >= control->registry.index)
+    if (!control->keeps_log || fetch.index >= control->registry.index)
         return 0;
-    if (index >= control->log.base_index)
-        control_replicate_tell(control, &message->from->store, index, update);
+    if (fetch.index >= control->log.base_index)
+        control_replicate_tell(control, &message->from->store, fetch.index, update);
     else
-        control_snapshot_tell(control, &message->from->store, snapshot, offset, update);
+        control_snapshot_tell(control, &message->from->store, fetch.snapshot, fetch.offset, update);
     return 0;
 }
 

@@ -136,12 +136,8 @@ static void ask_for_grants(struct gossip_control *control, struct gossip_update 
 {
     struct replica_id others[CONTROL_INIT_ASKED_MAX];
     size_t n = known_others(control, others);
-    for (size_t i = 0; i < n; i++) {
-        struct replica_buffer payload;
-        control_message_begin(control, &payload, 1);
-        replica_pack_uint(&payload, 0);
-        control_send(&others[i], CONTROL_ASK, &payload, false, update);
-    }
+    for (size_t i = 0; i < n; i++)
+        CONTROL_SEND(control, &others[i], CONTROL_ASK, control_begin_code_ask, &(uint32_t){0}, false, update);
 }
 
 void control_init_timer(struct gossip_control *control, struct gossip_update *update)
@@ -190,11 +186,8 @@ void control_init_rival(struct gossip_control *control, uint32_t expect, const s
 static void name_rival(const struct gossip_control *control, const struct replica_id *to, uint32_t expect,
                        const struct replica_id *rival, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 2);
-    replica_pack_uint(&payload, expect);
-    replica_pack_id(&payload, rival);
-    control_send(to, CONTROL_FRESH, &payload, false, update);
+    const struct control_fresh fresh = {.expect = expect, .promised = *rival};
+    CONTROL_SEND(control, to, CONTROL_FRESH, control_begin_code_fresh, &fresh, false, update);
 }
 
 void control_init_asked(struct gossip_control *control, const struct replica_id *from,
@@ -202,7 +195,6 @@ void control_init_asked(struct gossip_control *control, const struct replica_id 
 {
     bool founding = !replica_id_is_zero(&control->cluster);
     bool first = is_asking(control) && replica_id_compare(&control->self, from) < 0;
-    struct replica_buffer payload;
     if (control->visible)
         control_serve_all(control, from, update);
     else if (founding || first)
@@ -216,7 +208,6 @@ void control_init_asked(struct gossip_control *control, const struct replica_id 
             give_way(control, from, update);
         control->init.grant = *from;
         control->init.grant_heard_ms = control->now_ms;
-        control_message_begin(control, &payload, 0);
-        control_send(from, CONTROL_PROMISE, &payload, false, update);
+        control_send_empty(control, from, CONTROL_PROMISE, false, update);
     }
 }

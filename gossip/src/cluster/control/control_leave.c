@@ -116,12 +116,9 @@ void control_leave_request(struct gossip_control *control, uint64_t token, struc
 
 static void say(const struct gossip_control *control, bool ends, struct gossip_update *update)
 {
-    for (size_t i = 0; i < control->seats.n; i++) {
-        struct replica_buffer payload;
-        control_message_begin(control, &payload, 1);
-        replica_pack_bool(&payload, ends);
-        control_send(&control->seats.stores[i], CONTROL_LEAVE, &payload, false, update);
-    }
+    for (size_t i = 0; i < control->seats.n; i++)
+        CONTROL_SEND(control, &control->seats.stores[i], CONTROL_LEAVE, replica_codec_bool, &ends, false,
+                     update);
 }
 
 void gossip_control_end(const struct gossip_control *control, struct gossip_update *update)
@@ -143,14 +140,10 @@ void control_leave_timer(struct gossip_control *control, struct gossip_update *u
 
 int control_leave_message(struct gossip_control *control, const struct gossip_message *message)
 {
-    struct control_input input;
     bool ends;
     if (message->from->role != GOSSIP_ROLE_VOTER)
         return REPLICA_E_DENIED;
-    if (control_open(message, 1, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_bool(&input.reader, &ends);
-    if (control_close(&input) != 0)
+    if (CONTROL_READ(message, replica_codec_bool, &ends) != 0)
         return REPLICA_E_MALFORMED;
     if (control->role == CONTROL_LEADING)
         control_watch_leaves(control, &message->from->store, ends);

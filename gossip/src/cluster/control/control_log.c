@@ -3,6 +3,7 @@
  * Keys: 'R' 's' → term and vote; 'R' 'l' → index and term of the last entry that was cut away; 'R' 'e' index
  * → an entry. (The identity of the cluster, 'R' 'b', belongs to control_begin.c.) */
 #include "cluster/control/control.h"
+#include "replica/scan.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,7 +38,7 @@ bool control_log_term(const struct control_log *log, uint64_t index, uint64_t *r
 void control_log_close(struct control_log *log)
 {
     for (size_t i = 0; i < log->n; i++)
-        free(log->entries[i].bytes);
+        free((void *)log->entries[i].bytes);
     free(log->entries);
     memset(log, 0, sizeof *log);
 }
@@ -52,10 +53,10 @@ static int push(struct control_log *log, uint64_t term, const struct control_pro
     if (rv != 0)
         return rv;
     entry = &log->entries[log->n];
-    entry->bytes = malloc(size);
-    if (entry->bytes == NULL)
+    uint8_t *copy = malloc(size);
+    if (copy == NULL)
         return REPLICA_E_NOMEM;
-    memcpy(entry->bytes, bytes, size);
+    entry->bytes = memcpy(copy, bytes, size);
     entry->size = size;
     entry->term = term;
     entry->id = proposal->id;
@@ -96,26 +97,26 @@ void control_log_synced(struct control_log *log, uint64_t synced)
     log->marks_n -= done;
 }
 
+void control_log_code_entry(struct replica_codec *c, struct control_entry *entry)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &entry->term, CONTROL_NUMBER_MAX);
+    replica_codec_bin(c, &entry->bytes, &entry->size, CONTROL_ENTRY_MAX);
+    replica_codec_end_exact(c);
+}
+
 void control_log_append(struct gossip_control *control, uint64_t term,
                         const struct control_proposal *proposal, const uint8_t *bytes, size_t size,
                         struct gossip_update *update)
 {
-    struct replica_buffer value;
     uint8_t key[ENTRY_KEY_SIZE];
     assert(control->keeps_log);
     if (push(&control->log, term, proposal, bytes, size) != 0) {
         update->failed = true;
         return;
     }
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 2);
-    replica_pack_uint(&value, term);
-    replica_pack_bin(&value, bytes, size);
     entry_key(control_log_last(&control->log), key);
-    if (value.failed)
-        update->failed = true;
-    replica_kv_batch_put(&update->log, key, sizeof key, value.data, value.size);
-    replica_buffer_close(&value);
+    RECORD_PUT(update, key, sizeof key, control_log_code_entry, &control->log.entries[control->log.n - 1]);
     mark(&control->log, control->batch, control_log_last(&control->log));
     if (proposal->kind == CONTROL_MEMBERS)
         control_members_refresh(control);
@@ -130,7 +131,7 @@ void control_log_cut_from(struct gossip_control *control, uint64_t index, struct
         uint8_t key[ENTRY_KEY_SIZE];
         entry_key(control_log_last(log), key);
         replica_kv_batch_delete(&update->log, key, sizeof key);
-        free(log->entries[--log->n].bytes);
+        free((void *)log->entries[--log->n].bytes);
         members = members || log->entries[log->n].kind == CONTROL_MEMBERS;
     }
     if (log->durable > index - 1)
@@ -144,17 +145,12 @@ void control_log_cut_from(struct gossip_control *control, uint64_t index, struct
         control_members_refresh(control);
 }
 
-static void write_base(const struct control_log *log, struct gossip_update *update)
+static void code_base(struct replica_codec *c, struct control_log *log)
 {
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 2);
-    replica_pack_uint(&value, log->base_index);
-    replica_pack_uint(&value, log->base_term);
-    if (value.failed)
-        update->failed = true;
-    replica_kv_batch_put(&update->log, "Rl", 2, value.data, value.size);
-    replica_buffer_close(&value);
+    replica_codec_begin(c);
+    replica_codec_uint(c, &log->base_index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &log->base_term, CONTROL_NUMBER_MAX);
+    replica_codec_end_exact(c);
 }
 
 void control_log_cut_to(struct gossip_control *control, uint64_t index, struct gossip_update *update)
@@ -169,13 +165,13 @@ void control_log_cut_to(struct gossip_control *control, uint64_t index, struct g
         uint8_t key[ENTRY_KEY_SIZE];
         entry_key(log->base_index + 1 + i, key);
         replica_kv_batch_delete(&update->log, key, sizeof key);
-        free(log->entries[i].bytes);
+        free((void *)log->entries[i].bytes);
     }
     memmove(log->entries, log->entries + n, (log->n - n) * sizeof log->entries[0]);
     log->n -= n;
     log->base_index = index;
     log->base_term = term;
-    write_base(log, update);
+    RECORD_PUT(update, "Rl", 2, code_base, log);
 }
 
 void control_log_reset(struct gossip_control *control, uint64_t index, uint64_t term,
@@ -187,99 +183,59 @@ void control_log_reset(struct gossip_control *control, uint64_t index, uint64_t 
         uint8_t key[ENTRY_KEY_SIZE];
         entry_key(log->base_index + 1 + i, key);
         replica_kv_batch_delete(&update->log, key, sizeof key);
-        free(log->entries[i].bytes);
+        free((void *)log->entries[i].bytes);
     }
     log->n = 0;
     log->base_index = index;
     log->base_term = term;
     log->durable = 0;
     log->marks_n = 0;
-    write_base(log, update);
+    RECORD_PUT(update, "Rl", 2, code_base, log);
     mark(log, control->batch, index);
+}
+
+static void code_hard_state(struct replica_codec *c, struct gossip_control *control)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &control->term, CONTROL_NUMBER_MAX);
+    replica_codec_id(c, &control->vote);
+    replica_codec_end_exact(c);
 }
 
 void control_log_write_state(struct gossip_control *control, struct gossip_update *update)
 {
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 2);
-    replica_pack_uint(&value, control->term);
-    replica_pack_id(&value, &control->vote);
-    if (value.failed)
-        update->failed = true;
-    replica_kv_batch_put(&update->log, "Rs", 2, value.data, value.size);
-    replica_buffer_close(&value);
+    RECORD_PUT(update, "Rs", 2, code_hard_state, control);
     control->state_batch = control->batch;
 }
 
 /* Loading */
 
-static int load_pair(struct replica_kv *kv, const char *key, uint64_t *ret_number, uint64_t *ret_second,
-                     struct replica_id *ret_id)
-{
-    struct replica_pack_reader reader;
-    struct replica_buffer value;
-    size_t n;
-    int rv;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(kv, key, 2, &value);
-    if (rv == 0) {
-        replica_pack_reader_init(&reader, value.data, value.size);
-        replica_pack_read_array(&reader, 2, &n);
-        replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, ret_number);
-        if (ret_id != NULL)
-            replica_pack_read_id(&reader, ret_id);
-        else
-            replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, ret_second);
-        if (replica_pack_reader_finish(&reader) != 0 || n != 2)
-            rv = REPLICA_E_CORRUPT;
-    }
-    replica_buffer_close(&value);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
 static int load_entry(struct control_log *log, const uint8_t *key, const uint8_t *value, size_t n)
 {
-    struct replica_pack_reader reader;
     struct control_proposal proposal;
-    const uint8_t *bytes;
-    uint64_t term;
-    size_t fields, size;
-    replica_pack_reader_init(&reader, value, n);
-    replica_pack_read_array(&reader, 2, &fields);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_bin(&reader, CONTROL_ENTRY_MAX, &bytes, &size);
-    if (replica_pack_reader_finish(&reader) != 0 || fields != 2 ||
+    struct control_entry entry;
+    if (REPLICA_DECODE(value, n, control_log_code_entry, &entry) != 0 ||
         replica_u64_decode(key + 2) != control_log_last(log) + 1 ||
-        control_record_decode_proposal(bytes, size, &proposal) != 0)
+        control_record_decode_proposal(entry.bytes, entry.size, &proposal) != 0)
         return REPLICA_E_CORRUPT;
-    return push(log, term, &proposal, bytes, size);
+    return push(log, entry.term, &proposal, entry.bytes, entry.size);
 }
 
 static int load_entries(struct control_log *log, struct replica_kv *kv)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
-    size_t key_n, n;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, "Re", 2);
-         rv == 0 && replica_kv_cursor_within(cursor, "Re", 2, ENTRY_KEY_SIZE - 2, &key, &key_n);
-         replica_kv_cursor_next(cursor)) {
-        replica_kv_cursor_value(cursor, &value, &n);
-        rv = load_entry(log, key, value, n);
-    }
-    return replica_kv_cursor_end(&cursor, rv);
+    struct replica_scan scan = REPLICA_SCAN(kv, "Re", 2, .rest_min = ENTRY_KEY_SIZE - 2);
+    while (replica_scan_next(&scan))
+        scan.rv = load_entry(log, scan.key, scan.value, scan.value_n);
+    return replica_scan_end(&scan);
 }
 
 int control_log_load(struct gossip_control *control)
 {
     struct control_log *log = &control->log;
     uint64_t last_term = 0;
-    int rv = load_pair(control->kv, "Rs", &control->term, NULL, &control->vote);
+    int rv = RECORD_GET(control->kv, "Rs", 2, 0, code_hard_state, control);
     if (rv == 0)
-        rv = load_pair(control->kv, "Rl", &log->base_index, &log->base_term, NULL);
+        rv = RECORD_GET(control->kv, "Rl", 2, 0, code_base, log);
     if (rv == 0)
         rv = load_entries(log, control->kv);
     if (rv != 0)

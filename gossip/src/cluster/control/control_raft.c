@@ -89,23 +89,32 @@ void control_raft_spend_vote(struct gossip_control *control, struct gossip_updat
 
 /* Elections */
 
+struct ballot {
+    uint64_t term, last, last_term;
+    struct gossip_configuration members; /* by which the votes are counted: epoch and phase alone */
+};
+
+static void code_ballot(struct replica_codec *c, struct ballot *ballot)
+{
+    replica_codec_uint(c, &ballot->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &ballot->last, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &ballot->last_term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &ballot->members.epoch, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &ballot->members.phase, GOSSIP_PHASE_FINAL);
+}
+
 static void ask_votes(struct gossip_control *control, enum control_message type, uint64_t term,
                       struct gossip_update *update)
 {
-    uint64_t last = control_log_last(&control->log), last_term = 0;
-    control_log_term(&control->log, last, &last_term);
+    struct ballot ballot = {
+        .term = term, .last = control_log_last(&control->log), .members = control->members};
+    control_log_term(&control->log, ballot.last, &ballot.last_term);
     for (size_t i = 0; i < control->seats.n; i++) {
-        struct replica_buffer payload;
         control->peers[i].granted = false;
         if ((int)i == control->self_index)
             continue;
-        control_message_begin(control, &payload, 5);
-        replica_pack_uint(&payload, term);
-        replica_pack_uint(&payload, last);
-        replica_pack_uint(&payload, last_term);
-        replica_pack_uint(&payload, control->members.epoch);
-        replica_pack_uint(&payload, control->members.phase);
-        control_send(&control->seats.stores[i], type, &payload, type == CONTROL_VOTE, update);
+        CONTROL_SEND(control, &control->seats.stores[i], type, code_ballot, &ballot, type == CONTROL_VOTE,
+                     update);
     }
 }
 
@@ -274,30 +283,6 @@ void control_raft_synced(struct gossip_control *control, struct gossip_update *u
 
 /* Messages */
 
-struct ballot {
-    uint64_t term, last, last_term;
-    struct gossip_configuration members; /* by which the votes are counted: epoch and phase alone */
-};
-
-static int read_ballot(const struct gossip_message *message, struct ballot *ret_ballot)
-{
-    struct control_input input;
-    struct ballot ballot = {.term = 0};
-    uint64_t phase;
-    if (control_open(message, 5, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ballot.term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ballot.last);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ballot.last_term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &ballot.members.epoch);
-    replica_pack_read_uint(&input.reader, GOSSIP_PHASE_FINAL, &phase);
-    ballot.members.phase = (enum gossip_phase)phase;
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    *ret_ballot = ballot;
-    return 0;
-}
-
 /* Whether this node could vote by that ballot. A node that does not know itself as a member may be asked,
  * too: by a candidate whose log makes it one. It refuses candidates that count by members which are known to
  * be former ones: a majority of those may have dropped their logs */
@@ -311,24 +296,32 @@ static bool as_current(const struct gossip_control *control, const struct ballot
     return REPLICA_MUTANT(VOTE_FOR_SHORTER_LOG) || is_current(control, ballot->last, ballot->last_term);
 }
 
+struct vote {
+    uint64_t term;
+    bool grant;
+};
+
+static void code_vote(struct replica_codec *c, struct vote *vote)
+{
+    replica_codec_uint(c, &vote->term, CONTROL_NUMBER_MAX);
+    replica_codec_bool(c, &vote->grant);
+}
+
 /* term: that of the vote if granted, else ours. */
 static void answer_vote(const struct gossip_control *control, const struct replica_id *to,
                         enum control_message type, uint64_t term, bool grant, struct gossip_update *update)
 {
-    struct replica_buffer payload;
     assert(!grant || !control->is_checking); /* with amnesia it may have voted for another one */
-    control_message_begin(control, &payload, 2);
-    replica_pack_uint(&payload, term);
-    replica_pack_bool(&payload, grant);
-    control_send(to, type, &payload, true, update);
+    const struct vote vote = {term, grant};
+    CONTROL_SEND(control, to, type, code_vote, &vote, true, update);
 }
 
 static int on_prevote(struct gossip_control *control, const struct gossip_message *message,
                       struct gossip_update *update)
 {
-    struct ballot ballot;
+    struct ballot ballot = {.term = 0};
     bool grant;
-    if (read_ballot(message, &ballot) != 0)
+    if (CONTROL_READ(message, code_ballot, &ballot) != 0)
         return REPLICA_E_MALFORMED;
     grant = ballot.term > control->term && !control->is_checking && !has_leader(control) &&
             as_current(control, &ballot);
@@ -340,9 +333,9 @@ static int on_prevote(struct gossip_control *control, const struct gossip_messag
 static int on_vote(struct gossip_control *control, const struct gossip_message *message,
                    struct gossip_update *update)
 {
-    struct ballot ballot;
+    struct ballot ballot = {.term = 0};
     bool grant;
-    if (read_ballot(message, &ballot) != 0)
+    if (CONTROL_READ(message, code_ballot, &ballot) != 0)
         return REPLICA_E_MALFORMED;
     if (control->is_checking || (ballot.term > control->term && has_leader(control)))
         return 0;
@@ -365,28 +358,22 @@ static int on_answer(struct gossip_control *control, const struct gossip_message
                      struct gossip_update *update)
 {
     size_t from = (size_t)control_member_index(control, &message->from->store);
-    struct control_input input;
-    uint64_t term;
-    bool grant;
-    if (control_open(message, 2, &input) != 0)
+    struct vote vote;
+    if (CONTROL_READ(message, code_vote, &vote) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_bool(&input.reader, &grant);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!grant) {
-        if (term > control->term)
-            control_raft_follow(control, term, NULL, update);
+    if (!vote.grant) {
+        if (vote.term > control->term)
+            control_raft_follow(control, vote.term, NULL, update);
         return 0;
     }
     assert(from < control->seats.n); /* only members are heard here */
     if (message->type == CONTROL_PREVOTED && control->role == CONTROL_PRECANDIDATE &&
-        term == control->term + 1) {
+        vote.term == control->term + 1) {
         control->peers[from].granted = true;
         if (is_elected(control))
             campaign(control, update);
     } else if (message->type == CONTROL_VOTED && control->role == CONTROL_CANDIDATE &&
-               term == control->term) {
+               vote.term == control->term) {
         control->peers[from].granted = true;
         count_votes(control, update);
     }

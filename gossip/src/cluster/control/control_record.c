@@ -5,21 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define VOLUME_FIELDS   19
-#define PROPOSAL_FIELDS 23
-#define OUTCOME_FIELDS  5
-#define BUCKET_FIELDS   1 /* They follow in volumes and proposals that have GOSSIP_FEATURE_BUCKETS. */
-/* These come last, in records that have GOSSIP_FEATURE_SAFEGUARDS. */
-#define VOLUME_SAFEGUARD_FIELDS   1
-#define PROPOSAL_SAFEGUARD_FIELDS 2
-#define BUCKET_ITEMS              3
-#define ENCRYPTED_BUCKET_ITEMS    5
-/* The records of versions without features end after so many fields. */
-#define VOLUME_FIELDS_MIN   16
-#define PROPOSAL_FIELDS_MIN 17
-#define OUTCOME_FIELDS_MIN  4
-#define FIELDS_MAX          32 /* that we step over in the records of a newer version */
-#define NAME_LETTERS        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 
 bool control_record_name_valid(const char *text, size_t n)
 {
@@ -106,130 +92,53 @@ bool control_record_is_verdict(const struct control_outcome *outcome)
     return outcome->code == 0 && replica_id_is_zero(&outcome->volume);
 }
 
-void control_record_skip(struct replica_pack_reader *reader, size_t n, size_t known)
-{
-    for (size_t i = known; i < n && !reader->failed; i++)
-        replica_pack_skip(reader);
-}
-
 /* An absent name is empty. */
-static void read_name(struct replica_pack_reader *reader, char ret_name[GOSSIP_VOLUME_NAME_MAX + 1])
+static void code_name(struct replica_codec *c, char name[GOSSIP_VOLUME_NAME_MAX + 1])
 {
-    const char *text;
-    size_t n;
-    memset(ret_name, 0, GOSSIP_VOLUME_NAME_MAX + 1);
-    if (replica_pack_read_str(reader, GOSSIP_VOLUME_NAME_MAX, &text, &n) != 0 || n == 0)
-        return;
-    if (control_record_name_valid(text, n))
-        memcpy(ret_name, text, n);
-    else
-        reader->failed = true;
+    replica_codec_text(c, name, GOSSIP_VOLUME_NAME_MAX + 1);
+    replica_codec_require(c, name[0] == '\0' || control_record_name_valid(name, strlen(name)));
 }
 
-static void read_voters(struct replica_pack_reader *reader, struct replica_id *ret_voters, size_t *ret_n)
+static void code_voters(struct replica_codec *c, struct replica_id *voters, size_t *n)
 {
-    size_t n;
-    replica_pack_read_array(reader, GOSSIP_VOTERS_MAX, &n);
-    *ret_n = n;
-    for (size_t i = 0; i < n; i++) {
-        replica_pack_read_id(reader, &ret_voters[i]);
-        if (replica_id_is_zero(&ret_voters[i]))
-            reader->failed = true;
+    REPLICA_CODEC_EACH (c, i, n, GOSSIP_VOTERS_MAX) {
+        replica_codec_id(c, &voters[i]);
+        replica_codec_require(c, !replica_id_is_zero(&voters[i]));
         for (size_t j = 0; j < i; j++)
-            if (replica_id_equal(&ret_voters[i], &ret_voters[j]))
-                reader->failed = true;
+            replica_codec_require(c, !replica_id_equal(&voters[i], &voters[j]));
     }
 }
 
-static uint32_t read_u32(struct replica_pack_reader *reader, uint32_t max)
+static void code_bucket(struct replica_codec *c, struct gossip_volume_bucket *bucket)
 {
-    uint64_t value;
-    replica_pack_read_uint(reader, max, &value);
-    return (uint32_t)value;
-}
-
-static void pack_voters(struct replica_buffer *out, const struct replica_id *voters, size_t n)
-{
-    replica_pack_array(out, n);
-    for (size_t i = 0; i < n; i++)
-        replica_pack_id(out, &voters[i]);
-}
-
-static size_t bucket_fields(uint32_t features)
-{
-    return (features & GOSSIP_FEATURE_BUCKETS) != 0 ? BUCKET_FIELDS : 0;
-}
-
-static bool has_safeguards(uint32_t features)
-{
-    return (features & GOSSIP_FEATURE_SAFEGUARDS) != 0;
-}
-
-static size_t optional_fields(uint32_t features, size_t safeguard_fields)
-{
-    return bucket_fields(features) + (has_safeguards(features) ? safeguard_fields : 0);
-}
-
-static void pack_bucket(struct replica_buffer *out, const struct gossip_volume_bucket *bucket)
-{
-    replica_pack_array(out, is_encrypted(bucket) ? ENCRYPTED_BUCKET_ITEMS : BUCKET_ITEMS);
-    replica_pack_cstr(out, bucket->address);
-    replica_pack_uint(out, bucket->epoch);
-    replica_pack_bool(out, bucket->is_fenced);
-    if (is_encrypted(bucket)) {
-        replica_pack_id(out, &bucket->encryption.key);
-        replica_pack_id(out, &bucket->encryption.salt);
+    replica_codec_begin(c);
+    replica_codec_text(c, bucket->address, sizeof bucket->address);
+    replica_codec_uint(c, &bucket->epoch, CONTROL_NUMBER_MAX);
+    replica_codec_bool(c, &bucket->is_fenced);
+    if (record_has_fields(c, 2, is_encrypted(bucket))) {
+        replica_codec_id(c, &bucket->encryption.key);
+        replica_codec_id(c, &bucket->encryption.salt);
     }
-}
-
-/* bucket is all zero before. */
-static void read_bucket(struct replica_pack_reader *reader, struct gossip_volume_bucket *bucket)
-{
-    const char *text;
-    size_t items, n, known = BUCKET_ITEMS;
-    replica_pack_read_array(reader, FIELDS_MAX, &items);
-    if (replica_pack_read_str(reader, GOSSIP_BUCKET_ADDRESS_MAX, &text, &n) == 0 && n > 0) {
-        memcpy(bucket->address, text, n);
-        if (!gossip_bucket_address_is_valid(text, n))
-            reader->failed = true;
-    }
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &bucket->epoch);
-    replica_pack_read_bool(reader, &bucket->is_fenced);
-    if (items >= ENCRYPTED_BUCKET_ITEMS) {
-        replica_pack_read_id(reader, &bucket->encryption.key);
-        replica_pack_read_id(reader, &bucket->encryption.salt);
-        known = ENCRYPTED_BUCKET_ITEMS;
-    }
-    control_record_skip(reader, items, known);
-    if (items < BUCKET_ITEMS)
-        reader->failed = true;
-}
-
-void control_record_pack_members(struct replica_buffer *out, const struct gossip_configuration *members)
-{
-    replica_pack_array(out, 4);
-    replica_pack_uint(out, members->epoch);
-    replica_pack_uint(out, members->phase);
-    pack_voters(out, members->voters, members->voters_n);
-    pack_voters(out, members->next, members->next_n);
+    replica_codec_end(c);
+    replica_codec_require(c, bucket_valid(bucket));
 }
 
 /* Final or joint, and of at most five each. */
-void control_record_read_members(struct replica_pack_reader *reader, struct gossip_configuration *ret_members)
+void control_record_code_members(struct replica_codec *c, struct gossip_configuration *members)
 {
-    struct gossip_configuration members = {.minting = 1};
-    size_t n;
-    replica_pack_read_array(reader, 4, &n);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &members.epoch);
-    members.phase = (enum gossip_phase)read_u32(reader, GOSSIP_PHASE_FINAL);
-    read_voters(reader, members.voters, &members.voters_n);
-    read_voters(reader, members.next, &members.next_n);
-    if (n != 4 || members.epoch == 0 || members.voters_n == 0 ||
-        members.voters_n > GOSSIP_CONTROL_MEMBERS_MAX || members.next_n > GOSSIP_CONTROL_MEMBERS_MAX ||
-        members.phase != (members.next_n == 0 ? GOSSIP_PHASE_FINAL : GOSSIP_PHASE_JOINT))
-        reader->failed = true;
-    if (!reader->failed)
-        *ret_members = members;
+    if (replica_codec_is_decoding(c))
+        *members = (struct gossip_configuration){.minting = 1};
+    replica_codec_begin(c);
+    replica_codec_uint(c, &members->epoch, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &members->phase, GOSSIP_PHASE_FINAL);
+    code_voters(c, members->voters, &members->voters_n);
+    code_voters(c, members->next, &members->next_n);
+    replica_codec_end_exact(c);
+    replica_codec_require(c, members->epoch > 0 && members->voters_n > 0 &&
+                                 members->voters_n <= GOSSIP_CONTROL_MEMBERS_MAX &&
+                                 members->next_n <= GOSSIP_CONTROL_MEMBERS_MAX);
+    replica_codec_require(c,
+                          members->phase == (members->next_n == 0 ? GOSSIP_PHASE_FINAL : GOSSIP_PHASE_JOINT));
 }
 
 /* Whether these could be: a change names its next members, the final phase none. */
@@ -241,157 +150,52 @@ static bool configuration_valid(const struct gossip_configuration *configuration
            (configuration->phase == GOSSIP_PHASE_FINAL) == (configuration->next_n == 0);
 }
 
-void control_record_pack_volume(struct replica_buffer *out, const struct gossip_volume *volume)
+static void code_configuration(struct replica_codec *c, struct gossip_configuration *configuration)
 {
-    assert(configuration_valid(&volume->configuration)); /* or this node would not start any more */
-    /* Without a feature the settings have their defaults, and the record stays as every release writes it. */
-    replica_pack_array(out, volume->features != 0
-                                ? VOLUME_FIELDS + optional_fields(volume->features, VOLUME_SAFEGUARD_FIELDS)
-                                : VOLUME_FIELDS_MIN);
-    replica_pack_id(out, &volume->id);
-    replica_pack_cstr(out, volume->name);
-    replica_pack_uint(out, volume->version);
-    replica_pack_uint(out, volume->created_ms);
-    replica_pack_id(out, &volume->creator);
-    replica_pack_bool(out, volume->deleted);
-    replica_pack_uint(out, volume->deleted_ms);
-    replica_pack_uint(out, volume->voters_wanted);
-    replica_pack_uint(out, volume->index);
-    replica_pack_uint(out, volume->configuration.epoch);
-    replica_pack_uint(out, volume->configuration.phase);
-    pack_voters(out, volume->configuration.voters, volume->configuration.voters_n);
-    replica_pack_uint(out, volume->configuration.minting);
-    pack_voters(out, volume->configuration.next, volume->configuration.next_n);
-    replica_vector_pack(out, &volume->configuration.cut);
-    replica_pack_uint(out, volume->configuration.floor);
-    if (volume->features == 0)
-        return;
-    replica_pack_uint(out, volume->features);
-    replica_pack_uint(out, volume->history_ms);
-    replica_pack_bool(out, volume->frees_history);
-    if (bucket_fields(volume->features) > 0)
-        pack_bucket(out, &volume->bucket);
-    if (has_safeguards(volume->features))
-        replica_pack_uint(out, volume->safeguards);
+    assert(replica_codec_is_decoding(c) ||
+           configuration_valid(configuration)); /* or it could not be loaded */
+    replica_codec_uint(c, &configuration->epoch, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &configuration->phase, GOSSIP_PHASE_FINAL);
+    code_voters(c, configuration->voters, &configuration->voters_n);
+    replica_codec_uint(c, &configuration->minting, CONTROL_NUMBER_MAX);
+    code_voters(c, configuration->next, &configuration->next_n);
+    replica_codec_vector(c, &configuration->cut);
+    replica_codec_uint(c, &configuration->floor, UINT64_MAX);
+    replica_codec_require(c, configuration_valid(configuration));
 }
 
-/* Reads the rest of a volume record of n fields. */
-static void read_volume_settings(struct replica_pack_reader *reader, size_t n, struct gossip_volume *volume)
+void control_record_code_volume(struct replica_codec *c, struct gossip_volume *volume)
 {
-    size_t known = n >= VOLUME_FIELDS ? VOLUME_FIELDS : VOLUME_FIELDS_MIN;
-    volume->history_ms = GOSSIP_HISTORY_DEFAULT;
-    volume->frees_history = control_record_frees_history(&volume->id);
-    if (n >= VOLUME_FIELDS) {
-        volume->features = read_u32(reader, UINT32_MAX);
-        replica_pack_read_uint(reader, UINT64_MAX, &volume->history_ms);
-        replica_pack_read_bool(reader, &volume->frees_history);
+    if (replica_codec_is_decoding(c))
+        *volume = (struct gossip_volume){.history_ms = GOSSIP_HISTORY_DEFAULT};
+    replica_codec_begin(c);
+    replica_codec_id(c, &volume->id);
+    code_name(c, volume->name);
+    replica_codec_uint(c, &volume->version, 2);
+    replica_codec_uint(c, &volume->created_ms, UINT64_MAX);
+    replica_codec_id(c, &volume->creator);
+    replica_codec_bool(c, &volume->deleted);
+    replica_codec_uint(c, &volume->deleted_ms, UINT64_MAX);
+    replica_codec_uint(c, &volume->voters_wanted, GOSSIP_VOTERS_MAX);
+    replica_codec_uint(c, &volume->index, CONTROL_NUMBER_MAX);
+    code_configuration(c, &volume->configuration);
+    /* Without a feature the settings have their defaults, and the record stays as every release writes it. */
+    if (record_has_fields(c, 3, volume->features != 0)) {
+        replica_codec_uint(c, &volume->features, UINT32_MAX);
+        replica_codec_uint(c, &volume->history_ms, UINT64_MAX);
+        replica_codec_bool(c, &volume->frees_history);
+    } else if (replica_codec_is_decoding(c)) {
+        volume->frees_history = control_record_frees_history(&volume->id);
     }
     /* A version without buckets keeps the feature bit in its copy, and drops the field. */
-    if (n > known && bucket_fields(volume->features) > 0) {
-        read_bucket(reader, &volume->bucket);
-        known += BUCKET_FIELDS;
-    }
-    if (n > known && has_safeguards(volume->features)) {
-        volume->safeguards = read_u32(reader, UINT32_MAX);
-        known += VOLUME_SAFEGUARD_FIELDS;
-    }
-    control_record_skip(reader, n, known);
-    if (!history_valid(volume->history_ms))
-        reader->failed = true;
-}
-
-int control_record_read_volume(struct replica_pack_reader *reader, struct gossip_volume *ret_volume)
-{
-    struct gossip_volume volume = {.version = 0};
-    size_t n;
-    replica_pack_read_array(reader, FIELDS_MAX, &n);
-    replica_pack_read_id(reader, &volume.id);
-    read_name(reader, volume.name);
-    volume.version = read_u32(reader, 2);
-    replica_pack_read_uint(reader, UINT64_MAX, &volume.created_ms);
-    replica_pack_read_id(reader, &volume.creator);
-    replica_pack_read_bool(reader, &volume.deleted);
-    replica_pack_read_uint(reader, UINT64_MAX, &volume.deleted_ms);
-    volume.voters_wanted = read_u32(reader, GOSSIP_VOTERS_MAX);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &volume.index);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &volume.configuration.epoch);
-    volume.configuration.phase = (enum gossip_phase)read_u32(reader, GOSSIP_PHASE_FINAL);
-    read_voters(reader, volume.configuration.voters, &volume.configuration.voters_n);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &volume.configuration.minting);
-    read_voters(reader, volume.configuration.next, &volume.configuration.next_n);
-    replica_vector_read(reader, &volume.configuration.cut);
-    replica_pack_read_uint(reader, UINT64_MAX, &volume.configuration.floor);
-    if (reader->failed || n < VOLUME_FIELDS_MIN || replica_id_is_zero(&volume.id) || volume.name[0] == '\0' ||
-        volume.version == 0 || volume.index == 0 || !configuration_valid(&volume.configuration))
-        return REPLICA_E_MALFORMED;
-    read_volume_settings(reader, n, &volume);
-    *ret_volume = volume;
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
-}
-
-void control_record_pack_proposal(struct replica_buffer *out, const struct control_proposal *proposal)
-{
-    const bool is_extended = proposal->features != 0 || proposal->settings.has_history ||
-                             proposal->settings.has_frees_history || proposal->verdict != 0;
-    replica_pack_array(out, is_extended ? PROPOSAL_FIELDS +
-                                              optional_fields(proposal->features, PROPOSAL_SAFEGUARD_FIELDS)
-                                        : PROPOSAL_FIELDS_MIN);
-    replica_pack_uint(out, proposal->kind);
-    replica_pack_id(out, &proposal->id);
-    replica_pack_uint(out, proposal->base);
-    replica_pack_cstr(out, proposal->name);
-    replica_pack_cstr(out, proposal->new_name);
-    replica_pack_uint(out, proposal->version);
-    replica_pack_bool(out, proposal->if_missing);
-    replica_pack_uint(out, proposal->voters_wanted);
-    replica_pack_id(out, &proposal->creator);
-    replica_pack_uint(out, proposal->time_ms);
-    replica_pack_id(out, &proposal->volume);
-    pack_voters(out, proposal->voters, proposal->voters_n);
-    replica_pack_uint(out, proposal->change);
-    replica_pack_uint(out, proposal->epoch);
-    replica_pack_uint(out, proposal->phase);
-    replica_vector_pack(out, &proposal->cut);
-    replica_pack_uint(out, proposal->floor);
-    if (!is_extended)
-        return;
-    replica_pack_uint(out, proposal->features);
-    replica_pack_bool(out, proposal->settings.has_history);
-    replica_pack_uint(out, proposal->settings.history_ms);
-    replica_pack_bool(out, proposal->settings.has_frees_history);
-    replica_pack_bool(out, proposal->settings.frees_history);
-    replica_pack_uint(out, proposal->verdict);
-    if (bucket_fields(proposal->features) > 0)
-        pack_bucket(out, &proposal->settings.bucket);
-    if (has_safeguards(proposal->features)) {
-        replica_pack_uint(out, proposal->settings.safeguards_on);
-        replica_pack_uint(out, proposal->settings.safeguards_off);
-    }
-}
-
-/* Reads the rest of a proposal of n fields. */
-static void read_proposal_settings(struct replica_pack_reader *reader, size_t n,
-                                   struct control_proposal *proposal)
-{
-    size_t known = n >= PROPOSAL_FIELDS ? PROPOSAL_FIELDS : PROPOSAL_FIELDS_MIN;
-    if (n >= PROPOSAL_FIELDS) {
-        proposal->features = read_u32(reader, UINT32_MAX);
-        replica_pack_read_bool(reader, &proposal->settings.has_history);
-        replica_pack_read_uint(reader, UINT64_MAX, &proposal->settings.history_ms);
-        replica_pack_read_bool(reader, &proposal->settings.has_frees_history);
-        replica_pack_read_bool(reader, &proposal->settings.frees_history);
-        replica_pack_read_uint(reader, UINT64_MAX, &proposal->verdict);
-    }
-    if (n > known && bucket_fields(proposal->features) > 0) {
-        read_bucket(reader, &proposal->settings.bucket);
-        known += BUCKET_FIELDS;
-    }
-    if (n >= known + PROPOSAL_SAFEGUARD_FIELDS && has_safeguards(proposal->features)) {
-        proposal->settings.safeguards_on = read_u32(reader, UINT32_MAX);
-        proposal->settings.safeguards_off = read_u32(reader, UINT32_MAX);
-        known += PROPOSAL_SAFEGUARD_FIELDS;
-    }
-    control_record_skip(reader, n, known);
+    if ((volume->features & GOSSIP_FEATURE_BUCKETS) != 0 && replica_codec_has_more(c, true))
+        code_bucket(c, &volume->bucket);
+    if ((volume->features & GOSSIP_FEATURE_SAFEGUARDS) != 0 && replica_codec_has_more(c, true))
+        replica_codec_uint(c, &volume->safeguards, UINT32_MAX);
+    replica_codec_end(c);
+    replica_codec_require(c, !replica_id_is_zero(&volume->id) && volume->name[0] != '\0' &&
+                                 volume->version > 0 && volume->index > 0 &&
+                                 history_valid(volume->history_ms));
 }
 
 /* A setting without its feature would bypass the upgrade rule. */
@@ -433,66 +237,75 @@ static bool proposal_complete(const struct control_proposal *proposal)
     return true;
 }
 
+static void code_proposal_settings(struct replica_codec *c, struct control_proposal *proposal)
+{
+    const bool is_extended = proposal->features != 0 || proposal->settings.has_history ||
+                             proposal->settings.has_frees_history || proposal->verdict != 0;
+    if (!record_has_fields(c, 6, is_extended))
+        return;
+    replica_codec_uint(c, &proposal->features, UINT32_MAX);
+    replica_codec_bool(c, &proposal->settings.has_history);
+    replica_codec_uint(c, &proposal->settings.history_ms, UINT64_MAX);
+    replica_codec_bool(c, &proposal->settings.has_frees_history);
+    replica_codec_bool(c, &proposal->settings.frees_history);
+    replica_codec_uint(c, &proposal->verdict, UINT64_MAX);
+    if ((proposal->features & GOSSIP_FEATURE_BUCKETS) != 0 && replica_codec_has_more(c, true))
+        code_bucket(c, &proposal->settings.bucket);
+    if ((proposal->features & GOSSIP_FEATURE_SAFEGUARDS) != 0 && record_has_fields(c, 2, true)) {
+        replica_codec_uint(c, &proposal->settings.safeguards_on, UINT32_MAX);
+        replica_codec_uint(c, &proposal->settings.safeguards_off, UINT32_MAX);
+    }
+}
+
+void control_record_code_proposal(struct replica_codec *c, struct control_proposal *proposal)
+{
+    const size_t start = replica_codec_is_decoding(c) ? c->reader->offset : 0;
+    if (replica_codec_is_decoding(c))
+        *proposal = (struct control_proposal){.kind = CONTROL_NOOP};
+    replica_codec_begin(c);
+    replica_codec_uint(c, &proposal->kind, CONTROL_KINDS - 1);
+    replica_codec_id(c, &proposal->id);
+    replica_codec_uint(c, &proposal->base, CONTROL_NUMBER_MAX);
+    code_name(c, proposal->name);
+    code_name(c, proposal->new_name);
+    replica_codec_uint(c, &proposal->version, 2);
+    replica_codec_bool(c, &proposal->if_missing);
+    replica_codec_uint(c, &proposal->voters_wanted, GOSSIP_VOTERS_MAX);
+    replica_codec_id(c, &proposal->creator);
+    replica_codec_uint(c, &proposal->time_ms, UINT64_MAX);
+    replica_codec_id(c, &proposal->volume);
+    code_voters(c, proposal->voters, &proposal->voters_n);
+    replica_codec_uint(c, &proposal->change, CONTROL_CHANGE_GIVE_UP);
+    replica_codec_uint(c, &proposal->epoch, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &proposal->phase, GOSSIP_PHASE_FINAL);
+    replica_codec_vector(c, &proposal->cut);
+    replica_codec_uint(c, &proposal->floor, UINT64_MAX);
+    code_proposal_settings(c, proposal);
+    replica_codec_end(c);
+    if (replica_codec_is_decoding(c))
+        replica_codec_require(c, c->reader->offset - start <= CONTROL_ENTRY_MAX &&
+                                     !replica_id_is_zero(&proposal->id) && proposal_complete(proposal) &&
+                                     settings_allowed(proposal));
+}
+
 int control_record_decode_proposal(const uint8_t *data, size_t n, struct control_proposal *ret_proposal)
 {
-    struct control_proposal proposal = {.kind = CONTROL_NOOP};
-    struct replica_pack_reader reader;
-    size_t fields;
-    if (n > CONTROL_ENTRY_MAX)
-        return REPLICA_E_MALFORMED;
-    replica_pack_reader_init(&reader, data, n);
-    replica_pack_read_array(&reader, FIELDS_MAX, &fields);
-    proposal.kind = (enum control_kind)read_u32(&reader, CONTROL_KINDS - 1);
-    replica_pack_read_id(&reader, &proposal.id);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &proposal.base);
-    read_name(&reader, proposal.name);
-    read_name(&reader, proposal.new_name);
-    proposal.version = read_u32(&reader, 2);
-    replica_pack_read_bool(&reader, &proposal.if_missing);
-    proposal.voters_wanted = read_u32(&reader, GOSSIP_VOTERS_MAX);
-    replica_pack_read_id(&reader, &proposal.creator);
-    replica_pack_read_uint(&reader, UINT64_MAX, &proposal.time_ms);
-    replica_pack_read_id(&reader, &proposal.volume);
-    read_voters(&reader, proposal.voters, &proposal.voters_n);
-    proposal.change = (enum control_change)read_u32(&reader, CONTROL_CHANGE_GIVE_UP);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &proposal.epoch);
-    proposal.phase = (enum gossip_phase)read_u32(&reader, GOSSIP_PHASE_FINAL);
-    replica_vector_read(&reader, &proposal.cut);
-    replica_pack_read_uint(&reader, UINT64_MAX, &proposal.floor);
-    read_proposal_settings(&reader, fields, &proposal);
-    if (replica_pack_reader_finish(&reader) != 0 || fields < PROPOSAL_FIELDS_MIN ||
-        replica_id_is_zero(&proposal.id) || !proposal_complete(&proposal) || !settings_allowed(&proposal))
-        return REPLICA_E_MALFORMED;
-    *ret_proposal = proposal;
-    return 0;
+    return REPLICA_DECODE(data, n, control_record_code_proposal, ret_proposal);
 }
 
-void control_record_pack_outcome(struct replica_buffer *out, const struct control_outcome *outcome)
+void control_record_code_outcome(struct replica_codec *c, struct control_outcome *outcome)
 {
-    replica_pack_array(out, OUTCOME_FIELDS);
-    replica_pack_id(out, &outcome->id);
-    replica_pack_uint(out, outcome->index);
-    replica_pack_int(out, outcome->code);
-    replica_pack_id(out, &outcome->volume);
-    replica_pack_uint(out, outcome->verdict);
-}
-
-int control_record_read_outcome(struct replica_pack_reader *reader, struct control_outcome *ret_outcome)
-{
-    struct control_outcome outcome = {.code = 0};
-    int64_t code;
-    size_t n;
-    replica_pack_read_array(reader, FIELDS_MAX, &n);
-    replica_pack_read_id(reader, &outcome.id);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &outcome.index);
-    replica_pack_read_int(reader, &code);
-    replica_pack_read_id(reader, &outcome.volume);
-    if (n >= OUTCOME_FIELDS)
-        replica_pack_read_uint(reader, UINT64_MAX, &outcome.verdict);
-    if (reader->failed || n < OUTCOME_FIELDS_MIN || code < INT32_MIN || code > 0)
-        return REPLICA_E_MALFORMED;
-    outcome.code = (int)code;
-    control_record_skip(reader, n, OUTCOME_FIELDS);
-    *ret_outcome = outcome;
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
+    if (replica_codec_is_decoding(c))
+        *outcome = (struct control_outcome){.code = 0};
+    int64_t code = outcome->code;
+    replica_codec_begin(c);
+    replica_codec_id(c, &outcome->id);
+    replica_codec_uint(c, &outcome->index, CONTROL_NUMBER_MAX);
+    replica_codec_int(c, &code);
+    replica_codec_id(c, &outcome->volume);
+    if (replica_codec_has_more(c, true))
+        replica_codec_uint(c, &outcome->verdict, UINT64_MAX);
+    replica_codec_end(c);
+    if (replica_codec_is_decoding(c) && replica_codec_require(c, code >= INT32_MIN && code <= 0))
+        outcome->code = (int)code;
 }

@@ -3,14 +3,13 @@
  * Keys: 'V' 's' → index, term, forgotten, the ring's two counters, and the log's members; 'V' 'v' id → a
  * volume; 'V' 'o' slot → an outcome; 'V' 'c' → the features of the version that wrote it, and `complete`. */
 #include "cluster/control/control_registry.h"
+#include "replica/array.h"
 #include "replica/mutant.h"
+#include "replica/scan.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define STATE_FIELDS    6
-#define COMPLETE_FIELDS 2
 
 void control_registry_close(struct control_registry *registry)
 {
@@ -32,32 +31,36 @@ static int compare_names(const struct gossip_volume *volume, const char *name, b
     return rv != 0 || id == NULL ? rv : replica_id_compare(&volume->id, id);
 }
 
+static int compare_id_key(const void *id, const void *item)
+{
+    return replica_id_compare(id, &(*(struct gossip_volume *const *)item)->id);
+}
+
+struct name_key {
+    const char *name;
+    bool deleted;
+    const struct replica_id *id;
+};
+
+static int compare_name_key(const void *wanted, const void *item)
+{
+    const struct name_key *key = wanted;
+    return -compare_names(*(struct gossip_volume *const *)item, key->name, key->deleted, key->id);
+}
+
 static size_t place_of_id(const struct control_registry *registry, const struct replica_id *id)
 {
-    size_t low = 0, high = registry->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (replica_id_compare(&registry->by_id[middle]->id, id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(registry->by_id, registry->n, sizeof registry->by_id[0], id,
+                                     compare_id_key);
 }
 
 /* Among the first n. */
 static size_t place_of_name(const struct control_registry *registry, size_t n, const char *name, bool deleted,
                             const struct replica_id *id)
 {
-    size_t low = 0, high = n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare_names(registry->by_name[middle], name, deleted, id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    const struct name_key key = {name, deleted, id};
+    return replica_array_lower_bound(registry->by_name, n, sizeof registry->by_name[0], &key,
+                                     compare_name_key);
 }
 
 struct gossip_volume *control_registry_find(const struct control_registry *registry,
@@ -94,8 +97,7 @@ static void move_in(struct gossip_volume **list, size_t n, size_t at, struct gos
 
 static void move_out(struct gossip_volume **list, size_t n, size_t at)
 {
-    assert(at < n);
-    memmove(&list[at], &list[at + 1], (n - at - 1) * sizeof list[0]);
+    replica_array_remove(list, &n, sizeof list[0], at);
 }
 
 static int grow(struct control_registry *registry)
@@ -205,22 +207,37 @@ static void volume_key(const struct replica_id *id, uint8_t ret_key[2 + REPLICA_
     memcpy(ret_key + 2, id->bytes, REPLICA_ID_SIZE);
 }
 
-static void put(struct gossip_update *update, const void *key, size_t key_n, struct replica_buffer *value)
+static void code_counters(struct replica_codec *c, struct control_registry *registry)
 {
-    if (value->failed)
-        update->failed = true;
-    replica_kv_batch_put(&update->log, key, key_n, value->data, value->size);
-    replica_buffer_close(value);
+    replica_codec_begin(c);
+    replica_codec_uint(c, &registry->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &registry->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &registry->forgotten, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &registry->outcomes_n, CONTROL_OUTCOMES_MAX);
+    replica_codec_uint(c, &registry->outcomes_next, CONTROL_OUTCOMES_MAX - 1);
+    control_record_code_members(c, &registry->members);
+    replica_codec_end_exact(c);
+}
+
+/* This has a key of its own, because older versions refuse a longer state. */
+struct completeness {
+    uint32_t features;
+    uint64_t index;
+};
+
+static void code_completeness(struct replica_codec *c, struct completeness *complete)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &complete->features, UINT32_MAX);
+    replica_codec_uint(c, &complete->index, CONTROL_NUMBER_MAX);
+    replica_codec_end_exact(c);
 }
 
 void control_registry_write_volume(const struct gossip_volume *volume, struct gossip_update *update)
 {
     uint8_t key[2 + REPLICA_ID_SIZE];
-    struct replica_buffer value;
-    replica_buffer_init(&value);
     volume_key(&volume->id, key);
-    control_record_pack_volume(&value, volume);
-    put(update, key, sizeof key, &value);
+    RECORD_PUT(update, key, sizeof key, control_record_code_volume, volume);
 }
 
 void control_registry_erase_volume(const struct replica_id *id, struct gossip_update *update)
@@ -232,133 +249,61 @@ void control_registry_erase_volume(const struct replica_id *id, struct gossip_up
 
 void control_registry_write_state(const struct control_registry *registry, struct gossip_update *update)
 {
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, STATE_FIELDS);
-    replica_pack_uint(&value, registry->index);
-    replica_pack_uint(&value, registry->term);
-    replica_pack_uint(&value, registry->forgotten);
-    replica_pack_uint(&value, registry->outcomes_n);
-    replica_pack_uint(&value, registry->outcomes_next);
-    control_record_pack_members(&value, &registry->members);
-    put(update, "Vs", 2, &value);
-    replica_buffer_init(&value); /* a key of its own, because older versions refuse a longer state */
-    replica_pack_array(&value, COMPLETE_FIELDS);
-    replica_pack_uint(&value, GOSSIP_FEATURES);
-    replica_pack_uint(&value, registry->complete);
-    put(update, "Vc", 2, &value);
+    const struct completeness complete = {GOSSIP_FEATURES, registry->complete};
+    RECORD_PUT(update, "Vs", 2, code_counters, registry);
+    RECORD_PUT(update, "Vc", 2, code_completeness, &complete);
 }
 
 void control_registry_write_outcome(const struct control_registry *registry, size_t slot,
                                     struct gossip_update *update)
 {
     uint8_t key[4] = {'V', 'o', (uint8_t)(slot >> 8), (uint8_t)slot};
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    control_record_pack_outcome(&value, &registry->outcomes[slot]);
-    put(update, key, sizeof key, &value);
-}
-
-static int load_state(struct control_registry *registry, struct replica_kv *log)
-{
-    struct replica_pack_reader reader;
-    struct replica_buffer value;
-    uint64_t n, next;
-    size_t fields;
-    int rv;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(log, "Vs", 2, &value);
-    if (rv == 0) {
-        replica_pack_reader_init(&reader, value.data, value.size);
-        replica_pack_read_array(&reader, STATE_FIELDS, &fields);
-        replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &registry->index);
-        replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &registry->term);
-        replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &registry->forgotten);
-        replica_pack_read_uint(&reader, CONTROL_OUTCOMES_MAX, &n);
-        replica_pack_read_uint(&reader, CONTROL_OUTCOMES_MAX - 1, &next);
-        control_record_read_members(&reader, &registry->members);
-        registry->outcomes_n = n;
-        registry->outcomes_next = next;
-        if (replica_pack_reader_finish(&reader) != 0 || fields != STATE_FIELDS)
-            rv = REPLICA_E_CORRUPT;
-    }
-    replica_buffer_close(&value);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    RECORD_PUT(update, key, sizeof key, control_record_code_outcome, &registry->outcomes[slot]);
 }
 
 /* A version with fewer features has dropped fields from what it copied, so nothing counts as complete. */
 static int load_complete(struct control_registry *registry, struct replica_kv *log)
 {
-    struct replica_pack_reader reader;
-    struct replica_buffer value;
-    uint64_t features, complete;
-    size_t fields;
-    int rv;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(log, "Vc", 2, &value);
-    if (rv == 0) {
-        replica_pack_reader_init(&reader, value.data, value.size);
-        replica_pack_read_array(&reader, COMPLETE_FIELDS, &fields);
-        replica_pack_read_uint(&reader, UINT32_MAX, &features);
-        replica_pack_read_uint(&reader, registry->index, &complete);
-        if (replica_pack_reader_finish(&reader) == 0 && (GOSSIP_FEATURES & ~features) == 0)
-            registry->complete = complete;
-    }
+    struct replica_buffer value = {0};
+    struct completeness complete;
+    const int rv = replica_kv_get(log, "Vc", 2, &value);
+    if (rv == 0 && REPLICA_DECODE(value.data, value.size, code_completeness, &complete) == 0 &&
+        complete.index <= registry->index && (GOSSIP_FEATURES & ~complete.features) == 0)
+        registry->complete = complete.index;
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 static int load_outcomes(struct control_registry *registry, struct replica_kv *log)
 {
-    struct replica_buffer value;
     int rv = control_registry_reserve(registry, registry->outcomes_n);
-    replica_buffer_init(&value);
     for (size_t slot = 0; slot < registry->outcomes_n && rv == 0; slot++) {
         uint8_t key[4] = {'V', 'o', (uint8_t)(slot >> 8), (uint8_t)slot};
-        struct replica_pack_reader reader;
-        rv = replica_kv_get(log, key, sizeof key, &value);
-        if (rv != 0)
-            break;
-        replica_pack_reader_init(&reader, value.data, value.size);
-        if (control_record_read_outcome(&reader, &registry->outcomes[slot]) != 0 ||
-            replica_pack_reader_finish(&reader) != 0)
-            rv = REPLICA_E_CORRUPT;
+        rv = RECORD_GET(log, key, sizeof key, REPLICA_E_CORRUPT, control_record_code_outcome,
+                        &registry->outcomes[slot]);
     }
-    replica_buffer_close(&value);
-    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv;
+    return rv;
 }
 
 static int load_volume(struct control_registry *registry, const uint8_t *value, size_t n)
 {
-    struct replica_pack_reader reader;
     struct gossip_volume volume;
-    replica_pack_reader_init(&reader, value, n);
-    if (control_record_read_volume(&reader, &volume) != 0 || replica_pack_reader_finish(&reader) != 0)
+    if (REPLICA_DECODE(value, n, control_record_code_volume, &volume) != 0)
         return REPLICA_E_CORRUPT;
     return control_registry_put(registry, &volume);
 }
 
 int control_registry_load(struct control_registry *registry, struct replica_kv *log)
 {
-    struct replica_kv_cursor *cursor;
-    int rv = load_state(registry, log);
+    struct replica_scan scan = REPLICA_SCAN(log, "Vv", 2);
+    int rv = RECORD_GET(log, "Vs", 2, 0, code_counters, registry);
     if (rv == 0)
         rv = load_complete(registry, log);
     if (rv == 0)
         rv = load_outcomes(registry, log);
-    if (rv == 0)
-        rv = replica_kv_cursor_open(log, &cursor);
     if (rv != 0)
         return rv;
-    for (replica_kv_cursor_seek(cursor, "Vv", 2); rv == 0 && replica_kv_cursor_valid(cursor);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *key, *value;
-        size_t key_n, n;
-        replica_kv_cursor_key(cursor, &key, &key_n);
-        if (key_n < 2 || key[0] != 'V' || key[1] != 'v')
-            break;
-        replica_kv_cursor_value(cursor, &value, &n);
-        rv = load_volume(registry, value, n);
-    }
-    return replica_kv_cursor_end(&cursor, rv);
+    while (replica_scan_next(&scan))
+        scan.rv = load_volume(registry, scan.value, scan.value_n);
+    return replica_scan_end(&scan);
 }

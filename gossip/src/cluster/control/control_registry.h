@@ -4,6 +4,7 @@
 #define GOSSIP_SRC_CONTROL_REGISTRY_H
 
 #include "gossip/control.h"
+#include "runtime/record.h"
 
 #define CONTROL_OUTCOMES_MAX 1024 /* proposals remembered; older ones are refused, never applied twice */
 /* Bytes of one proposal: names, voters, a vector, and what a newer version adds */
@@ -87,17 +88,11 @@ bool control_record_is_verdict(const struct control_outcome *outcome);
 /* What a record may hold: also "." and "..", which nobody may give any more (gossip_volume_name_valid). */
 bool control_record_name_valid(const char *text, size_t n);
 bool control_record_code_valid(int code); /* whether the state machine has such an outcome */
-void control_record_pack_members(struct replica_buffer *out, const struct gossip_configuration *members);
-void control_record_read_members(struct replica_pack_reader *reader,
-                                 struct gossip_configuration *ret_members);
-void control_record_pack_volume(struct replica_buffer *out, const struct gossip_volume *volume);
-int control_record_read_volume(struct replica_pack_reader *reader, struct gossip_volume *ret_volume);
-void control_record_pack_proposal(struct replica_buffer *out, const struct control_proposal *proposal);
+void control_record_code_members(struct replica_codec *c, struct gossip_configuration *members);
+void control_record_code_volume(struct replica_codec *c, struct gossip_volume *volume);
+void control_record_code_proposal(struct replica_codec *c, struct control_proposal *proposal);
+void control_record_code_outcome(struct replica_codec *c, struct control_outcome *outcome);
 int control_record_decode_proposal(const uint8_t *data, size_t n, struct control_proposal *ret_proposal);
-void control_record_pack_outcome(struct replica_buffer *out, const struct control_outcome *outcome);
-int control_record_read_outcome(struct replica_pack_reader *reader, struct control_outcome *ret_outcome);
-/* Steps over the fields that a newer version added to an array of which `known` were read. */
-void control_record_skip(struct replica_pack_reader *reader, size_t n, size_t known);
 
 /* The registry */
 

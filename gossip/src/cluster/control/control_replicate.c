@@ -15,30 +15,58 @@ struct append {
     uint64_t term, prev, prev_term, commit;
     struct control_ack acked; /* what the follower has said in this term that it has */
     size_t entries_n;
+    const struct control_log *log;      /* The sender takes the entries from here. */
+    struct replica_pack_reader entries; /* The receiver finds them here. */
 };
 
-/* Sending */
+struct appended {
+    uint64_t term;
+    bool taken;
+    struct control_ack ack; /* of a refusal, only the index */
+    uint64_t hint;
+};
 
-static void pack_append(const struct gossip_control *control, struct replica_buffer *payload,
-                        const struct append *append)
+/* An earlier version does not send it. */
+static void code_mark(struct replica_codec *c, struct control_ack *ack, bool is_written)
 {
-    assert(append->prev + append->entries_n <= control_log_last(&control->log));
-    control_message_begin(control, payload, 8);
-    replica_pack_uint(payload, append->term);
-    replica_pack_uint(payload, append->prev);
-    replica_pack_uint(payload, append->prev_term);
-    replica_pack_uint(payload, append->commit);
-    replica_pack_array(payload, append->entries_n);
-    for (size_t i = 0; i < append->entries_n; i++) {
-        const struct control_entry *entry = control_log_at(&control->log, append->prev + 1 + i);
-        replica_pack_array(payload, 2);
-        replica_pack_uint(payload, entry->term);
-        replica_pack_bin(payload, entry->bytes, entry->size);
+    if (record_has_fields(c, 2, is_written)) {
+        replica_codec_uint(c, &ack->term, CONTROL_NUMBER_MAX);
+        replica_codec_bytes(c, ack->proof.bytes, sizeof ack->proof.bytes);
     }
-    replica_pack_uint(payload, append->acked.index);
-    replica_pack_uint(payload, append->acked.term);
-    replica_proof_pack(payload, &append->acked.proof);
 }
+
+/* Decoding checks every entry, so that a bad message changes nothing. */
+static void code_append(struct replica_codec *c, struct append *append)
+{
+    replica_codec_uint(c, &append->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &append->prev, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &append->prev_term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &append->commit, CONTROL_NUMBER_MAX);
+    REPLICA_CODEC_EACH (c, i, &append->entries_n, CONTROL_ENTRIES_MAX) {
+        struct control_proposal proposal;
+        struct control_entry entry;
+        if (!replica_codec_is_decoding(c))
+            entry = *control_log_at(append->log, append->prev + 1 + i);
+        else if (i == 0)
+            append->entries = *c->reader;
+        control_log_code_entry(c, &entry);
+        if (replica_codec_is_decoding(c) && replica_codec_require(c, entry.term <= append->term))
+            replica_codec_require(c, control_record_decode_proposal(entry.bytes, entry.size, &proposal) == 0);
+    }
+    replica_codec_uint(c, &append->acked.index, CONTROL_NUMBER_MAX);
+    code_mark(c, &append->acked, true);
+}
+
+static void code_appended(struct replica_codec *c, struct appended *reply)
+{
+    replica_codec_uint(c, &reply->term, CONTROL_NUMBER_MAX);
+    replica_codec_bool(c, &reply->taken);
+    replica_codec_uint(c, &reply->ack.index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &reply->hint, CONTROL_NUMBER_MAX);
+    code_mark(c, &reply->ack, reply->taken);
+}
+
+/* Sending */
 
 /* As many entries from `next` on as one message may carry. */
 static size_t count_entries(const struct control_log *log, uint64_t next)
@@ -58,9 +86,11 @@ static void send_append(struct gossip_control *control, size_t peer, bool entrie
                         struct gossip_update *update)
 {
     struct control_peer *to = &control->peers[peer];
-    struct append append = {
-        .term = control->term, .prev = to->next - 1, .commit = control->commit, .acked = to->acked};
-    struct replica_buffer payload;
+    struct append append = {.term = control->term,
+                            .prev = to->next - 1,
+                            .commit = control->commit,
+                            .acked = to->acked,
+                            .log = &control->log};
     if (to->next == 0 || !control_log_term(&control->log, append.prev, &append.prev_term)) {
         append.prev = 0; /* a snapshot comes first, and this is a sign of life: 0 matches in every log */
         append.prev_term = 0;
@@ -70,10 +100,9 @@ static void send_append(struct gossip_control *control, size_t peer, bool entrie
         to->waiting = true;
         to->sent_ms = control->now_ms;
     }
-    pack_append(control, &payload, &append);
     /* entries reveal state and wait for our own sync; a heartbeat waits for nothing, so that syncing costs no
      * election */
-    control_send(&to->store, CONTROL_APPEND, &payload, append.entries_n > 0, update);
+    CONTROL_SEND(control, &to->store, CONTROL_APPEND, code_append, &append, append.entries_n > 0, update);
 }
 
 void control_replicate_to(struct gossip_control *control, size_t peer, struct gossip_update *update)
@@ -113,7 +142,7 @@ void control_replicate_append(struct gossip_control *control, struct control_pro
     if (replica_id_is_zero(&proposal->id))
         gossip_random_id(&control->random, &proposal->id);
     replica_buffer_init(&bytes);
-    control_record_pack_proposal(&bytes, proposal);
+    REPLICA_ENCODE(&bytes, control_record_code_proposal, proposal);
     if (bytes.failed)
         update->failed = true;
     else
@@ -223,34 +252,23 @@ void control_replicate_reply(struct gossip_control *control, const struct replic
 {
     bool settled = index <= control->log.durable && control->state_batch <= control->synced;
     struct control_ack ack = {.index = index};
-    struct replica_buffer payload, statement;
+    struct replica_buffer statement;
     assert(control->role == CONTROL_FOLLOWER);
     assert(!control->is_checking); /* with amnesia it would count for an entry twice */
     if (index > known && control_log_term(&control->log, index, &ack.term)) {
         begin_ack(control, &ack, &statement);
         replica_proof_make(&statement, &ack.proof);
     }
-    control_message_begin(control, &payload, 6);
-    replica_pack_uint(&payload, control->term);
-    replica_pack_bool(&payload, true);
-    replica_pack_uint(&payload, index);
-    replica_pack_uint(&payload, 0);
-    replica_pack_uint(&payload, ack.term);
-    replica_proof_pack(&payload, &ack.proof);
-    control_send(to, CONTROL_APPENDED, &payload, !settled, update);
+    const struct appended reply = {.term = control->term, .taken = true, .ack = ack};
+    CONTROL_SEND(control, to, CONTROL_APPENDED, code_appended, &reply, !settled, update);
 }
 
 /* hint: where the leader should try next, so that it need not go back entry by entry. */
 static void refuse_append(struct gossip_control *control, const struct replica_id *to, uint64_t prev,
                           uint64_t hint, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 4);
-    replica_pack_uint(&payload, control->term);
-    replica_pack_bool(&payload, false);
-    replica_pack_uint(&payload, prev);
-    replica_pack_uint(&payload, hint);
-    control_send(to, CONTROL_APPENDED, &payload, true, update);
+    const struct appended reply = {.term = control->term, .ack.index = prev, .hint = hint};
+    CONTROL_SEND(control, to, CONTROL_APPENDED, code_appended, &reply, true, update);
 }
 
 /* The first index of the run of equal terms that ends at prev, never at or below what is committed. */
@@ -265,69 +283,15 @@ static uint64_t back_off(const struct gossip_control *control, uint64_t prev)
     return prev;
 }
 
-static int read_entry(struct replica_pack_reader *reader, struct control_entry *ret_entry,
-                      struct control_proposal *ret_proposal)
-{
-    const uint8_t *bytes;
-    size_t n, size;
-    replica_pack_read_array(reader, 2, &n);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &ret_entry->term);
-    replica_pack_read_bin(reader, CONTROL_ENTRY_MAX, &bytes, &size);
-    if (reader->failed || n != 2 || control_record_decode_proposal(bytes, size, ret_proposal) != 0)
-        return REPLICA_E_MALFORMED;
-    ret_entry->bytes = (uint8_t *)(uintptr_t)bytes; /* borrowed from the message */
-    ret_entry->size = size;
-    return 0;
-}
-
-/* An earlier version does not send it. */
-static void read_mark(struct control_input *input, struct control_ack *ack)
-{
-    ack->term = 0;
-    memset(&ack->proof, 0, sizeof ack->proof);
-    if (input->rest < 2)
-        return;
-    replica_pack_read_uint(&input->reader, CONTROL_NUMBER_MAX, &ack->term);
-    replica_proof_read(&input->reader, &ack->proof);
-    input->rest -= 2;
-}
-
-/* Reads through the whole message, so that a bad one changes nothing. ret_entries: the reader at its first
- * entry. */
-static int read_append(const struct gossip_message *message, struct append *ret_append,
-                       struct replica_pack_reader *ret_entries)
-{
-    struct control_input input;
-    struct append append;
-    if (control_open(message, 6, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.prev);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.prev_term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.commit);
-    replica_pack_read_array(&input.reader, CONTROL_ENTRIES_MAX, &append.entries_n);
-    *ret_entries = input.reader;
-    for (size_t i = 0; i < append.entries_n; i++) {
-        struct control_proposal proposal;
-        struct control_entry entry;
-        if (read_entry(&input.reader, &entry, &proposal) != 0 || entry.term > append.term)
-            return REPLICA_E_MALFORMED;
-    }
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &append.acked.index);
-    read_mark(&input, &append.acked);
-    *ret_append = append;
-    return control_close(&input);
-}
-
-static void take_entries(struct gossip_control *control, const struct append *append,
-                         struct replica_pack_reader *entries, struct gossip_update *update)
+static void take_entries(struct gossip_control *control, struct append *append, struct gossip_update *update)
 {
     assert(control->role != CONTROL_LEADING); /* a leader's log has all that is committed */
     for (uint64_t index = append->prev + 1; index <= append->prev + append->entries_n; index++) {
         struct control_proposal proposal;
         struct control_entry entry;
         uint64_t term = 0;
-        if (read_entry(entries, &entry, &proposal) != 0)
+        if (REPLICA_READ(&append->entries, control_log_code_entry, &entry) != 0 ||
+            control_record_decode_proposal(entry.bytes, entry.size, &proposal) != 0)
             return;
         if (index <= control->commit) /* the same, as everything that is committed */
             continue;
@@ -343,11 +307,10 @@ static void take_entries(struct gossip_control *control, const struct append *ap
 static int on_append(struct gossip_control *control, const struct gossip_message *message,
                      struct gossip_update *update)
 {
-    struct replica_pack_reader entries;
-    struct append append;
+    struct append append = {.term = 0};
     uint64_t term = 0, last;
     bool differs;
-    if (read_append(message, &append, &entries) != 0)
+    if (CONTROL_READ(message, code_append, &append) != 0)
         return REPLICA_E_MALFORMED;
     if (append.term < control->term) {
         refuse_append(control, &message->from->store, append.prev, append.prev + 1, update);
@@ -377,7 +340,7 @@ static int on_append(struct gossip_control *control, const struct gossip_message
         refuse_append(control, &message->from->store, append.prev, back_off(control, append.prev), update);
         return 0;
     }
-    take_entries(control, &append, &entries, update);
+    take_entries(control, &append, update);
     last = append.prev + append.entries_n; /* beyond it the log may still differ from the leader's */
     control_replicate_reply(control, &message->from->store, last, append.acked.index, update);
     if (append.commit > control->commit && last > control->commit) {
@@ -392,31 +355,29 @@ static int on_append(struct gossip_control *control, const struct gossip_message
 void control_replicate_tell(struct gossip_control *control, const struct replica_id *to, uint64_t after,
                             struct gossip_update *update)
 {
-    struct append append = {.term = control->term, .prev = after, .commit = control->commit};
-    struct replica_buffer payload;
+    struct append append = {
+        .term = control->term, .prev = after, .commit = control->commit, .log = &control->log};
     if (after >= control->commit || !control_log_term(&control->log, after, &append.prev_term))
         return;
     append.entries_n = count_entries(&control->log, after + 1);
     if (append.entries_n > control->commit - after)
         append.entries_n = control->commit - after;
-    pack_append(control, &payload, &append);
-    control_send(to, CONTROL_ENTRIES, &payload, true, update);
+    CONTROL_SEND(control, to, CONTROL_ENTRIES, code_append, &append, true, update);
 }
 
 int control_replicate_told(struct gossip_control *control, const struct gossip_message *message,
                            struct gossip_update *update, bool *ret_behind)
 {
-    struct replica_pack_reader entries;
-    struct append append;
+    struct append append = {.term = 0};
     uint64_t last;
-    if (read_append(message, &append, &entries) != 0)
+    if (CONTROL_READ(message, code_append, &append) != 0)
         return REPLICA_E_MALFORMED;
     last = append.prev + append.entries_n;
     if (append.prev > control->commit || last <= control->commit || control->role == CONTROL_LEADING)
         return 0;
     if (append.term > control->term) /* nothing in a log is of a later term than it */
         control_raft_follow(control, append.term, NULL, update);
-    take_entries(control, &append, &entries, update);
+    take_entries(control, &append, update);
     control->commit = last;
     control_replicate_apply(control, update);
     *ret_behind = last < append.commit;
@@ -442,33 +403,24 @@ static int on_appended(struct gossip_control *control, const struct gossip_messa
 {
     int at = control_peer_index(control, &message->from->store);
     struct control_peer *peer = &control->peers[at];
-    struct control_input input;
-    struct control_ack ack;
-    uint64_t term, index, hint;
-    bool taken, late = false;
-    if (control_open(message, 4, &input) != 0)
+    struct appended reply = {.term = 0};
+    bool late = false;
+    if (CONTROL_READ(message, code_appended, &reply) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_bool(&input.reader, &taken);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &index);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &hint);
-    read_mark(&input, &ack);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!control_raft_leads_in(control, term, update))
+    if (!control_raft_leads_in(control, reply.term, update))
         return 0;
-    if (taken && index > control_log_last(&control->log))
+    if (reply.taken && reply.ack.index > control_log_last(&control->log))
         return REPLICA_E_MALFORMED;
     peer->heard_ms = control->now_ms;
-    if (taken && index > peer->match) {
-        late = index <= control->commit;
-        peer->match = ack.index = index;
-        peer->acked = ack;
-        peer->next = index + 1;
+    if (reply.taken && reply.ack.index > peer->match) {
+        late = reply.ack.index <= control->commit;
+        peer->match = reply.ack.index;
+        peer->acked = reply.ack;
+        peer->next = reply.ack.index + 1;
         peer->waiting = false;
         peer->snapshot_index = 0;
-    } else if (!taken)
-        go_back(peer, index, hint);
+    } else if (!reply.taken)
+        go_back(peer, reply.ack.index, reply.hint);
     control_replicate_commit(control, update);
     at = control_peer_index(control,
                             &message->from->store); /* what was committed may have changed the peers */

@@ -7,6 +7,7 @@
  * out of time is UNAVAILABLE; afterwards it is INDETERMINATE. It is repeated until its outcome is known: its
  * id makes that safe. The caller is answered once this node's registry has the entry that decided. */
 #include "cluster/control/control.h"
+#include "replica/array.h"
 
 #include <assert.h>
 #include <string.h>
@@ -191,17 +192,26 @@ void control_request_new(struct gossip_control *control, const struct gossip_con
 
 /* The leader's side */
 
+struct decision {
+    struct control_outcome outcome;
+    struct replica_id older;
+};
+
+static void code_decision(struct replica_codec *c, struct decision *decision)
+{
+    control_record_code_outcome(c, &decision->outcome);
+    if (record_has_field_of(c, REPLICA_PACK_BIN, true))
+        replica_codec_id(c, &decision->older);
+}
+
 /* older: the node because of which the upgrade rule refuses the proposal, or NULL. */
 static void send_outcome(const struct gossip_control *control, const struct replica_id *to,
                          const struct control_outcome *outcome, const struct replica_id *older,
                          struct gossip_update *update)
 {
     static const struct replica_id NONE;
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 2);
-    control_record_pack_outcome(&payload, outcome);
-    replica_pack_id(&payload, older != NULL ? older : &NONE);
-    control_send(to, CONTROL_OUTCOME, &payload, true, update);
+    const struct decision decision = {*outcome, older != NULL ? *older : NONE};
+    CONTROL_SEND(control, to, CONTROL_OUTCOME, code_decision, &decision, true, update);
 }
 
 static void add_waiter(struct gossip_control *control, const struct replica_id *proposal,
@@ -211,11 +221,8 @@ static void add_waiter(struct gossip_control *control, const struct replica_id *
         if (replica_id_equal(&control->waiters[i].proposal, proposal) &&
             replica_id_equal(&control->waiters[i].store, store))
             return;
-    if (control->waiters_n == CONTROL_WAITERS_MAX) { /* the oldest asks again */
-        memmove(control->waiters, control->waiters + 1,
-                (CONTROL_WAITERS_MAX - 1) * sizeof control->waiters[0]);
-        control->waiters_n--;
-    }
+    if (control->waiters_n == CONTROL_WAITERS_MAX) /* the oldest asks again */
+        replica_array_remove(control->waiters, &control->waiters_n, sizeof control->waiters[0], 0);
     if (replica_grow(&control->waiters, control->waiters_n, &control->waiters_capacity,
                      sizeof *control->waiters) != 0)
         return; /* it asks again, too */
@@ -311,20 +318,15 @@ void control_request_outcome(struct gossip_control *control, const struct contro
 
 static void ask_who(struct gossip_control *control, struct gossip_update *update)
 {
-    for (size_t i = 0; i < control->seats.n; i++) {
-        struct replica_buffer payload;
-        control_message_begin(control, &payload, 0);
-        control_send(&control->seats.stores[i], CONTROL_WHO, &payload, false, update);
-    }
+    for (size_t i = 0; i < control->seats.n; i++)
+        control_send_empty(control, &control->seats.stores[i], CONTROL_WHO, false, update);
 }
 
 static void send_proposal(struct gossip_control *control, struct control_pending *pending,
                           const struct replica_id *to, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 1);
-    control_record_pack_proposal(&payload, &pending->proposal);
-    control_send(to, CONTROL_PROPOSE, &payload, false, update);
+    CONTROL_SEND(control, to, CONTROL_PROPOSE, control_record_code_proposal, &pending->proposal, false,
+                 update);
     pending->sent = true;
 }
 
@@ -373,7 +375,7 @@ static void answer_request(struct gossip_control *control, const struct control_
         return;
     }
     replica_buffer_init(&payload);
-    control_record_pack_volume(&payload, volume);
+    REPLICA_ENCODE(&payload, control_record_code_volume, volume);
     gossip_update_answer(update, pending->token, 0, &payload, true);
     replica_buffer_close(&payload);
 }
@@ -471,21 +473,28 @@ void control_request_hurry(struct gossip_control *control, const struct replica_
 
 /* Messages */
 
+struct leadership {
+    struct replica_id leader;
+    uint64_t term;
+};
+
+static void code_leadership(struct replica_codec *c, struct leadership *known)
+{
+    replica_codec_id(c, &known->leader);
+    replica_codec_uint(c, &known->term, CONTROL_NUMBER_MAX);
+}
+
 static void send_leader(const struct gossip_control *control, const struct replica_id *to,
                         struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 2);
-    replica_pack_id(&payload, &control->leader);
-    replica_pack_uint(&payload, control->term);
-    control_send(to, CONTROL_LEADER, &payload, true, update);
+    const struct leadership known = {control->leader, control->term};
+    CONTROL_SEND(control, to, CONTROL_LEADER, code_leadership, &known, true, update);
 }
 
 static int on_who(struct gossip_control *control, const struct gossip_message *message,
                   struct gossip_update *update)
 {
-    struct control_input input;
-    if (control_open(message, 0, &input) != 0 || control_close(&input) != 0)
+    if (control_read_empty(message) != 0)
         return REPLICA_E_MALFORMED;
     if (control_is_member(control))
         send_leader(control, &message->from->store, update);
@@ -529,19 +538,10 @@ static bool is_callers(const struct control_proposal *proposal)
 
 static int read_proposal(const struct gossip_message *message, struct control_proposal *ret_proposal)
 {
-    struct control_input input;
-    size_t start;
-    if (control_open(message, 1, &input) != 0)
+    if (CONTROL_READ(message, control_record_code_proposal, ret_proposal) != 0 || !is_callers(ret_proposal) ||
+        !gives_valid_name(ret_proposal))
         return REPLICA_E_MALFORMED;
-    start = input.reader.offset;
-    replica_pack_skip(&input.reader);
-    if (input.reader.failed)
-        return REPLICA_E_MALFORMED;
-    if (control_record_decode_proposal(message->payload + start, input.reader.offset - start, ret_proposal) !=
-            0 ||
-        !is_callers(ret_proposal) || !gives_valid_name(ret_proposal))
-        return REPLICA_E_MALFORMED;
-    return control_close(&input);
+    return 0;
 }
 
 /* Returns whether the proposal may go on. A full audit log does not stop it, because the proposer's node has recorded it too. */
@@ -598,52 +598,38 @@ static int on_propose(struct gossip_control *control, const struct gossip_messag
 static int on_outcome(struct gossip_control *control, const struct gossip_message *message,
                       struct gossip_update *update)
 {
-    struct control_outcome outcome;
-    struct control_input input;
-    struct replica_id older = {{0}};
-    if (control_open(message, 1, &input) != 0 || control_record_read_outcome(&input.reader, &outcome) != 0)
-        return REPLICA_E_MALFORMED;
-    if (input.rest > 0 &&
-        replica_pack_peek(&input.reader) == REPLICA_PACK_BIN) { /* earlier versions end before it */
-        replica_pack_read_id(&input.reader, &older);
-        input.rest--;
-    }
-    if (control_close(&input) != 0 ||
-        !(control_record_code_valid(outcome.code) || outcome.code == REPLICA_E_DENIED))
+    struct decision told = {.older = {{0}}};
+    if (CONTROL_READ(message, code_decision, &told) != 0 ||
+        !(control_record_code_valid(told.outcome.code) || told.outcome.code == REPLICA_E_DENIED))
         return REPLICA_E_MALFORMED;
     for (size_t i = 0; i < control->pending_n; i++)
-        if (replica_id_equal(&control->pending[i].proposal.id, &outcome.id) && control->pending[i].sent) {
+        if (replica_id_equal(&control->pending[i].proposal.id, &told.outcome.id) &&
+            control->pending[i].sent) {
             control->pending[i].decider = message->from->store;
-            control->pending[i].older = older;
+            control->pending[i].older = told.older;
         }
-    if (replica_id_is_zero(&older))
-        control_request_outcome(control, &outcome, update);
+    if (replica_id_is_zero(&told.older))
+        control_request_outcome(control, &told.outcome, update);
     return 0;
 }
 
 static int on_leader(struct gossip_control *control, const struct gossip_message *message)
 {
-    struct control_input input;
-    struct replica_id leader;
-    uint64_t term;
-    if (control_open(message, 2, &input) != 0)
+    struct leadership told;
+    if (CONTROL_READ(message, code_leadership, &told) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_id(&input.reader, &leader);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (control_is_member(control) || term < control->hint_term)
+    if (control_is_member(control) || told.term < control->hint_term)
         return 0;
     /* A member since a change that this node has not heard of: it asks again, and knows it by then */
-    if (!replica_id_is_zero(&leader) && control_member_index(control, &leader) < 0)
+    if (!replica_id_is_zero(&told.leader) && control_member_index(control, &told.leader) < 0)
         return 0;
-    control->hint_term = term;
-    if (replica_id_is_zero(&leader)) {
+    control->hint_term = told.term;
+    if (replica_id_is_zero(&told.leader)) {
         if (replica_id_equal(&control->hint, &message->from->store)) /* it led, and does no more */
-            control->hint = leader;
-    } else if (!replica_id_equal(&control->hint, &leader)) {
-        control->hint = leader;
-        control_request_hurry(control, &control->hint, term);
+            control->hint = told.leader;
+    } else if (!replica_id_equal(&control->hint, &told.leader)) {
+        control->hint = told.leader;
+        control_request_hurry(control, &control->hint, told.term);
     }
     return 0;
 }

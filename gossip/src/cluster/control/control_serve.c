@@ -6,6 +6,36 @@
 #include <assert.h>
 #include <stdlib.h>
 
+void control_serve_code_pull(struct replica_codec *c, struct control_pull *pull)
+{
+    replica_codec_uint(c, &pull->cursor, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &pull->expect, GOSSIP_CONTROL_MEMBERS_MAX);
+    replica_codec_id(c, &pull->promised);
+    if (record_has_field_of(c, REPLICA_PACK_INT, pull->since != CONTROL_SINCE_NONE))
+        replica_codec_uint(c, &pull->since, CONTROL_NUMBER_MAX);
+}
+
+void control_serve_code_state(struct replica_codec *c, struct control_state *state)
+{
+    if (replica_codec_is_decoding(c))
+        *state = (struct control_state){.outcomes.since = CONTROL_SINCE_NONE};
+    control_record_code_members(c, &state->members);
+    replica_codec_id(c, &state->leader);
+    replica_codec_uint(c, &state->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &state->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &state->count, GOSSIP_VOLUMES_MAX);
+    replica_codec_uint(c, &state->cursor, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &state->next, CONTROL_NUMBER_MAX);
+    record_code_items(c, &state->volumes, GOSSIP_VOLUMES_MAX);
+    if (record_has_field_of(c, REPLICA_PACK_INT, true))
+        replica_codec_uint(c, &state->fingerprint, UINT64_MAX);
+    if (record_has_fields(c, 3, true)) {
+        replica_codec_uint(c, &state->outcomes.since, CONTROL_NUMBER_MAX);
+        replica_codec_uint(c, &state->outcomes.forgotten, state->index);
+        record_code_items(c, &state->outcomes.items, CONTROL_OUTCOMES_MAX);
+    }
+}
+
 static int compare_index(const void *a, const void *b)
 {
     uint64_t x = (*(const struct gossip_volume *const *)a)->index,
@@ -39,7 +69,7 @@ static int pack_changed(const struct control_registry *registry, const struct go
     if (list_changed(registry, cursor, &list, &n) != 0)
         return REPLICA_E_NOMEM;
     while (taken < n && items->size < CONTROL_PIECE_MAX)
-        control_record_pack_volume(items, gossip_scope_mask(to, list[taken++], &scratch));
+        REPLICA_ENCODE(items, control_record_code_volume, gossip_scope_mask(to, list[taken++], &scratch));
     *ret_n = taken;
     *ret_next = taken == n ? registry->index : list[taken - 1]->index;
     free(list);
@@ -51,32 +81,33 @@ static int pack_changed(const struct control_registry *registry, const struct go
 static void serve(struct gossip_control *control, const struct gossip_principal *to, uint64_t cursor,
                   uint64_t since, struct gossip_update *update)
 {
-    struct replica_buffer payload, items;
+    struct replica_buffer items = {0}, outcomes = {0};
     bool member = control_is_member(control) && control->keeps_log;
     uint64_t next = cursor;
     size_t n = 0;
     assert(control->visible);
-    replica_buffer_init(&items);
     if (member && cursor < control->registry.index &&
         pack_changed(&control->registry, to, cursor, &items, &n, &next) != 0)
         update->failed = true;
-    control_message_begin(control, &payload, CONTROL_STATE_FIELDS + 1 + CONTROL_OUTCOMES_FIELDS);
-    control_record_pack_members(&payload, &control->registry.members);
-    replica_pack_id(&payload, member ? &control->leader : &control->hint);
-    replica_pack_uint(&payload, member ? control->term : control->hint_term);
-    replica_pack_uint(&payload, member ? control->registry.index : cursor);
-    replica_pack_uint(&payload, member ? control->registry.n : 0);
-    replica_pack_uint(&payload, cursor);
-    replica_pack_uint(&payload, next);
-    replica_pack_array(&payload, n);
-    replica_buffer_append(&payload, items.data, items.size);
-    replica_pack_uint(&payload, member && cursor == control->registry.index
-                                    ? control_audit_fingerprint(&control->registry, to)
-                                    : 0);
-    control_verdict_pack(&control->registry,
-                         member && next == control->registry.index ? since : CONTROL_SINCE_NONE, &payload);
+    const struct control_state state = {
+        .members = control->registry.members,
+        .leader = member ? control->leader : control->hint,
+        .term = member ? control->term : control->hint_term,
+        .index = member ? control->registry.index : cursor,
+        .count = member ? control->registry.n : 0,
+        .cursor = cursor,
+        .next = next,
+        .volumes = record_items_of(&items, n),
+        .fingerprint = member && cursor == control->registry.index
+                           ? control_audit_fingerprint(&control->registry, to)
+                           : 0,
+        .outcomes = control_verdict_list(
+            &control->registry, member && next == control->registry.index ? since : CONTROL_SINCE_NONE,
+            &outcomes),
+    };
+    CONTROL_SEND(control, &to->store, CONTROL_STATE, control_serve_code_state, &state, true, update);
     replica_buffer_close(&items);
-    control_send(&to->store, CONTROL_STATE, &payload, true, update);
+    replica_buffer_close(&outcomes);
 }
 
 void control_serve_all(struct gossip_control *control, const struct replica_id *to,
@@ -88,26 +119,16 @@ void control_serve_all(struct gossip_control *control, const struct replica_id *
 int control_serve_message(struct gossip_control *control, const struct gossip_message *message,
                           struct gossip_update *update)
 {
-    struct control_input input;
-    struct replica_id promised;
-    uint64_t cursor, expect, since = CONTROL_SINCE_NONE;
-    if (control_open(message, 3, &input) != 0)
+    struct control_pull pull = {.since = CONTROL_SINCE_NONE};
+    struct replica_id cluster;
+    if (control_read_cluster(message, &cluster) != 0 ||
+        CONTROL_READ(message, control_serve_code_pull, &pull) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &cursor);
-    replica_pack_read_uint(&input.reader, GOSSIP_CONTROL_MEMBERS_MAX, &expect);
-    replica_pack_read_id(&input.reader, &promised);
-    if (input.rest > 0 &&
-        replica_pack_peek(&input.reader) == REPLICA_PACK_INT) { /* earlier versions end before it */
-        replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &since);
-        input.rest--;
-    }
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!replica_id_is_zero(&input.cluster) && !replica_id_equal(&input.cluster, &control->cluster))
+    if (!replica_id_is_zero(&cluster) && !replica_id_equal(&cluster, &control->cluster))
         return control->visible ? REPLICA_E_DENIED : 0; /* others may know our cluster before we do */
     if (control->visible)
-        serve(control, message->from, cursor, since, update);
-    else if (expect > 0)
-        control_begin_heard(control, message, (uint32_t)expect, &promised, true, update);
+        serve(control, message->from, pull.cursor, pull.since, update);
+    else if (pull.expect > 0)
+        control_begin_heard(control, message, pull.expect, &pull.promised, true, update);
     return 0;
 }

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SNAPSHOT_FIELDS 7
-
 void control_snapshot_drop(struct control_snapshot *snapshot)
 {
     replica_buffer_close(&snapshot->bytes);
@@ -16,20 +14,69 @@ void control_snapshot_drop(struct control_snapshot *snapshot)
 
 /* The leader's side */
 
-static void pack(const struct control_registry *registry, struct replica_buffer *out)
+struct piece {
+    uint64_t term, index, index_term, offset, total;
+    const uint8_t *bytes;
+    size_t n;
+};
+
+static void code_piece(struct replica_codec *c, struct piece *piece)
 {
-    replica_pack_array(out, SNAPSHOT_FIELDS);
-    replica_pack_uint(out, registry->index);
-    replica_pack_uint(out, registry->term);
-    replica_pack_uint(out, registry->forgotten);
-    control_record_pack_members(out, &registry->members);
-    replica_pack_uint(out, registry->outcomes_next);
-    replica_pack_array(out, registry->outcomes_n);
-    for (size_t i = 0; i < registry->outcomes_n; i++)
-        control_record_pack_outcome(out, &registry->outcomes[i]);
-    replica_pack_array(out, registry->n);
-    for (size_t i = 0; i < registry->n; i++)
-        control_record_pack_volume(out, registry->by_id[i]);
+    replica_codec_uint(c, &piece->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &piece->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &piece->index_term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &piece->offset, CONTROL_SNAPSHOT_MAX);
+    replica_codec_uint(c, &piece->total, CONTROL_SNAPSHOT_MAX);
+    replica_codec_bin(c, &piece->bytes, &piece->n, CONTROL_PIECE_MAX);
+    replica_codec_require(c, piece->index > 0 && piece->n > 0 && piece->offset + piece->n <= piece->total &&
+                                 piece->index_term <= piece->term);
+}
+
+struct receipt {
+    uint64_t term, index, next;
+};
+
+static void code_receipt(struct replica_codec *c, struct receipt *receipt)
+{
+    replica_codec_uint(c, &receipt->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &receipt->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &receipt->next, CONTROL_SNAPSHOT_MAX);
+}
+
+static bool fits_registry(const struct control_registry *registry, const struct gossip_volume *volume)
+{
+    return volume->index <= registry->index && control_registry_find(registry, &volume->id) == NULL &&
+           (volume->deleted || control_registry_find_name(registry, volume->name) == NULL);
+}
+
+/* Decoding needs an empty registry with room for all outcomes. Errors: NOMEM, only while decoding. */
+static int code_snapshot(struct replica_codec *c, struct control_registry *registry)
+{
+    size_t volumes_n = registry->n;
+    int rv = 0;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &registry->index, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &registry->term, CONTROL_NUMBER_MAX);
+    replica_codec_uint(c, &registry->forgotten, CONTROL_NUMBER_MAX);
+    control_record_code_members(c, &registry->members);
+    replica_codec_uint(c, &registry->outcomes_next, CONTROL_OUTCOMES_MAX - 1);
+    REPLICA_CODEC_EACH (c, i, &registry->outcomes_n, CONTROL_OUTCOMES_MAX) {
+        struct control_outcome *outcome = &registry->outcomes[i];
+        control_record_code_outcome(c, outcome);
+        replica_codec_require(c,
+                              control_record_code_valid(outcome->code) && outcome->index <= registry->index);
+    }
+    replica_codec_require(c, registry->outcomes_n == CONTROL_OUTCOMES_MAX ||
+                                 registry->outcomes_next == registry->outcomes_n);
+    REPLICA_CODEC_EACH (c, i, &volumes_n, GOSSIP_VOLUMES_MAX) {
+        struct gossip_volume volume;
+        control_record_code_volume(c, replica_codec_is_decoding(c) ? &volume : registry->by_id[i]);
+        if (rv == 0 && replica_codec_is_decoding(c) &&
+            replica_codec_require(c, fits_registry(registry, &volume)))
+            rv = control_registry_put(registry, &volume);
+    }
+    replica_codec_end_exact(c);
+    return rv;
 }
 
 /* Packed anew when the log does not continue the last one. */
@@ -40,7 +87,7 @@ static void prepare(struct gossip_control *control, struct gossip_update *update
     if (out->index != 0 && out->index >= control->log.base_index)
         return;
     control_snapshot_drop(out);
-    pack(&control->registry, &out->bytes);
+    REPLICA_ENCODE(&out->bytes, code_snapshot, &control->registry);
     out->index = control->registry.index;
     out->term = control->registry.term;
     if (out->bytes.failed)
@@ -52,16 +99,15 @@ static void send_piece(struct gossip_control *control, const struct replica_id *
 {
     const struct control_snapshot *out = &control->out;
     size_t n = out->bytes.size - offset;
-    struct replica_buffer payload;
     assert(offset < out->bytes.size);
-    control_message_begin(control, &payload, 6);
-    replica_pack_uint(&payload, control->term);
-    replica_pack_uint(&payload, out->index);
-    replica_pack_uint(&payload, out->term);
-    replica_pack_uint(&payload, offset);
-    replica_pack_uint(&payload, out->bytes.size);
-    replica_pack_bin(&payload, out->bytes.data + offset, n < CONTROL_PIECE_MAX ? n : CONTROL_PIECE_MAX);
-    control_send(to, type, &payload, true, update);
+    const struct piece piece = {.term = control->term,
+                                .index = out->index,
+                                .index_term = out->term,
+                                .offset = offset,
+                                .total = out->bytes.size,
+                                .bytes = out->bytes.data + offset,
+                                .n = n < CONTROL_PIECE_MAX ? n : CONTROL_PIECE_MAX};
+    CONTROL_SEND(control, to, type, code_piece, &piece, true, update);
 }
 
 void control_snapshot_send(struct gossip_control *control, size_t peer, struct gossip_update *update)
@@ -97,23 +143,18 @@ static int on_snapshotted(struct gossip_control *control, const struct gossip_me
 {
     size_t from = (size_t)control_peer_index(control, &message->from->store);
     struct control_peer *peer = &control->peers[from];
-    struct control_input input;
-    uint64_t term, index, next;
-    if (control_open(message, 3, &input) != 0)
+    struct receipt receipt;
+    if (CONTROL_READ(message, code_receipt, &receipt) != 0)
         return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &index);
-    replica_pack_read_uint(&input.reader, CONTROL_SNAPSHOT_MAX, &next);
-    if (control_close(&input) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!control_raft_leads_in(control, term, update))
+    if (!control_raft_leads_in(control, receipt.term, update))
         return 0;
     peer->heard_ms = control->now_ms;
-    if (index > peer->snapshot_index) /* a copy that knows more already: another is packed */
+    if (receipt.index > peer->snapshot_index) /* a copy that knows more already: another is packed */
         control_snapshot_drop(&control->out);
-    if (index == 0 || index != peer->snapshot_index || next >= control->out.bytes.size)
+    if (receipt.index == 0 || receipt.index != peer->snapshot_index ||
+        receipt.next >= control->out.bytes.size)
         return 0;
-    peer->snapshot_offset = next;
+    peer->snapshot_offset = receipt.next;
     peer->waiting = false;
     control_replicate_to(control, from, update);
     return 0;
@@ -121,83 +162,15 @@ static int on_snapshotted(struct gossip_control *control, const struct gossip_me
 
 /* The follower's side */
 
-struct piece {
-    uint64_t term, index, index_term, offset, total;
-    const uint8_t *bytes;
-    size_t n;
-};
-
-static int read_piece(const struct gossip_message *message, struct piece *ret_piece)
-{
-    struct control_input input;
-    struct piece piece;
-    if (control_open(message, 6, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &piece.term);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &piece.index);
-    replica_pack_read_uint(&input.reader, CONTROL_NUMBER_MAX, &piece.index_term);
-    replica_pack_read_uint(&input.reader, CONTROL_SNAPSHOT_MAX, &piece.offset);
-    replica_pack_read_uint(&input.reader, CONTROL_SNAPSHOT_MAX, &piece.total);
-    replica_pack_read_bin(&input.reader, CONTROL_PIECE_MAX, &piece.bytes, &piece.n);
-    if (control_close(&input) != 0 || piece.index == 0 || piece.n == 0 ||
-        piece.offset + piece.n > piece.total || piece.index_term > piece.term)
-        return REPLICA_E_MALFORMED;
-    *ret_piece = piece;
-    return 0;
-}
-
-static int read_outcomes(struct replica_pack_reader *reader, struct control_registry *registry)
-{
-    uint64_t next;
-    size_t n;
-    replica_pack_read_uint(reader, CONTROL_OUTCOMES_MAX - 1, &next);
-    replica_pack_read_array(reader, CONTROL_OUTCOMES_MAX, &n);
-    if (control_registry_reserve(registry, n) != 0)
-        return REPLICA_E_NOMEM;
-    for (size_t i = 0; i < n; i++)
-        if (control_record_read_outcome(reader, &registry->outcomes[i]) != 0 ||
-            !control_record_code_valid(registry->outcomes[i].code) ||
-            registry->outcomes[i].index > registry->index)
-            return REPLICA_E_MALFORMED;
-    registry->outcomes_n = n;
-    registry->outcomes_next = next;
-    return n < CONTROL_OUTCOMES_MAX && next != n ? REPLICA_E_MALFORMED : 0;
-}
-
-static int read_volumes(struct replica_pack_reader *reader, struct control_registry *registry)
-{
-    size_t n;
-    replica_pack_read_array(reader, GOSSIP_VOLUMES_MAX, &n);
-    for (size_t i = 0; i < n; i++) {
-        struct gossip_volume volume;
-        if (control_record_read_volume(reader, &volume) != 0 || volume.index > registry->index ||
-            control_registry_find(registry, &volume.id) != NULL ||
-            (!volume.deleted && control_registry_find_name(registry, volume.name) != NULL))
-            return REPLICA_E_MALFORMED;
-        if (control_registry_put(registry, &volume) != 0)
-            return REPLICA_E_NOMEM;
-    }
-    return 0;
-}
-
 static int unpack(const struct control_snapshot *in, struct control_registry *ret_registry)
 {
-    struct replica_pack_reader reader;
-    size_t fields;
-    int rv;
-    replica_pack_reader_init(&reader, in->bytes.data, in->bytes.size);
-    replica_pack_read_array(&reader, SNAPSHOT_FIELDS, &fields);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &ret_registry->index);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &ret_registry->term);
-    replica_pack_read_uint(&reader, CONTROL_NUMBER_MAX, &ret_registry->forgotten);
-    control_record_read_members(&reader, &ret_registry->members);
-    if (reader.failed || fields != SNAPSHOT_FIELDS || ret_registry->index != in->index ||
-        ret_registry->term != in->term)
+    struct replica_pack_reader reader = {.data = in->bytes.data, .size = in->bytes.size};
+    if (control_registry_reserve(ret_registry, CONTROL_OUTCOMES_MAX) != 0 ||
+        code_snapshot(&(struct replica_codec){.reader = &reader}, ret_registry) != 0)
+        return REPLICA_E_NOMEM;
+    if (ret_registry->index != in->index || ret_registry->term != in->term)
         return REPLICA_E_MALFORMED;
-    rv = read_outcomes(&reader, ret_registry);
-    if (rv == 0)
-        rv = read_volumes(&reader, ret_registry);
-    return rv != 0 ? rv : replica_pack_reader_finish(&reader);
+    return replica_pack_reader_finish(&reader);
 }
 
 /* Writes the new registry over the old one, and tells of every volume that is not as it was. */
@@ -249,12 +222,8 @@ static int install(struct gossip_control *control, struct gossip_update *update)
 static void acknowledge(struct gossip_control *control, const struct replica_id *to, uint64_t index,
                         uint64_t next, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    control_message_begin(control, &payload, 3);
-    replica_pack_uint(&payload, control->term);
-    replica_pack_uint(&payload, index);
-    replica_pack_uint(&payload, next);
-    control_send(to, CONTROL_SNAPSHOTTED, &payload, true, update);
+    const struct receipt receipt = {control->term, index, next};
+    CONTROL_SEND(control, to, CONTROL_SNAPSHOTTED, code_receipt, &receipt, true, update);
 }
 
 /* Adds a piece to what is staged; true: it is whole. */
@@ -297,7 +266,7 @@ static int on_snapshot(struct gossip_control *control, const struct gossip_messa
     struct piece piece;
     bool whole;
     int rv;
-    if (read_piece(message, &piece) != 0)
+    if (CONTROL_READ(message, code_piece, &piece) != 0)
         return REPLICA_E_MALFORMED;
     if (piece.term == control->term && control->role == CONTROL_LEADING)
         return REPLICA_E_MALFORMED;
@@ -327,7 +296,7 @@ int control_snapshot_told(struct gossip_control *control, const struct gossip_me
     struct piece piece;
     bool whole;
     int rv;
-    if (read_piece(message, &piece) != 0)
+    if (CONTROL_READ(message, code_piece, &piece) != 0)
         return REPLICA_E_MALFORMED;
     if (piece.index <= control->commit || control->role == CONTROL_LEADING)
         return 0;

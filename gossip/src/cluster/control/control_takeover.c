@@ -97,14 +97,12 @@ void control_takeover_log(struct gossip_control *control, struct gossip_update *
 static void tell_era(const struct gossip_control *control, const struct replica_id *to,
                      struct gossip_update *update)
 {
-    struct replica_buffer payload;
     if (control_peer_index(control, to) >= 0 ||
         !control_feature_is_supported(control, to, GOSSIP_FEATURE_BUCKETS) ||
         REPLICA_MUTANT(TAKE_OVER_IN_SILENCE))
         return;
-    control_message_begin(control, &payload, 1);
-    control_record_pack_members(&payload, &control->registry.members);
-    control_send(to, CONTROL_ERA, &payload, true, update);
+    CONTROL_SEND(control, to, CONTROL_ERA, control_record_code_members, &control->registry.members, true,
+                 update);
 }
 
 /* A member that starts waits several heartbeats for the others before it votes, so this reaches it in time. */
@@ -144,11 +142,7 @@ int control_takeover_message(struct gossip_control *control, const struct gossip
                              struct gossip_update *update)
 {
     struct gossip_configuration members;
-    struct control_input input;
-    if (control_open(message, 1, &input) != 0)
-        return REPLICA_E_MALFORMED;
-    control_record_read_members(&input.reader, &members);
-    if (control_close(&input) != 0)
+    if (CONTROL_READ(message, control_record_code_members, &members) != 0)
         return REPLICA_E_MALFORMED;
     if (members.epoch / ERA <= control->members.epoch / ERA || !may_take_over(control, message))
         return 0;

@@ -27,35 +27,27 @@ void control_verdict_announce(struct gossip_update *update)
     gossip_update_note(update, GOSSIP_NOTE_VERDICT, NULL, NULL, NULL);
 }
 
-void control_verdict_pack(const struct control_registry *registry, uint64_t since, struct replica_buffer *out)
+struct control_outcomes control_verdict_list(const struct control_registry *registry, uint64_t since,
+                                             struct replica_buffer *encoded)
 {
     size_t first = registry->outcomes_n;
     while (first > 0 && control_registry_outcome_at(registry, first - 1)->index > since)
         first--;
-    replica_pack_uint(out, since);
-    replica_pack_uint(out, since == CONTROL_SINCE_NONE ? 0 : registry->forgotten);
-    replica_pack_array(out, registry->outcomes_n - first);
     for (size_t i = first; i < registry->outcomes_n; i++)
-        control_record_pack_outcome(out, control_registry_outcome_at(registry, i));
+        REPLICA_ENCODE(encoded, control_record_code_outcome, control_registry_outcome_at(registry, i));
+    return (struct control_outcomes){.since = since,
+                                     .forgotten = since == CONTROL_SINCE_NONE ? 0 : registry->forgotten,
+                                     .items = record_items_of(encoded, registry->outcomes_n - first)};
 }
 
-void control_verdict_read(struct control_input *input, uint64_t index, struct control_outcomes *ret_outcomes)
+bool control_verdict_are_valid(struct control_outcomes outcomes, uint64_t index)
 {
-    struct replica_pack_reader *reader = &input->reader;
-    *ret_outcomes = (struct control_outcomes){.since = CONTROL_SINCE_NONE};
-    if (input->rest < CONTROL_OUTCOMES_FIELDS) /* from an earlier version */
-        return;
-    input->rest -= CONTROL_OUTCOMES_FIELDS;
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &ret_outcomes->since);
-    replica_pack_read_uint(reader, index, &ret_outcomes->forgotten);
-    replica_pack_read_array(reader, CONTROL_OUTCOMES_MAX, &ret_outcomes->n);
-    ret_outcomes->reader = *reader;
-    for (size_t i = 0; i < ret_outcomes->n && !reader->failed; i++) {
-        struct control_outcome outcome;
-        if (control_record_read_outcome(reader, &outcome) != 0 || !control_record_code_valid(outcome.code) ||
-            outcome.index > index)
-            reader->failed = true;
-    }
+    struct control_outcome outcome;
+    for (size_t i = 0; i < outcomes.items.n; i++)
+        if (REPLICA_READ(&outcomes.items.reader, control_record_code_outcome, &outcome) != 0 ||
+            !control_record_code_valid(outcome.code) || outcome.index > index)
+            return false;
+    return true;
 }
 
 static uint64_t newest_index(const struct control_registry *registry)
@@ -68,10 +60,11 @@ size_t control_verdict_copy(struct gossip_control *control, const struct control
                             struct gossip_update *update)
 {
     struct control_registry *registry = &control->registry;
-    struct replica_pack_reader reader = outcomes->reader;
+    struct replica_pack_reader reader = outcomes->items.reader;
     struct control_outcome outcome;
     size_t verdicts = 0, slot;
-    for (size_t i = 0; i < outcomes->n && control_record_read_outcome(&reader, &outcome) == 0; i++) {
+    for (size_t i = 0;
+         i < outcomes->items.n && REPLICA_READ(&reader, control_record_code_outcome, &outcome) == 0; i++) {
         if (outcome.index <= newest_index(registry))
             continue;
         if (control_registry_remember(registry, &outcome, &slot) != 0) {

@@ -5,6 +5,7 @@
  * seats; a new leader begins to count anew. Who says that it leaves is gone at once, for as long as it says
  * so. */
 #include "cluster/control/control_drive.h"
+#include "replica/array.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,15 +17,8 @@
 
 static size_t place_of(const struct control_watch *watch, const struct replica_id *store)
 {
-    size_t low = 0, high = watch->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (replica_id_compare(&watch->items[middle].store, store) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(watch->items, watch->n, sizeof *watch->items, store,
+                                     replica_array_by_id);
 }
 
 static struct control_watched *find_watched(const struct control_watch *watch, const struct replica_id *store)
@@ -40,11 +34,9 @@ static struct control_watched *find_or_add(struct control_watch *watch, const st
     struct control_watched *known = find_watched(watch, store);
     if (known != NULL || watch->n == GOSSIP_MEMBERS_MAX)
         return known;
-    if (replica_grow(&watch->items, watch->n, &watch->capacity, sizeof watch->items[0]) != 0)
+    if (replica_array_insert(&watch->items, &watch->n, &watch->capacity, sizeof *watch->items, at,
+                             &(struct control_watched){.store = *store}) != 0)
         return NULL;
-    memmove(&watch->items[at + 1], &watch->items[at], (watch->n - at) * sizeof watch->items[0]);
-    watch->items[at] = (struct control_watched){.store = *store};
-    watch->n++;
     return &watch->items[at];
 }
 

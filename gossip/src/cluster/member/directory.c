@@ -3,38 +3,29 @@
 
 #include "gossip/endpoint.h"
 #include "replica/error.h"
+#include "runtime/record.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define DESCRIPTION_ITEMS 6 /* of older versions */
-#define GROUP_ITEMS       2 /* follow these */
-#define FEATURE_ITEMS     1 /* follows the group; a newer version may append more */
-#define ITEMS_MAX         32
-#define TEXTS_MAX                                                                                            \
-    (GOSSIP_NAME_MAX + GOSSIP_ZONE_MAX + GOSSIP_ENDPOINT_MAX + GOSSIP_VERSION_MAX + GOSSIP_GROUP_MAX + 5)
-#define SLOTS_FIRST 16 /* a power of two: also the number of hash chains */
-
-struct slot {
-    struct replica_id store;
-    struct description *descriptions; /* NULL: the slot is free */
-    uint32_t next;                    /* in its hash chain, or among the free */
-};
-
 struct gossip_directory {
-    struct slot *slots;
-    uint32_t *chains; /* first slot of each */
-    uint32_t capacity, free;
-    size_t descriptions;
+    struct replica_table descriptions; /* by store */
+    uint32_t slots_n;                  /* ever used */
+    uint32_t *free;                    /* It has room for all slots, so that a release cannot fail. */
+    size_t free_n, free_capacity;
 };
 
-/* What a description says; the texts, ended by NUL, are in `texts`. */
+struct text {
+    const char *bytes; /* borrowed */
+    size_t n;
+};
+
+/* What a description says. */
 struct parsed {
     uint64_t generation;
     uint32_t roles, weight_mib, features;
-    size_t name, zone, endpoint, version, group, texts_n;
-    char texts[TEXTS_MAX];
+    struct text name, zone, endpoint, version, group;
 };
 
 /* Slots */
@@ -48,76 +39,26 @@ static uint64_t hash_of(const struct replica_id *store, uint64_t more)
                       more * 0xd1b54a32d192ed03u);
 }
 
-static uint32_t *chain_of(const struct gossip_directory *directory, const struct replica_id *store)
-{
-    return &directory->chains[hash_of(store, 0) & (directory->capacity - 1)];
-}
-
 uint32_t directory_find(const struct gossip_directory *directory, const struct replica_id *store)
 {
-    uint32_t at = *chain_of(directory, store);
-    while (at != DIRECTORY_NONE && !replica_id_equal(&directory->slots[at].store, store))
-        at = directory->slots[at].next;
-    return at;
+    REPLICA_TABLE_MATCHES (struct description, found, &directory->descriptions, by_store, hash_of(store, 0))
+        if (replica_id_equal(&found->store, store))
+            return found->slot;
+    return DIRECTORY_NONE;
 }
 
-static void link_slot(struct gossip_directory *directory, uint32_t at)
+static int add_description(struct gossip_directory *directory, struct description *description)
 {
-    uint32_t *chain = chain_of(directory, &directory->slots[at].store);
-    directory->slots[at].next = *chain;
-    *chain = at;
-}
-
-static int grow(struct gossip_directory *directory)
-{
-    uint32_t before = directory->capacity, capacity = before == 0 ? SLOTS_FIRST : before * 2;
-    struct slot *slots = realloc(directory->slots, capacity * sizeof *slots);
-    uint32_t *chains;
-    assert(directory->free == DIRECTORY_NONE); /* all of them are linked anew, as if each had a store */
-    if (slots == NULL)
+    description->slot = directory_find(directory, &description->store);
+    if (replica_grow(&directory->free, directory->slots_n, &directory->free_capacity,
+                     sizeof *directory->free) != 0 ||
+        replica_table_add(&directory->descriptions, &description->by_store,
+                          hash_of(&description->store, 0)) != 0)
         return REPLICA_E_NOMEM;
-    directory->slots = slots;
-    chains = malloc(capacity * sizeof *chains);
-    if (chains == NULL)
-        return REPLICA_E_NOMEM;
-    free(directory->chains);
-    directory->chains = chains;
-    directory->capacity = capacity;
-    memset(chains, 0xff, capacity * sizeof *chains); /* DIRECTORY_NONE */
-    for (uint32_t i = 0; i < before; i++)
-        link_slot(directory, i);
-    for (uint32_t i = capacity; i > before; i--) {
-        slots[i - 1] = (struct slot){.next = directory->free};
-        directory->free = i - 1;
-    }
+    if (description->slot == DIRECTORY_NONE)
+        description->slot =
+            directory->free_n > 0 ? directory->free[--directory->free_n] : directory->slots_n++;
     return 0;
-}
-
-static int make_slot(struct gossip_directory *directory, const struct replica_id *store, uint32_t *ret_slot)
-{
-    uint32_t at;
-    if (directory->free == DIRECTORY_NONE) {
-        int rv = grow(directory);
-        if (rv != 0)
-            return rv;
-    }
-    at = directory->free;
-    directory->free = directory->slots[at].next;
-    directory->slots[at].store = *store;
-    link_slot(directory, at);
-    *ret_slot = at;
-    return 0;
-}
-
-static void free_slot(struct gossip_directory *directory, uint32_t at)
-{
-    uint32_t *link = chain_of(directory, &directory->slots[at].store);
-    assert(directory->slots[at].descriptions == NULL);
-    while (*link != at)
-        link = &directory->slots[*link].next;
-    *link = directory->slots[at].next;
-    directory->slots[at] = (struct slot){.next = directory->free};
-    directory->free = at;
 }
 
 /* Reading a description */
@@ -130,103 +71,108 @@ static bool is_control(const char *text, size_t n)
 }
 
 /* At most max bytes, without control characters: texts of peers end up on terminals and in logs. */
-static size_t read_text(struct replica_pack_reader *reader, size_t max, struct parsed *parsed)
+static void code_text(struct replica_codec *c, struct text *text, size_t max)
 {
-    size_t at = parsed->texts_n, n;
-    const char *text;
-    if (replica_pack_read_str(reader, max, &text, &n) != 0)
-        return at;
-    for (size_t i = 0; i < n; i++)
-        if (is_control(text + i, n - i))
-            reader->failed = true;
-    memcpy(parsed->texts + at, text, n);
-    parsed->texts[at + n] = '\0';
-    parsed->texts_n += n + 1;
-    return at;
+    replica_codec_str(c, &text->bytes, &text->n, max);
+    for (size_t i = 0; i < text->n; i++)
+        replica_codec_require(c, !is_control(text->bytes + i, text->n - i));
 }
 
-/* Older nodes relay these fields without checking them, and their messages must not be refused for that. So invalid fields
- * mean that the member is in no group. */
-static void read_group(struct replica_pack_reader reader, struct parsed *parsed)
+/* An invalid group means that the member is in none. */
+static void code_group(struct replica_codec *c, struct parsed *parsed)
 {
-    uint64_t weight_mib = 0;
-    const size_t group = read_text(&reader, GOSSIP_GROUP_MAX, parsed);
-    replica_pack_read_uint(&reader, GOSSIP_WEIGHT_MIB_MAX, &weight_mib);
-    if (reader.failed || weight_mib == 0)
+    code_text(c, &parsed->group, GOSSIP_GROUP_MAX);
+    replica_codec_uint(c, &parsed->weight_mib, GOSSIP_WEIGHT_MIB_MAX);
+    if (!replica_codec_require(c, parsed->weight_mib > 0))
+        parsed->group.n = 0;
+}
+
+static void code_features(struct replica_codec *c, struct parsed *parsed)
+{
+    replica_codec_uint(c, &parsed->features, UINT32_MAX);
+}
+
+/* Older nodes relay the later fields without checking them, and their messages must not be refused for that. So an error in these n fields leaves them zero, and decoding goes on. */
+static void code_leniently(struct replica_codec *c, struct parsed *parsed, size_t n,
+                           void (*code)(struct replica_codec *c, struct parsed *parsed))
+{
+    if (!replica_codec_is_decoding(c)) {
+        code(c, parsed);
         return;
-    parsed->group = group;
-    parsed->weight_mib = (uint32_t)weight_mib;
+    }
+    struct replica_pack_reader fields = *c->reader;
+    (void)REPLICA_READ(&fields, code, parsed);
+    while (n-- > 0 && replica_codec_count(c, 1))
+        replica_pack_skip(c->reader);
 }
 
-/* Older nodes relay this field unchecked, too. An invalid value means that the member supports no feature. */
-static uint32_t read_features(struct replica_pack_reader reader)
+static void code_description(struct replica_codec *c, struct parsed *parsed)
 {
-    uint64_t features = 0;
-    for (size_t i = 0; i < GROUP_ITEMS; i++)
-        replica_pack_skip(&reader);
-    replica_pack_read_uint(&reader, UINT32_MAX, &features);
-    return reader.failed ? 0 : (uint32_t)features;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &parsed->generation, GENERATION_MAX);
+    replica_codec_uint(c, &parsed->roles, UINT32_MAX);
+    code_text(c, &parsed->name, GOSSIP_NAME_MAX);
+    code_text(c, &parsed->zone, GOSSIP_ZONE_MAX);
+    code_text(c, &parsed->endpoint, GOSSIP_ENDPOINT_MAX);
+    code_text(c, &parsed->version, GOSSIP_VERSION_MAX);
+    if (record_has_fields(c, 2, true)) {
+        code_leniently(c, parsed, 2, code_group);
+        if (replica_codec_has_more(c, true))
+            code_leniently(c, parsed, 1, code_features);
+    }
+    replica_codec_end(c);
 }
 
 static int parse(const struct replica_id *store, const uint8_t *bytes, size_t size, struct parsed *ret_parsed)
 {
-    struct parsed *parsed = ret_parsed;
-    struct replica_pack_reader reader;
-    uint64_t roles;
-    size_t n;
-    parsed->texts_n = 0;
-    replica_pack_reader_init(&reader, bytes, size);
-    replica_pack_read_array(&reader, ITEMS_MAX, &n);
-    replica_pack_read_uint(&reader, GENERATION_MAX, &parsed->generation);
-    replica_pack_read_uint(&reader, UINT32_MAX, &roles);
-    parsed->roles = (uint32_t)roles;
-    parsed->name = read_text(&reader, GOSSIP_NAME_MAX, parsed);
-    parsed->zone = read_text(&reader, GOSSIP_ZONE_MAX, parsed);
-    parsed->endpoint = read_text(&reader, GOSSIP_ENDPOINT_MAX, parsed);
-    parsed->version = read_text(&reader, GOSSIP_VERSION_MAX, parsed);
-    parsed->group = parsed->texts_n - 1; /* the version's NUL */
-    parsed->weight_mib = 0;
-    if (n >= DESCRIPTION_ITEMS + GROUP_ITEMS)
-        read_group(reader, parsed);
-    parsed->features = n >= DESCRIPTION_ITEMS + GROUP_ITEMS + FEATURE_ITEMS ? read_features(reader) : 0;
-    for (size_t i = DESCRIPTION_ITEMS; i < n; i++)
-        replica_pack_skip(&reader);
-    if (n < DESCRIPTION_ITEMS || replica_pack_reader_finish(&reader) != 0 || size > DESCRIPTION_SIZE_MAX ||
+    const size_t scheme_n = strlen(GOSSIP_ENDPOINT_SCHEME);
+    *ret_parsed = (struct parsed){.group.bytes = ""};
+    if (REPLICA_DECODE(bytes, size, code_description, ret_parsed) != 0 || size > DESCRIPTION_SIZE_MAX ||
         replica_id_is_zero(store))
         return REPLICA_E_MALFORMED;
     /* Only what our transport speaks: an address makes others connect. That it is one (gossip_endpoint_parse)
      * is looked at by who connects: earlier versions pass on all that begins so, and their messages must not
      * be refused for it. */
-    return strncmp(parsed->texts + parsed->endpoint, GOSSIP_ENDPOINT_SCHEME,
-                   strlen(GOSSIP_ENDPOINT_SCHEME)) == 0
+    return ret_parsed->endpoint.n >= scheme_n &&
+                   memcmp(ret_parsed->endpoint.bytes, GOSSIP_ENDPOINT_SCHEME, scheme_n) == 0
                ? 0
                : REPLICA_E_MALFORMED;
 }
 
 /* Descriptions */
 
-static struct description *find_description(const struct gossip_directory *directory, uint32_t slot,
-                                            const uint8_t *bytes, size_t size)
+static struct description *find_description(const struct gossip_directory *directory,
+                                            const struct replica_id *store, const uint8_t *bytes, size_t size)
 {
-    struct description *found = slot == DIRECTORY_NONE ? NULL : directory->slots[slot].descriptions;
-    while (found != NULL && (found->size != size || memcmp(found->bytes, bytes, size) != 0))
-        found = found->next;
-    return found;
+    REPLICA_TABLE_MATCHES (struct description, found, &directory->descriptions, by_store, hash_of(store, 0))
+        if (replica_id_equal(&found->store, store) && found->size == size &&
+            memcmp(found->bytes, bytes, size) == 0)
+            return found;
+    return NULL;
 }
 
 int directory_check(const struct gossip_directory *directory, const struct replica_id *store,
                     const uint8_t *bytes, size_t size)
 {
     struct parsed parsed;
-    if (find_description(directory, directory_find(directory, store), bytes, size) != NULL)
+    if (find_description(directory, store, bytes, size) != NULL)
         return 0;
     return parse(store, bytes, size, &parsed);
+}
+
+static const char *copy_text(char **end, struct text text)
+{
+    char *copy = memcpy(*end, text.bytes, text.n);
+    copy[text.n] = '\0';
+    *end += text.n + 1;
+    return copy;
 }
 
 static struct description *new_description(const struct replica_id *store, const uint8_t *bytes, size_t size,
                                            const struct parsed *parsed)
 {
-    struct description *made = malloc(sizeof *made + size + parsed->texts_n);
+    struct description *made =
+        malloc(sizeof *made + 2 * size); /* The texts are shorter than their encoding. */
     char *texts;
     if (made == NULL)
         return NULL;
@@ -239,20 +185,18 @@ static struct description *new_description(const struct replica_id *store, const
                                  .size = (uint32_t)size};
     memcpy(made->bytes, bytes, size);
     texts = (char *)made->bytes + size;
-    memcpy(texts, parsed->texts, parsed->texts_n);
-    made->name = texts + parsed->name;
-    made->zone = texts + parsed->zone;
-    made->endpoint = texts + parsed->endpoint;
-    made->version = texts + parsed->version;
-    made->group = texts + parsed->group;
+    made->name = copy_text(&texts, parsed->name);
+    made->zone = copy_text(&texts, parsed->zone);
+    made->endpoint = copy_text(&texts, parsed->endpoint);
+    made->version = copy_text(&texts, parsed->version);
+    made->group = copy_text(&texts, parsed->group);
     return made;
 }
 
 int directory_take(struct gossip_directory *directory, const struct replica_id *store, const uint8_t *bytes,
                    size_t size, const struct description **ret_description)
 {
-    uint32_t slot = directory_find(directory, store);
-    struct description *description = find_description(directory, slot, bytes, size);
+    struct description *description = find_description(directory, store, bytes, size);
     struct parsed parsed;
     int rv = 0;
     if (description == NULL) {
@@ -260,18 +204,10 @@ int directory_take(struct gossip_directory *directory, const struct replica_id *
         if (rv != 0)
             return rv;
         description = new_description(store, bytes, size, &parsed);
-        if (description == NULL)
-            return REPLICA_E_NOMEM;
-        if (slot == DIRECTORY_NONE)
-            rv = make_slot(directory, store, &slot);
-        if (rv != 0) {
+        if (description == NULL || add_description(directory, description) != 0) {
             free(description);
-            return rv;
+            return REPLICA_E_NOMEM;
         }
-        description->slot = slot;
-        description->next = directory->slots[slot].descriptions;
-        directory->slots[slot].descriptions = description;
-        directory->descriptions++;
     }
     description->references++;
     *ret_description = description;
@@ -280,23 +216,19 @@ int directory_take(struct gossip_directory *directory, const struct replica_id *
 
 void directory_release(struct gossip_directory *directory, const struct description *description)
 {
-    struct description **link = &directory->slots[description->slot].descriptions, *found;
-    while (*link != description)
-        link = &(*link)->next;
-    found = *link;
+    struct description *found = (struct description *)description;
     assert(found->references > 0);
     if (--found->references > 0)
         return;
-    *link = found->next;
-    directory->descriptions--;
-    if (directory->slots[found->slot].descriptions == NULL)
-        free_slot(directory, found->slot);
+    replica_table_remove(&directory->descriptions, &found->by_store);
+    if (directory_find(directory, &found->store) == DIRECTORY_NONE)
+        directory->free[directory->free_n++] = found->slot;
     free(found);
 }
 
-static void pack_text(struct replica_buffer *out, const char *text)
+static struct text text_of(const char *text)
 {
-    replica_pack_cstr(out, text == NULL ? "" : text);
+    return text == NULL ? (struct text){"", 0} : (struct text){text, strlen(text)};
 }
 
 static uint64_t weight_mib_of(const struct gossip_member_record *record)
@@ -310,19 +242,18 @@ static uint64_t weight_mib_of(const struct gossip_member_record *record)
 int directory_describe(struct gossip_directory *directory, const struct gossip_member_record *record,
                        const struct description **ret_description)
 {
-    struct replica_buffer bytes;
+    const struct parsed parsed = {.generation = record->generation,
+                                  .roles = record->roles,
+                                  .weight_mib = (uint32_t)weight_mib_of(record),
+                                  .features = record->features,
+                                  .name = text_of(record->name),
+                                  .zone = text_of(record->zone),
+                                  .endpoint = text_of(record->endpoint),
+                                  .version = text_of(record->version),
+                                  .group = text_of(record->group)};
+    struct replica_buffer bytes = {0};
     int rv;
-    replica_buffer_init(&bytes);
-    replica_pack_array(&bytes, DESCRIPTION_ITEMS + GROUP_ITEMS + FEATURE_ITEMS);
-    replica_pack_uint(&bytes, record->generation);
-    replica_pack_uint(&bytes, record->roles);
-    pack_text(&bytes, record->name);
-    pack_text(&bytes, record->zone);
-    pack_text(&bytes, record->endpoint);
-    pack_text(&bytes, record->version);
-    pack_text(&bytes, record->group);
-    replica_pack_uint(&bytes, weight_mib_of(record));
-    replica_pack_uint(&bytes, record->features);
+    REPLICA_ENCODE(&bytes, code_description, &parsed);
     rv = bytes.failed ? REPLICA_E_NOMEM
                       : directory_take(directory, &record->store, bytes.data, bytes.size, ret_description);
     replica_buffer_close(&bytes);
@@ -336,11 +267,6 @@ int gossip_directory_new(struct gossip_directory **ret_directory)
     struct gossip_directory *directory = calloc(1, sizeof *directory);
     if (directory == NULL)
         return REPLICA_E_NOMEM;
-    directory->free = DIRECTORY_NONE;
-    if (grow(directory) != 0) {
-        gossip_directory_destroy(&directory);
-        return REPLICA_E_NOMEM;
-    }
     *ret_directory = directory;
     return 0;
 }
@@ -349,14 +275,14 @@ void gossip_directory_destroy(struct gossip_directory **directory)
 {
     if (*directory == NULL)
         return;
-    assert((*directory)->descriptions == 0);
-    free((*directory)->slots);
-    free((*directory)->chains);
+    assert((*directory)->descriptions.n == 0);
+    replica_table_close(&(*directory)->descriptions);
+    free((*directory)->free);
     free(*directory);
     *directory = NULL;
 }
 
 size_t gossip_directory_count(const struct gossip_directory *directory)
 {
-    return directory->descriptions;
+    return directory->descriptions.n;
 }

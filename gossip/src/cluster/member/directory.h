@@ -4,6 +4,7 @@
 #define GOSSIP_SRC_DIRECTORY_H
 
 #include "gossip/member.h"
+#include "replica/table.h"
 
 #define DIRECTORY_NONE UINT32_MAX
 /* Bytes of a description: five texts and four numbers are at most 509. */
@@ -13,7 +14,7 @@
 /* bytes is the description as it goes over the wire (docs/protocol-cluster.md, "Membership"), and is passed
  * on as it came. */
 struct description {
-    struct description *next; /* of the same store */
+    struct replica_slot by_store;
     struct replica_id store;
     uint64_t generation;
     uint64_t hash; /* of store and generation */

@@ -120,7 +120,7 @@ static int hear(void *context, struct member_claim *claim)
     return member_merge(hearing->member, claim, &hearing->source, hearing->now_ms, hearing->update);
 }
 
-static void answer_message(struct gossip_member *member, uint8_t type, const struct member_message_read *read,
+static void answer_message(struct gossip_member *member, uint8_t type, const struct member_payload *read,
                            uint64_t now_ms, struct gossip_update *update)
 {
     switch ((enum member_message)type) {
@@ -165,7 +165,7 @@ static int receive(struct gossip_member *member, const struct gossip_member_even
         .update = update,
         .now_ms = event->time.now_ms,
         .source = {.store = message->from->store, .vouches = message->from->role == GOSSIP_ROLE_VOTER}};
-    struct member_message_read read;
+    struct member_payload read;
     const struct member_entry *sender;
     bool was_gone;
     int rv = member_wire_read(member, message, &read);

@@ -30,6 +30,7 @@
 #define GOSSIP_SRC_MEMBER_H
 
 #include "cluster/member/directory.h"
+#include "runtime/record.h"
 
 /* records that ride on a message: about 8 KB when much happens, and mostly none */
 #define MEMBER_NEWS_MAX    64
@@ -79,13 +80,13 @@ struct member_claim {
     size_t suspectors_n;
 };
 
-struct member_message_read {
+struct member_payload {
     struct member_claim self;
     uint64_t number;
     struct replica_id subject;
     bool flag;
-    const uint8_t *records; /* checked; borrowed from the payload */
-    size_t records_size, records_n;
+    struct record_items records; /* of claims */
+    bool has_sums;
     uint64_t sums[MEMBER_SUMS];
 };
 
@@ -273,7 +274,7 @@ void member_news_tell(struct gossip_member *member, uint64_t now_ms, struct goss
 void member_twin_ask(struct gossip_member *member, const char *endpoint, uint64_t now_ms,
                      struct gossip_update *update);
 /* A message came from this very store's identity, so it has a twin. Errors: NOMEM. */
-int member_twin_meet(struct gossip_member *member, const struct member_message_read *read, uint8_t type,
+int member_twin_meet(struct gossip_member *member, const struct member_payload *read, uint8_t type,
                      uint64_t now_ms, struct gossip_update *update);
 /* A member has said where it is: if it is known at another address, too, both may be twins, and it is told.
  * Errors: NOMEM. */
@@ -306,8 +307,8 @@ void member_check_invariants(const struct gossip_member *member);
 
 /* Messages. Errors: MALFORMED, DENIED: then nothing is to change. */
 int member_wire_read(const struct gossip_member *member, const struct gossip_message *message,
-                     struct member_message_read *ret_read);
-int member_wire_each(const struct member_message_read *read,
+                     struct member_payload *ret_read);
+int member_wire_each(const struct member_payload *read,
                      int (*visit)(void *context, struct member_claim *claim), void *context);
 /* News rides along, but on a PAGE, which has records of its own. */
 struct member_wire_send {
@@ -326,13 +327,13 @@ void member_wire_send(struct gossip_member *member, const struct member_wire_sen
 void member_probe_start(struct gossip_member *member, uint64_t now_ms);
 void member_probe_tick(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update);
 void member_probe_wake(const struct gossip_member *member, struct gossip_update *update);
-void member_probe_answer_ping(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_answer_ping(struct gossip_member *member, const struct member_payload *read,
                               struct gossip_update *update);
-void member_probe_relay(struct gossip_member *member, const struct member_message_read *read, uint64_t now_ms,
+void member_probe_relay(struct gossip_member *member, const struct member_payload *read, uint64_t now_ms,
                         struct gossip_update *update);
-void member_probe_receive_ack(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_receive_ack(struct gossip_member *member, const struct member_payload *read,
                               uint64_t now_ms, struct gossip_update *update);
-void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_receive_nack(struct gossip_member *member, const struct member_payload *read,
                                uint64_t now_ms);
 /* One of those that are gone, if there is any. */
 void member_probe_try_gone(struct gossip_member *member, struct gossip_update *update);
@@ -345,13 +346,12 @@ void member_join_ask_for_company(struct gossip_member *member, uint64_t now_ms);
 void member_join_start(struct gossip_member *member, uint64_t now_ms);
 void member_join_tick(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update);
 void member_join_wake(const struct gossip_member *member, struct gossip_update *update);
-void member_join_answer(struct gossip_member *member, const struct member_message_read *read,
+void member_join_answer(struct gossip_member *member, const struct member_payload *read,
                         struct gossip_update *update);
-void member_join_receive_welcome(struct gossip_member *member, const struct member_message_read *read,
+void member_join_receive_welcome(struct gossip_member *member, const struct member_payload *read,
                                  uint64_t now_ms, struct gossip_update *update);
 /* A JOIN that came back to its sender: the address is its own. */
-void member_join_receive_own(struct gossip_member *member, const struct member_message_read *read,
-                             uint8_t type);
+void member_join_receive_own(struct gossip_member *member, const struct member_payload *read, uint8_t type);
 
 /* About so long: members that began together would otherwise go on all at once. */
 static inline uint64_t member_jitter(struct gossip_member *member, uint64_t ms)
@@ -369,14 +369,14 @@ void member_exchange_hurry(struct gossip_member *member, uint64_t now_ms);
 void member_exchange_start(struct gossip_member *member, uint64_t now_ms);
 void member_exchange_tick(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update);
 void member_exchange_wake(const struct gossip_member *member, struct gossip_update *update);
-void member_exchange_answer_pull(struct gossip_member *member, const struct member_message_read *read,
+void member_exchange_answer_pull(struct gossip_member *member, const struct member_payload *read,
                                  uint64_t now_ms, struct gossip_update *update);
 /* Compares everything with that member, and has it do the same, unless another comparison is under way. A
  * node that has just started does so with the first member that it hears: it may know no other address, and
  * others count on its answers. */
 void member_exchange_learn(struct gossip_member *member, const struct replica_id *from, uint64_t now_ms,
                            struct gossip_update *update);
-void member_exchange_receive_page(struct gossip_member *member, const struct member_message_read *read,
+void member_exchange_receive_page(struct gossip_member *member, const struct member_payload *read,
                                   uint64_t now_ms, struct gossip_update *update);
 
 #endif

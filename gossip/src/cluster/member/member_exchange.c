@@ -36,7 +36,7 @@ void member_exchange_learn(struct gossip_member *member, const struct replica_id
     begin_pull(member, from, true, now_ms, update);
 }
 
-void member_exchange_answer_pull(struct gossip_member *member, const struct member_message_read *read,
+void member_exchange_answer_pull(struct gossip_member *member, const struct member_payload *read,
                                  uint64_t now_ms, struct gossip_update *update)
 {
     struct member_wire_send send = {
@@ -46,7 +46,7 @@ void member_exchange_answer_pull(struct gossip_member *member, const struct memb
         begin_pull(member, &read->self.store, false, now_ms, update);
 }
 
-void member_exchange_receive_page(struct gossip_member *member, const struct member_message_read *read,
+void member_exchange_receive_page(struct gossip_member *member, const struct member_payload *read,
                                   uint64_t now_ms, struct gossip_update *update)
 {
     if (!replica_id_equal(&member->pull.store, &read->self.store))

@@ -112,7 +112,7 @@ static void ask_again_later(struct gossip_member *member, struct member_join *jo
     join->next_ms = now_ms + member_jitter(member, join->wait_ms);
 }
 
-void member_join_answer(struct gossip_member *member, const struct member_message_read *read,
+void member_join_answer(struct gossip_member *member, const struct member_payload *read,
                         struct gossip_update *update)
 {
     const struct member_entry *guest = member_table_find(member, &read->self.store);
@@ -124,7 +124,7 @@ void member_join_answer(struct gossip_member *member, const struct member_messag
             member->joins[i].next_ms = 0;
 }
 
-void member_join_receive_welcome(struct gossip_member *member, const struct member_message_read *read,
+void member_join_receive_welcome(struct gossip_member *member, const struct member_payload *read,
                                  uint64_t now_ms, struct gossip_update *update)
 {
     for (size_t i = 0; i < member->joins_n; i++)
@@ -135,8 +135,7 @@ void member_join_receive_welcome(struct gossip_member *member, const struct memb
         }
 }
 
-void member_join_receive_own(struct gossip_member *member, const struct member_message_read *read,
-                             uint8_t type)
+void member_join_receive_own(struct gossip_member *member, const struct member_payload *read, uint8_t type)
 {
     for (size_t i = 0; type == MEMBER_JOIN && i < member->joins_n; i++)
         if (member->joins[i].number == read->number)

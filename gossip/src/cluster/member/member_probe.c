@@ -172,7 +172,7 @@ static void bury(struct gossip_member *member, uint64_t now_ms, struct gossip_up
 
 /* Acks */
 
-void member_probe_answer_ping(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_answer_ping(struct gossip_member *member, const struct member_payload *read,
                               struct gossip_update *update)
 {
     struct member_wire_send send = {.type = MEMBER_ACK,
@@ -183,7 +183,7 @@ void member_probe_answer_ping(struct gossip_member *member, const struct member_
 }
 
 /* The unanswered probe that an ACK or NACK refers to, or NULL. */
-static struct member_probe *find_probe(struct gossip_member *member, const struct member_message_read *read)
+static struct member_probe *find_probe(struct gossip_member *member, const struct member_payload *read)
 {
     for (size_t i = 0; i < member->batch.n; i++) {
         struct member_probe *probe = &member->batch.probes[i];
@@ -203,7 +203,7 @@ static void acked(struct gossip_member *member, struct member_probe *probe, uint
     member_merge_change_health(member, -1);
 }
 
-void member_probe_receive_ack(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_receive_ack(struct gossip_member *member, const struct member_payload *read,
                               uint64_t now_ms, struct gossip_update *update)
 {
     struct member_probe *probe = find_probe(member, read);
@@ -229,7 +229,7 @@ void member_probe_receive_ack(struct gossip_member *member, const struct member_
 
 /* Helping others */
 
-void member_probe_relay(struct gossip_member *member, const struct member_message_read *read, uint64_t now_ms,
+void member_probe_relay(struct gossip_member *member, const struct member_payload *read, uint64_t now_ms,
                         struct gossip_update *update)
 {
     const struct member_entry *target = member_table_find(member, &read->subject);
@@ -269,7 +269,7 @@ static void send_nacks(struct gossip_member *member, uint64_t now_ms, struct gos
     }
 }
 
-void member_probe_receive_nack(struct gossip_member *member, const struct member_message_read *read,
+void member_probe_receive_nack(struct gossip_member *member, const struct member_payload *read,
                                uint64_t now_ms)
 {
     struct member_probe *probe = find_probe(member, read);

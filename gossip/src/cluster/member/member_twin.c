@@ -43,7 +43,7 @@ void member_twin_ask(struct gossip_member *member, const char *endpoint, uint64_
     member_wire_send(member, &send, update);
 }
 
-int member_twin_meet(struct gossip_member *member, const struct member_message_read *read, uint8_t type,
+int member_twin_meet(struct gossip_member *member, const struct member_payload *read, uint8_t type,
                      uint64_t now_ms, struct gossip_update *update)
 {
     const struct description *about;

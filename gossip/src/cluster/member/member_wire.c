@@ -5,63 +5,60 @@
 
 #include <assert.h>
 
-#define RECORD_ITEMS  6 /* of ours; a newer version may append more */
-#define MESSAGE_ITEMS 6
-#define ITEMS_MAX     32
-#define SUMS_SIZE     (MEMBER_SUMS * 8)
+#define SUMS_SIZE (MEMBER_SUMS * 8)
+
+static void code_claim(struct replica_codec *c, struct member_claim *claim)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &claim->store);
+    replica_codec_bin(c, &claim->description, &claim->description_size, DESCRIPTION_SIZE_MAX);
+    replica_codec_uint(c, &claim->incarnation, UINT32_MAX);
+    replica_codec_uint(c, &claim->state, GOSSIP_MEMBER_LEFT);
+    replica_codec_uint(c, &claim->capacity_free, UINT64_MAX);
+    REPLICA_CODEC_EACH (c, i, &claim->suspectors_n, MEMBER_SUSPECTORS_MAX)
+        replica_codec_id(c, &claim->suspectors[i]);
+    replica_codec_end(c);
+}
+
+static void code_sums(struct replica_codec *c, struct member_payload *message)
+{
+    uint8_t encoded[SUMS_SIZE];
+    const uint8_t *bytes = encoded;
+    size_t n = !replica_codec_is_decoding(c) && message->has_sums ? SUMS_SIZE : 0;
+    for (size_t i = 0; 8 * i < n; i++)
+        replica_u64_encode(message->sums[i], encoded + 8 * i);
+    replica_codec_bin(c, &bytes, &n, SUMS_SIZE);
+    replica_codec_require(c, n == 0 || n == SUMS_SIZE);
+    for (size_t i = 0; replica_codec_is_decoding(c) && i < MEMBER_SUMS; i++)
+        message->sums[i] = n == SUMS_SIZE ? replica_u64_decode(bytes + 8 * i) : 0;
+}
+
+static void code_message(struct replica_codec *c, struct member_payload *message)
+{
+    replica_codec_begin(c);
+    code_claim(c, &message->self);
+    replica_codec_uint(c, &message->number, UINT64_MAX);
+    replica_codec_id(c, &message->subject);
+    replica_codec_bool(c, &message->flag);
+    code_sums(c, message);
+    record_code_items(c, &message->records, MEMBER_PAGE_MAX);
+    replica_codec_end(c);
+}
 
 /* Reading */
 
-static void read_suspectors(struct replica_pack_reader *reader, struct member_claim *claim)
-{
-    replica_pack_read_array(reader, MEMBER_SUSPECTORS_MAX, &claim->suspectors_n);
-    for (size_t i = 0; i < claim->suspectors_n; i++)
-        replica_pack_read_id(reader, &claim->suspectors[i]);
-}
-
-static int read_claim(struct replica_pack_reader *reader, struct member_claim *ret_claim)
-{
-    struct member_claim *claim = ret_claim;
-    uint64_t incarnation, state;
-    size_t n;
-    replica_pack_read_array(reader, ITEMS_MAX, &n);
-    replica_pack_read_id(reader, &claim->store);
-    replica_pack_read_bin(reader, DESCRIPTION_SIZE_MAX, &claim->description, &claim->description_size);
-    replica_pack_read_uint(reader, UINT32_MAX, &incarnation);
-    replica_pack_read_uint(reader, GOSSIP_MEMBER_LEFT, &state);
-    replica_pack_read_uint(reader, UINT64_MAX, &claim->capacity_free);
-    read_suspectors(reader, claim);
-    claim->incarnation = (uint32_t)incarnation;
-    claim->state = (enum gossip_member_state)state;
-    for (size_t i = RECORD_ITEMS; i < n; i++)
-        replica_pack_skip(reader);
-    return reader->failed || n < RECORD_ITEMS ? REPLICA_E_MALFORMED : 0;
-}
-
-int member_wire_each(const struct member_message_read *read,
+int member_wire_each(const struct member_payload *read,
                      int (*visit)(void *context, struct member_claim *claim), void *context)
 {
-    struct replica_pack_reader reader;
+    struct replica_pack_reader reader = read->records.reader;
     int rv = 0;
-    replica_pack_reader_init(&reader, read->records, read->records_size);
-    for (size_t i = 0; rv == 0 && i < read->records_n; i++) {
+    for (size_t i = 0; rv == 0 && i < read->records.n; i++) {
         struct member_claim claim;
-        rv = read_claim(&reader, &claim);
+        rv = REPLICA_READ(&reader, code_claim, &claim);
         if (rv == 0)
             rv = visit(context, &claim);
     }
     return rv;
-}
-
-static void read_sums(struct replica_pack_reader *reader, uint64_t ret_sums[MEMBER_SUMS])
-{
-    const uint8_t *bytes;
-    size_t n;
-    replica_pack_read_bin(reader, SUMS_SIZE, &bytes, &n);
-    if (n != 0 && n != SUMS_SIZE)
-        reader->failed = true;
-    for (size_t i = 0; i < MEMBER_SUMS; i++)
-        ret_sums[i] = n == SUMS_SIZE ? replica_u64_decode(bytes + 8 * i) : 0;
 }
 
 static int check_claim(void *context, struct member_claim *claim)
@@ -71,32 +68,20 @@ static int check_claim(void *context, struct member_claim *claim)
 }
 
 int member_wire_read(const struct gossip_member *member, const struct gossip_message *message,
-                     struct member_message_read *ret_read)
+                     struct member_payload *ret_read)
 {
-    struct member_message_read *read = ret_read;
-    struct replica_pack_reader reader;
-    size_t n;
+    struct member_payload *read = ret_read;
+    struct replica_pack_reader reader = {.data = message->payload, .size = message->size};
     if (message->type < MEMBER_PING || message->type > MEMBER_TWIN)
         return REPLICA_E_MALFORMED;
     if (message->from->role != GOSSIP_ROLE_VOTER && message->from->role != GOSSIP_ROLE_CACHE)
         return REPLICA_E_DENIED;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, ITEMS_MAX, &n);
-    if (read_claim(&reader, &read->self) != 0)
-        return REPLICA_E_MALFORMED;
-    replica_pack_read_uint(&reader, UINT64_MAX, &read->number);
-    replica_pack_read_id(&reader, &read->subject);
-    replica_pack_read_bool(&reader, &read->flag);
-    read_sums(&reader, read->sums);
-    replica_pack_read_array(&reader, MEMBER_PAGE_MAX, &read->records_n);
-    if (reader.failed || n < MESSAGE_ITEMS)
+    if (REPLICA_READ(&reader, code_message, read) != 0)
         return REPLICA_E_MALFORMED;
     /* Of itself a sender says only that it is here or that it goes, and only under its authenticated name. */
     if (!replica_id_equal(&read->self.store, &message->from->store) ||
         read->self.state == GOSSIP_MEMBER_SUSPECT || read->self.state == GOSSIP_MEMBER_DEAD)
         return REPLICA_E_MALFORMED;
-    read->records = reader.data + reader.offset;
-    read->records_size = reader.size - reader.offset;
     return check_claim((void *)member, &read->self) == 0 &&
                    member_wire_each(read, check_claim, (void *)member) == 0
                ? 0
@@ -105,20 +90,26 @@ int member_wire_read(const struct gossip_member *member, const struct gossip_mes
 
 /* Sending */
 
+static struct member_claim claim_of(const struct gossip_member *member, const struct member_entry *entry)
+{
+    struct member_claim claim = {.store = entry->about->store,
+                                 .description = entry->about->bytes,
+                                 .description_size = entry->about->size,
+                                 .incarnation = entry->incarnation,
+                                 .state = entry->state,
+                                 .capacity_free = entry->capacity_free};
+    if (entry->state == GOSSIP_MEMBER_SUSPECT) {
+        claim.suspectors_n = member->suspicions[entry->suspicion].suspectors_n;
+        memcpy(claim.suspectors, member->suspicions[entry->suspicion].suspectors, sizeof claim.suspectors);
+    }
+    return claim;
+}
+
 static void pack_entry(const struct gossip_member *member, const struct member_entry *entry,
                        struct replica_buffer *out)
 {
-    const struct member_suspicion *suspicion =
-        entry->state == GOSSIP_MEMBER_SUSPECT ? &member->suspicions[entry->suspicion] : NULL;
-    replica_pack_array(out, RECORD_ITEMS);
-    replica_pack_id(out, &entry->about->store);
-    replica_pack_bin(out, entry->about->bytes, entry->about->size);
-    replica_pack_uint(out, entry->incarnation);
-    replica_pack_uint(out, entry->state);
-    replica_pack_uint(out, entry->capacity_free);
-    replica_pack_array(out, suspicion == NULL ? 0 : suspicion->suspectors_n);
-    for (uint32_t i = 0; suspicion != NULL && i < suspicion->suspectors_n; i++)
-        replica_pack_id(out, &suspicion->suspectors[i]);
+    const struct member_claim claim = claim_of(member, entry);
+    REPLICA_ENCODE(out, code_claim, &claim);
 }
 
 /* Whoever is thought to be gone is told first, so that it can say otherwise. */
@@ -164,36 +155,25 @@ static size_t pack_page(const struct gossip_member *member, const uint64_t their
     return n;
 }
 
-static void pack_sums(const uint64_t *sums, struct replica_buffer *out)
-{
-    uint8_t bytes[SUMS_SIZE];
-    for (size_t i = 0; sums != NULL && i < MEMBER_SUMS; i++)
-        replica_u64_encode(sums[i], bytes + 8 * i);
-    replica_pack_bin(out, bytes, sums == NULL ? 0 : sizeof bytes);
-}
-
 void member_wire_send(struct gossip_member *member, const struct member_wire_send *send,
                       struct gossip_update *update)
 {
-    struct replica_buffer payload, records;
-    uint64_t number = send->number;
-    bool flag = send->flag, page = send->type == MEMBER_PAGE;
+    const bool page = send->type == MEMBER_PAGE;
+    struct member_payload message = {.self = claim_of(member, &member->entries[member->self]),
+                                     .number = send->number,
+                                     .subject = send->subject,
+                                     .flag = send->flag,
+                                     .has_sums = !page && send->sums != NULL};
+    struct replica_buffer payload = {0}, records = {0};
     size_t n;
-    replica_buffer_init(&payload);
-    replica_buffer_init(&records);
     assert(replica_id_is_zero(&send->to) == (send->endpoint != NULL));
-    n = page ? pack_page(member, send->sums, &number, &flag, &records) : pack_news(member, send, &records);
+    n = page ? pack_page(member, send->sums, &message.number, &message.flag, &records)
+             : pack_news(member, send, &records);
     assert(n <= MEMBER_PAGE_MAX); /* others read no more */
-    replica_pack_array(&payload, MESSAGE_ITEMS);
-    pack_entry(member, &member->entries[member->self], &payload);
-    replica_pack_uint(&payload, number);
-    replica_pack_id(&payload, &send->subject);
-    replica_pack_bool(&payload, flag);
-    pack_sums(page ? NULL : send->sums, &payload);
-    replica_pack_array(&payload, n);
-    replica_buffer_append(&payload, records.data, records.size);
-    if (records.failed)
-        update->failed = true;
+    message.records = record_items_of(&records, n);
+    if (message.has_sums)
+        memcpy(message.sums, send->sums, sizeof message.sums);
+    REPLICA_ENCODE(&payload, code_message, &message);
     if (replica_id_is_zero(&send->to))
         gossip_update_send_endpoint(update, send->endpoint, GOSSIP_MODULE_MEMBER, (uint8_t)send->type,
                                     &payload);

@@ -307,9 +307,9 @@ static void a_name_that_nobody_may_give_comes_from_nobody(void **state)
         struct replica_buffer payload;
         size_t start;
         strcpy(proposal.name, NAMES[i]);
-        control_message_begin(net->nodes[0].control, &payload, 1);
+        net_begin_message(net->nodes[0].control, &payload, 1);
         start = payload.size;
-        control_record_pack_proposal(&payload, &proposal);
+        REPLICA_ENCODE(&payload, control_record_code_proposal, &proposal);
         assert_int_equal(control_record_decode_proposal(payload.data + start, payload.size - start, &read),
                          0);
         assert_int_equal(
@@ -336,8 +336,8 @@ static void an_old_proposal_is_never_applied_again(void **state)
     from = net->nodes[0].principal;
     from.store = control_net_store(5);
     proposal.base = control->registry.index;
-    control_message_begin(control, &payload, 1);
-    control_record_pack_proposal(&payload, &proposal);
+    net_begin_message(control, &payload, 1);
+    REPLICA_ENCODE(&payload, control_record_code_proposal, &proposal);
     assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_CREATE, "v", NULL), 0);
     assert_int_equal(control_net_inject(net, 0, &from, CONTROL_PROPOSE, payload.data, payload.size), 0);
     control_net_run(net, 100);
@@ -379,10 +379,10 @@ static void stale_beliefs_make_no_storm(void **state)
         net->nodes[i].group = 1; /* so that only the words below reach the cache */
     control_net_call(net, 3, &request);
     memset(net->sent, 0, sizeof net->sent);
-    control_message_begin(net->nodes[led].control, &believer, 2);
+    net_begin_message(net->nodes[led].control, &believer, 2);
     replica_pack_id(&believer, &net->nodes[led].record.store);
     replica_pack_uint(&believer, term);
-    control_message_begin(net->nodes[led].control, &leader, 2);
+    net_begin_message(net->nodes[led].control, &leader, 2);
     replica_pack_id(&leader, &NONE);
     replica_pack_uint(&leader, term);
     for (unsigned i = 0; i < 1000; i++) {

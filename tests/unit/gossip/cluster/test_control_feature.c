@@ -222,7 +222,7 @@ static void drop_new_fields(struct control_node *node, const struct gossip_volum
     struct replica_kv_batch batch;
     size_t n;
     replica_buffer_init(&record);
-    control_record_pack_volume(&record, volume);
+    REPLICA_ENCODE(&record, control_record_code_volume, volume);
     replica_pack_reader_init(&reader, record.data, record.size);
     replica_pack_read_array(&reader, 32, &n);
     record.data[reader.offset - 1] = 16; /* fields */

@@ -48,7 +48,7 @@ static void run_and_record(struct control_net *net, uint64_t ms)
 static void add_snapshotted(const struct gossip_control *control)
 {
     struct replica_buffer payload;
-    control_message_begin(control, &payload, 3);
+    net_begin_message(control, &payload, 3);
     replica_pack_uint(&payload, control->term);
     replica_pack_uint(&payload, control->registry.index);
     replica_pack_uint(&payload, 0);
@@ -59,7 +59,7 @@ static void add_snapshotted(const struct gossip_control *control)
 static void add_leave(const struct gossip_control *control)
 {
     struct replica_buffer payload;
-    control_message_begin(control, &payload, 1);
+    net_begin_message(control, &payload, 1);
     replica_pack_bool(&payload, false);
     samples[samples_n++] = (struct sample){CONTROL_LEAVE, payload.data, payload.size};
 }
@@ -184,7 +184,7 @@ static void cut_and_overlong(void **state)
         for (size_t to = 0; to < 4; to++) {
             const struct gossip_principal *sender =
                 to == (i + 1) % 3 ? &net->nodes[(i + 2) % 3].principal : from;
-            struct control_input input;
+            struct replica_id named;
             const struct gossip_message whole = {.payload = sample->payload, .size = sample->size};
             for (size_t n = 0; n < sample->size; n += 1 + n / 50) {
                 uint64_t before = control_net_digest(net->nodes[to].control);
@@ -192,7 +192,7 @@ static void cut_and_overlong(void **state)
                 assert_true(rv == REPLICA_E_MALFORMED || rv == REPLICA_E_DENIED);
                 assert_true(control_net_digest(net->nodes[to].control) == before);
             }
-            if (control_open(&whole, 0, &input) == 0 && !replica_id_is_zero(&input.cluster)) {
+            if (control_read_cluster(&whole, &named) == 0 && !replica_id_is_zero(&named)) {
                 int rv = control_net_inject(net, to, sender, sample->type, longer, sample->size + 1);
                 assert_true(rv == REPLICA_E_MALFORMED || rv == REPLICA_E_DENIED);
             }
@@ -284,12 +284,12 @@ static void another_cluster(void **state)
         const struct sample *sample = &samples[i];
         uint8_t *copy = malloc(sample->size);
         bool begins = sample->type >= CONTROL_FRESH && sample->type <= CONTROL_PROMISE;
-        struct control_input input;
+        struct replica_id named;
         const struct gossip_message whole = {.payload = sample->payload, .size = sample->size};
         assert_non_null(copy);
         memcpy(copy, sample->payload, sample->size);
-        assert_int_equal(control_open(&whole, 0, &input), 0);
-        if (!begins && !replica_id_is_zero(&input.cluster)) {
+        assert_int_equal(control_read_cluster(&whole, &named), 0);
+        if (!begins && !replica_id_is_zero(&named)) {
             copy[3] ^= 1; /* array, bin, its length, the id */
             for (size_t to = 0; to < 4; to++)
                 expect_refused(net, to, &net->nodes[to == 1 ? 2 : 1].principal, sample->type, copy,
@@ -318,7 +318,7 @@ static void pack_forged(struct replica_buffer *out, const struct replica_id *clu
     replica_pack_array(out, 9);
     replica_pack_id(out, cluster);
     memcpy(configuration.voters, members, members_n * sizeof members[0]);
-    control_record_pack_members(out, &configuration);
+    REPLICA_ENCODE(out, control_record_code_members, &configuration);
     replica_pack_id(out, &members[0]);
     replica_pack_uint(out, 1000);   /* term */
     replica_pack_uint(out, 100000); /* index */
@@ -326,7 +326,7 @@ static void pack_forged(struct replica_buffer *out, const struct replica_id *clu
     replica_pack_uint(out, cursor);
     replica_pack_uint(out, 100000);
     replica_pack_array(out, 1);
-    control_record_pack_volume(out, &volume);
+    REPLICA_ENCODE(out, control_record_code_volume, &volume);
 }
 
 /* A cache has a registry of its own making: copies do not take it, whatever they asked for and whomever it

@@ -274,7 +274,7 @@ static bool would_vote(struct control_net *net, size_t from, size_t to, uint64_t
     struct replica_buffer payload;
     size_t before = net->packets_n;
     bool granted = false;
-    control_message_begin(net->nodes[from].control, &payload, 5);
+    net_begin_message(net->nodes[from].control, &payload, 5);
     replica_pack_uint(&payload, net->nodes[to].control->term + 1);
     replica_pack_uint(&payload, 1000);
     replica_pack_uint(&payload, net->nodes[to].control->term);

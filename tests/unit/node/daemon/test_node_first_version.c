@@ -122,7 +122,7 @@ static void write_volume(struct replica_buffer *out)
                                                      .cut = vector(),
                                                      .floor = HLC},
                                    .index = 77};
-    control_record_pack_volume(out, &volume);
+    REPLICA_ENCODE(out, control_record_code_volume, &volume);
 }
 
 static int read_volume(const uint8_t *data, size_t n, struct replica_buffer *out)
@@ -130,9 +130,9 @@ static int read_volume(const uint8_t *data, size_t n, struct replica_buffer *out
     struct replica_pack_reader reader;
     struct gossip_volume volume;
     replica_pack_reader_init(&reader, data, n);
-    if (control_record_read_volume(&reader, &volume) != 0)
+    if (REPLICA_READ(&reader, control_record_code_volume, &volume) != 0)
         return REPLICA_E_MALFORMED;
-    control_record_pack_volume(out, &volume);
+    REPLICA_ENCODE(out, control_record_code_volume, &volume);
     return replica_pack_reader_finish(&reader);
 }
 
@@ -150,7 +150,7 @@ static void write_proposal(struct replica_buffer *out)
                                         .volume = support_id(1, 9),
                                         .voters_n = 1,
                                         .voters = {support_id(1, 1)}};
-    control_record_pack_proposal(out, &proposal);
+    REPLICA_ENCODE(out, control_record_code_proposal, &proposal);
 }
 
 static int read_proposal(const uint8_t *data, size_t n, struct replica_buffer *out)
@@ -158,7 +158,7 @@ static int read_proposal(const uint8_t *data, size_t n, struct replica_buffer *o
     struct control_proposal proposal;
     int rv = control_record_decode_proposal(data, n, &proposal);
     if (rv == 0)
-        control_record_pack_proposal(out, &proposal);
+        REPLICA_ENCODE(out, control_record_code_proposal, &proposal);
     return rv;
 }
 

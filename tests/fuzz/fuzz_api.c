@@ -2,6 +2,7 @@
  * byte for a method, or for bytes as they are, of a caller or on the data channel of a member; then a
  * method's params, each a byte for the key and one for the kind of value. Whatever comes back, the node goes
  * on serving. */
+#include "assembly.h"
 #include "client/frame.h"
 #include "daemon/shell/node_internal.h"
 #include "replica/error.h"
@@ -147,7 +148,7 @@ static void start_node(void)
     assert(node_config_init(&config) == 0 && node_config_set(&config, "data", data, &message) == 0 &&
            node_config_set(&config, "socket", address.sun_path, &message) == 0 &&
            node_config_set(&config, "listen", "tcp://127.0.0.1:0", &message) == 0);
-    if (node_new(&config, &node, &message) != 0) {
+    if (node_new(&NODE_ASSEMBLY, &config, &node, &message) != 0) {
         fprintf(stderr, "%s\n", message);
         abort();
     }

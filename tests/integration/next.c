@@ -4,6 +4,7 @@
  * REMORA_FRAMES, if it is given, as lines of hex. Messages of the module REMORA_WITHOUT are not sent, as by a node that
  * does not know it yet. With REMORA_TURNS=0 it passes contents on without turns, as the first versions do. */
 #include "backends/transport/transport.h"
+#include "daemon/revocation/revoker.h"
 #include "daemon/shell/node.h"
 #include "gossip/swarm.h"
 

@@ -2,6 +2,7 @@
 #ifndef TESTS_UNIT_NODE_FIXTURE_H
 #define TESTS_UNIT_NODE_FIXTURE_H
 
+#include "assembly.h"
 #include "daemon/shell/node.h"
 #include "remora/remora.h"
 #include "replica/pack.h"
@@ -55,7 +56,8 @@ static inline void fixture_child(const struct fixture *fixture)
     int log = open(fixture->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     dup2(log, STDERR_FILENO);
     dup2(log, STDOUT_FILENO);
-    if (fixture_configure(fixture, &config, &message) != 0 || node_new(&config, &node, &message) != 0) {
+    if (fixture_configure(fixture, &config, &message) != 0 ||
+        node_new(&NODE_ASSEMBLY, &config, &node, &message) != 0) {
         fprintf(stderr, "%s\n", message == NULL ? "no node" : message);
         _exit(99);
     }

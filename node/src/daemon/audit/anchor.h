@@ -8,6 +8,8 @@
 
 #include <sys/queue.h>
 
+#define NODE_MODULE_AUDIT 68
+
 struct audit_anchor_options {
     struct node *node;
     struct replica_id store;

@@ -63,4 +63,8 @@ int audit_record_end(struct node_audit *audit, struct audit_record *record);
 #define AUDIT_PROBLEM_MAX 512
 void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_MAX]);
 
+struct node;
+extern const struct node_service NODE_AUDIT_SERVICE;
+struct node_audit *node_get_audit(struct node *node);
+
 #endif

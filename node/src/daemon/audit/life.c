@@ -1,5 +1,7 @@
 #include "daemon/audit/inside.h"
 
+#include "daemon/shell/node_service.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -41,8 +43,9 @@ static void start_sync(struct node_audit *audit)
     node_workers_submit(audit->syncer, &audit->sync);
 }
 
-void audit_life_tick(struct node_audit *audit)
+static void on_tick(void *self)
 {
+    struct node_audit *audit = self;
     audit->registry_index =
         0; /* A new credential or a takeover can change the registry without a new index. */
     audit_record_tick(audit);
@@ -56,8 +59,10 @@ void audit_life_flush(struct node_audit *audit)
     start_sync(audit);
 }
 
-void audit_life_leave(struct node_audit *audit)
+/* Syncs the log, and sends its last head. */
+static void on_leave(void *self)
 {
+    struct node_audit *audit = self;
     struct audit_record record = {.route = AUDIT_ROUTE_NODE, .event = "stop"};
     if (audit_writer_status(audit->writer).records == 0)
         return;
@@ -145,4 +150,64 @@ struct audit_writer_status audit_life_status(struct node_audit *audit)
 struct audit_anchor *audit_life_anchor(const struct node_audit *audit)
 {
     return audit->anchor;
+}
+
+static void on_write_metrics(void *audit, struct replica_buffer *page)
+{
+    const struct audit_writer_status status = audit_life_status(audit);
+    const uint64_t unanchored = status.written.seq - audit_anchor_confirmed(audit_life_anchor(audit));
+    node_metrics_counter(page, "remora_audit_records_total", "Records written to the audit log.",
+                         status.records);
+    node_metrics_counter(page, "remora_audit_bytes_total", "Bytes written to the audit log.", status.bytes);
+    node_metrics_counter(page, "remora_audit_errors_total", "Failed attempts to write to the audit log.",
+                         status.failures);
+    node_metrics_gauge(page, "remora_audit_failed", "1 while the audit log cannot be written.",
+                       status.error != 0);
+    node_metrics_gauge(page, "remora_audit_unanchored_records",
+                       "Records after the last head that a majority of the voters has stored.",
+                       unanchored < status.records ? unanchored : status.records);
+}
+
+static void on_receive(void *audit, const struct gossip_message *message)
+{
+    audit_anchor_receive(audit_life_anchor(audit), message);
+}
+
+static void on_hello_refused(void *audit, const struct node_hello *hello, const char *address,
+                             const char *reason)
+{
+    audit_peers_refused(audit, hello, address, reason);
+}
+
+static void on_keys_changed(void *audit)
+{
+    audit_events_keys(audit);
+}
+
+static int on_stepped(void *audit, int code)
+{
+    return code != 0 ? code : audit_volumes_refresh(audit);
+}
+
+static void on_committed(void *audit, const struct replica_id *view, const uint8_t *result, size_t n)
+{
+    audit_events_committed(audit, view, result, n);
+}
+
+const struct node_service NODE_AUDIT_SERVICE = {
+    .tick = on_tick,
+    .write_metrics = on_write_metrics,
+    .module = NODE_MODULE_AUDIT,
+    .receive = on_receive,
+    .hello_refused = on_hello_refused,
+    .keys_changed = on_keys_changed,
+    .admit = audit_peers_admit,
+    .stepped = on_stepped,
+    .committed = on_committed,
+    .leave = on_leave,
+};
+
+struct node_audit *node_get_audit(struct node *node)
+{
+    return node_service_find(node, &NODE_AUDIT_SERVICE);
 }

@@ -1,21 +1,18 @@
-/* What the shell does for the audit log: its start and end, its periodic work, and the events that no route records. Loop thread
+/* The audit log as a service of the node: its start and end, its periodic work, and the events that no route records. Loop thread
  * only, unless stated. */
 #ifndef NODE_AUDIT_LIFE_H
 #define NODE_AUDIT_LIFE_H
 
 #include "backends/credential/revoked.h"
 #include "daemon/audit/anchor.h"
+#include "daemon/audit/audit.h"
 #include "daemon/audit/writer.h"
 #include "gossip/access.h"
 
 /* The node has its keys and its store. Errors: NOMEM. */
 int audit_life_new(const struct audit_anchor_options *options, struct node_audit **ret_audit);
-/* To be called once a second. */
-void audit_life_tick(struct node_audit *audit);
 /* Syncs the log in the background, and then sends its head to the voters without delay. */
 void audit_life_flush(struct node_audit *audit);
-/* The node is about to leave the cluster. Syncs the log, and sends its last head. */
-void audit_life_leave(struct node_audit *audit);
 /* Joins the sync thread. The loop must run once more before audit_life_destroy. Both accept NULL. */
 void audit_life_stop(struct node_audit *audit);
 void audit_life_destroy(struct node_audit **audit);

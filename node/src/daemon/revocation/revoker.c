@@ -1,7 +1,9 @@
 #include "daemon/revocation/revoker.h"
 
 #include "backends/store/record.h"
+#include "daemon/audit/audit.h"
 #include "daemon/audit/life.h"
+#include "daemon/shell/node_service.h"
 #include "platform/process/complain.h"
 #include "platform/process/log.h"
 
@@ -290,4 +292,25 @@ void node_revoker_unwatch(struct node_revoker *revoker, const struct node_revoke
         at = &(*at)->next;
     if (*at != NULL)
         *at = watcher->next;
+}
+
+static void on_receive(void *revoker, const struct gossip_message *message)
+{
+    node_revoker_receive(revoker, message);
+}
+
+static void on_tick(void *revoker)
+{
+    node_revoker_tick(revoker);
+}
+
+const struct node_service NODE_REVOKER_SERVICE = {
+    .module = NODE_MODULE_REVOCATION,
+    .receive = on_receive,
+    .tick = on_tick,
+};
+
+struct node_revoker *node_get_revoker(struct node *node)
+{
+    return node_service_find(node, &NODE_REVOKER_SERVICE);
 }

@@ -16,6 +16,8 @@ enum node_revoker_message {
     NODE_REVOKER_STORED,     /* credential */
 };
 
+struct node_revoker;
+
 /* Errors: NOMEM. */
 int node_revoker_new(struct node *node, struct node_revoker **ret_revoker);
 void node_revoker_destroy(struct node_revoker **revoker);
@@ -51,5 +53,10 @@ struct node_revoker_watcher {
 void node_revoker_watch(struct node_revoker *revoker, struct node_revoker_watcher *watcher);
 /* Has no effect on a watcher that is not registered. */
 void node_revoker_unwatch(struct node_revoker *revoker, const struct node_revoker_watcher *watcher);
+
+#define NODE_MODULE_REVOCATION 66
+
+extern const struct node_service NODE_REVOKER_SERVICE;
+struct node_revoker *node_get_revoker(struct node *node);
 
 #endif

@@ -3,17 +3,12 @@
 
 #include "backends/store/encryption.h"
 #include "backends/store/identity.h"
-#include "daemon/audit/life.h"
-#include "daemon/revocation/revoker.h"
 #include "daemon/shell/node_orders.h"
 #include "daemon/shell/node_wipe.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
-#include "services/dashboard/dashboard.h"
-#include "services/lease/lease.h"
-#include "services/mirror/mirror.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -61,11 +56,9 @@ static int open_store(struct node *node, char **ret_message)
     return 0;
 }
 
-static int open_audit(struct node *node)
+static int start_services(struct node *node, enum node_start_stage stage, char **ret_message)
 {
-    const struct audit_anchor_options options = {
-        .node = node, .store = node->store->id, .log = node->store->log, .apply = node_step_apply};
-    return audit_life_new(&options, &node->audit);
+    return node->assembly->start(node, node->parts, stage, ret_message);
 }
 
 static int start_threads(struct node *node)
@@ -90,6 +83,12 @@ static enum gossip_begin how_to_begin(const struct node_config *config)
     if (config->join_n > 0)
         return GOSSIP_BEGIN_JOIN;
     return config->key != NULL ? GOSSIP_BEGIN_WAIT : GOSSIP_BEGIN_ALONE;
+}
+
+static void set_auditor(struct node *node)
+{
+    NODE_SERVICES_EACH (node, admit)
+        gossip_peer_set_auditor(node->peer, service->hooks->admit, self);
 }
 
 static int make_peer(struct node *node, char **ret_message)
@@ -132,7 +131,7 @@ static int make_peer(struct node *node, char **ret_message)
             gossip_peer_new(&options, node->store->log, node->store->map, node->store->contents, &node->peer);
     switch (rv) {
     case 0:
-        gossip_peer_set_auditor(node->peer, audit_peers_admit, node->audit);
+        set_auditor(node);
         return 0;
     case REPLICA_E_STALE:
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,
@@ -218,30 +217,22 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_limit_start(node);
     if (rv == 0)
-        rv = node_bench_link_new(node, &node->bench_link);
-    if (rv == 0)
         rv = node_uploads_init(node);
     if (rv == 0)
         rv = node_keys_load(node, ret_message);
     if (rv == 0)
-        rv = node_revoker_new(node, &node->revoker);
-    if (rv == 0)
-        rv = node_api_socket_check(node->config->socket, ret_message);
+        rv = start_services(node, NODE_START_KEYS, ret_message);
     /* What may be taken by others comes before the store: a start that fails makes none. */
     if (rv == 0)
         rv = node_keys_listen(node, ret_message);
     if (rv == 0)
         rv = node_metrics_start(node, ret_message);
     if (rv == 0)
-        rv = node_page_start(node, ret_message);
-    if (rv == 0 && node->config->hub.address != NULL)
-        rv = mirror_new(node->config, &node->mirror, ret_message);
+        rv = start_services(node, NODE_START_PORTS, ret_message);
     if (rv == 0)
         rv = open_store(node, ret_message);
     if (rv == 0)
-        rv = node_revoker_load(node->revoker, node->store->directory, ret_message);
-    if (rv == 0)
-        rv = open_audit(node);
+        rv = start_services(node, NODE_START_STORE, ret_message);
     if (rv == 0)
         rv = node_space_init(node);
     if (rv == 0)
@@ -261,7 +252,7 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_tick_start(node);
     if (rv == 0)
-        rv = node_mounts_new(node, node->store->log, &node->mounts);
+        rv = start_services(node, NODE_START_PEER, ret_message);
     if (rv != 0)
         return rv;
     rv = node_drafts_start(node);
@@ -284,25 +275,20 @@ static int build(struct node *node, char **ret_message)
         rv = node_scrub_start(node);
     if (rv == 0)
         rv = node_gather_start(node);
-    if (rv == 0)
-        rv = node_files_new(node, &node->files);
-    if (rv == 0)
-        rv = node_lease_new(node, &node->principal, &node->leases);
-    if (rv == 0)
-        rv = node_overview_new(node, &node->overview);
-    if (rv == 0)
-        rv = node_api_new(node, node->config->socket, &node->api, ret_message);
-    return rv == 0 && node->mirror != NULL ? mirror_start(node->mirror, node->audit) : rv;
+    return rv != 0 ? rv : start_services(node, NODE_START_MAP, ret_message);
 }
 
-static int make_node(const struct node_config *config, struct node **ret_node, bool *ret_map_damaged,
-                     char **ret_message)
+static int make_node(const struct node_assembly *assembly, const struct node_config *config,
+                     struct node **ret_node, bool *ret_map_damaged, char **ret_message)
 {
     struct node *node = calloc(1, sizeof *node);
     int rv;
     *ret_message = NULL;
-    if (node == NULL)
+    if (node == NULL || (node->parts = calloc(1, assembly->size)) == NULL) {
+        free(node);
         return REPLICA_E_NOMEM;
+    }
+    node->assembly = assembly;
     node->config = config;
     node->signal_fd = -1;
     node->budget = node_resources_budget(node_resources_cpus(), node_resources_memory());
@@ -316,33 +302,23 @@ static int make_node(const struct node_config *config, struct node **ret_node, b
         node_destroy(&node);
         return node_complain_once(ret_message, rv, "%s", replica_error_text(rv));
     }
+    node->has_started = true;
     *ret_node = node;
     return 0;
 }
 
-int node_new(const struct node_config *config, struct node **ret_node, char **ret_message)
+int node_new(const struct node_assembly *assembly, const struct node_config *config, struct node **ret_node,
+             char **ret_message)
 {
     bool map_damaged = false;
-    int rv = make_node(config, ret_node, &map_damaged, ret_message);
+    int rv = make_node(assembly, config, ret_node, &map_damaged, ret_message);
     if (rv != REPLICA_E_CORRUPT || !map_damaged)
         return rv;
     node_log(NODE_LOG_ERROR, "map_damaged",
              "data=\"%s\" text=\"the map is set aside, and rebuilt from the log or from peers\"",
              config->data);
     free(*ret_message);
-    return make_node(config, ret_node, &map_damaged, ret_message);
-}
-
-/* Programs that come from now on find no socket until the next node has made one, and wait for it. */
-static void part_with_apps(struct node *node)
-{
-    if (node->failed == REPLICA_E_NOSPACE)
-        node_api_refuse(node->api, node->failed,
-                        "there was no space left on the disk of this node's store; space is available now, "
-                        "and the store is being reopened: try again");
-    else
-        node_api_refuse(node->api, REPLICA_E_UNAVAILABLE,
-                        "the node is restarting in the same process: connect again");
+    return make_node(assembly, config, ret_node, &map_damaged, ret_message);
 }
 
 int node_run(struct node *node, bool again, size_t *ret_unfinished)
@@ -357,7 +333,8 @@ int node_run(struct node *node, bool again, size_t *ret_unfinished)
     sd_notifyf(0, "READY=1\nSTATUS=socket %s endpoint %s", node->config->socket, node->endpoint);
     rv = node_loop_run(node->loop);
     if (node_is_to_reopen(node))
-        part_with_apps(node);
+        NODE_SERVICES_EACH (node, reopening)
+            service->hooks->reopening(self, node->failed);
     *ret_unfinished = node->unfinished;
     if (node->fatal != 0)
         return node->fatal;
@@ -398,7 +375,6 @@ static void end_threads(struct node *node)
     assert(node->ending); /* so that what they still post steps the peer no more */
     node_orders_close(node);
     node_wipe_stop(node);
-    audit_life_stop(node->audit);
     if (node->transport != NULL)
         node_transport_destroy(&node->transport);
     if (node->movers != NULL)
@@ -428,28 +404,16 @@ void node_destroy(struct node **node)
     gone->ending = true;
     node_gather_stop(gone);
     node_http_destroy(&gone->metrics); /* the loop runs once more, and it shows what is about to go */
-    node_dashboard_destroy(&gone->dashboard);
-    mirror_destroy(&gone->mirror);
-    if (gone->api != NULL)
-        node_api_give_up(gone->api);
-    if (gone->mounts != NULL)
-        node_mounts_stop(gone->mounts);
+    gone->assembly->end(gone->parts, NODE_END_STEPS);
     if (gone->loop != NULL) {
         end_threads(gone);
         node_limit_close(gone);
         node_uploads_close(gone);
     }
-    if (gone->api != NULL)
-        node_api_destroy(&gone->api);
+    gone->assembly->end(gone->parts, NODE_END_THREADS);
     node_make_space_end(gone);
     node_request_end(gone);
-    node_mounts_destroy(&gone->mounts);
-    node_files_destroy(&gone->files);
-    node_lease_destroy(&gone->leases);
-    node_overview_destroy(&gone->overview);
-    node_bench_link_destroy(&gone->bench_link);
-    node_revoker_destroy(&gone->revoker);
-    audit_life_destroy(&gone->audit);
+    gone->assembly->end(gone->parts, NODE_END_REQUESTS);
     if (gone->syncer != NULL)
         node_syncer_destroy(&gone->syncer);
     sync_last(gone);
@@ -480,35 +444,21 @@ void node_destroy(struct node **node)
         node_store_close(&gone->store);
     if (gone->keyring != NULL)
         node_keyring_destroy(&gone->keyring);
+    free(gone->parts);
     free(gone);
     *node = NULL;
 }
 
 /* Accessors */
 
-struct node_mounts *node_get_mounts(struct node *node)
+const struct node_store *node_get_store(struct node *node)
 {
-    return node->mounts;
+    return node->store;
 }
 
-struct node_overview *node_get_overview(struct node *node)
+const struct gossip_principal *node_get_principal(struct node *node)
 {
-    return node->overview;
-}
-
-struct node_leases *node_get_leases(struct node *node)
-{
-    return node->leases;
-}
-
-struct node_audit *node_get_audit(struct node *node)
-{
-    return node->audit;
-}
-
-struct node_revoker *node_get_revoker(struct node *node)
-{
-    return node->revoker;
+    return &node->principal;
 }
 
 const struct node_keyring *node_get_keyring(struct node *node)
@@ -519,16 +469,6 @@ const struct node_keyring *node_get_keyring(struct node *node)
 struct node_transport *node_get_transport(struct node *node)
 {
     return node->transport;
-}
-
-struct node_bench_link *node_get_bench_link(struct node *node)
-{
-    return node->bench_link;
-}
-
-struct node_dashboard *node_get_dashboard(struct node *node)
-{
-    return node->dashboard;
 }
 
 struct node_loop *node_get_loop(struct node *node)
@@ -564,11 +504,6 @@ struct node_workers *node_get_movers(struct node *node)
 struct replica_contents *node_get_contents(struct node *node)
 {
     return node->store->contents;
-}
-
-struct node_files *node_get_files(struct node *node)
-{
-    return node->files;
 }
 
 const struct gossip_peer *node_get_peer(struct node *node)

@@ -10,10 +10,12 @@
 #include "platform/process/workers.h"
 
 struct node;
+struct node_assembly; /* node_service.h */
 
 /* Opens the store, starts all threads and listens. ret_message (malloc'ed, returned to the caller) says on
  * failure what is wrong and what to do. */
-int node_new(const struct node_config *config, struct node **ret_node, char **ret_message);
+int node_new(const struct node_assembly *assembly, const struct node_config *config, struct node **ret_node,
+             char **ret_message);
 /* Serves until SIGTERM or SIGINT, then commits every AUTO view within the shutdown timeout. *ret_unfinished:
  * how many views could not be committed, and volumes not be flushed to their buckets. again: the node takes the place of one in this process that
  * node_is_to_reopen said of, so nobody is told once more that it is ready. */
@@ -26,6 +28,8 @@ void node_destroy(struct node **node);
  * those of node_keyring_load; DENIED. ret_message as for node_new. */
 int node_keys_read(const struct node_config *config, struct node_keyring **ret_keyring,
                    struct gossip_principal *ret_principal, char **ret_message);
+/* At NODE_START_KEYS: the transport will refuse these credentials. The set is borrowed until NODE_END_THREADS. */
+void node_keys_enforce(struct node *node, struct node_revoked *revoked);
 /* As a first SIGTERM does. */
 void node_shutdown(struct node *node);
 
@@ -41,7 +45,7 @@ void node_request_now(struct node *node, const struct gossip_peer_request *reque
                       void *context);
 /* The caller has gone: answer will not be called any more; what was asked goes on if it must. */
 void node_request_cancel(struct node *node, uint64_t token);
-/* For whoever has taken over a request from node_request, as node_mounts_reload does: whether its caller still waits, and
+/* For whoever has taken over a request from node_request, as the hook take_reload does: whether its caller still waits, and
  * an answer to it. An answer to a request that is no longer open is dropped. */
 bool node_request_is_open(struct node *node, uint64_t token);
 void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
@@ -50,28 +54,17 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
  * bytes. */
 void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size);
 
-/* Messages of the node itself, which its peer has no part in: a module of their own (docs/protocol.md). */
-#define NODE_MODULE_OVERVIEW   64
-#define NODE_MODULE_BENCH      65
-#define NODE_MODULE_REVOCATION 66
-#define NODE_MODULE_LEASE      67
-#define NODE_MODULE_AUDIT      68
-/* Sends one, as far as the other is there and knows the module; payload borrowed. */
+/* Sends a message of a service's own module (docs/protocol.md), at best effort. payload is borrowed. */
 void node_wire_tell(struct node *node, const struct replica_id *to, uint8_t module, uint8_t type,
                     const struct replica_buffer *payload);
 /* As node_transport_post, to a member. */
 int node_wire_post(struct node *node, const struct replica_id *to, struct node_parcel *parcel);
-struct node_overview *node_get_overview(struct node *node);     /* overview/overview.h */
-struct node_bench_link *node_get_bench_link(struct node *node); /* bench/link.h */
-struct node_revoker *node_get_revoker(struct node *node);       /* revocation/revoker.h */
 /* Both are borrowed until the loop continues, because new keys replace them. The transport may be NULL. */
 const struct node_keyring *node_get_keyring(struct node *node);
 struct node_transport *node_get_transport(struct node *node);
-struct node_leases *node_get_leases(struct node *node); /* lease/lease.h */
-struct node_audit *node_get_audit(struct node *node);
 
-struct node_mounts *node_get_mounts(struct node *node); /* mount/mount.h; NULL where it was built without */
-struct node_dashboard *node_get_dashboard(struct node *node); /* dashboard/dashboard.h; NULL: no --http */
+const struct node_store *node_get_store(struct node *node);
+const struct gossip_principal *node_get_principal(struct node *node);
 struct node_loop *node_get_loop(struct node *node);
 struct node_workers *node_get_workers(struct node *node);
 /* For whatever touches a descriptor that an app gave us: only others of that kind wait for its file
@@ -84,7 +77,6 @@ struct node_workers *node_get_invalidators(struct node *node);
 /* For short jobs on contents: never behind a long one. */
 struct node_workers *node_get_movers(struct node *node);
 struct replica_contents *node_get_contents(struct node *node); /* thread safe object */
-struct node_files *node_get_files(struct node *node);          /* files/files.h */
 /* Bytes of contents, all of one moment, as contents come in on other threads. */
 struct node_capacity {
     uint64_t held;
@@ -175,6 +167,16 @@ void node_full_advise(const struct node *node, char ret_text[GOSSIP_SPACE_ADVICE
 void node_step_contents_filled(struct node *node);
 /* Tells the peer of the reads since the last step. Every step begins with this. */
 void node_step_report_reads(struct node *node);
+/* Between steps: writes the log batch of an update that the peer has no part in. Its durable sends leave after the sync. */
+void node_step_apply(struct node *node, struct gossip_update *update);
+
+/* Appends all metrics, or one, in Prometheus' text format. */
+void node_metrics_write(void *node, struct replica_buffer *page);
+void node_metrics_gauge(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
+void node_metrics_counter(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
+
+/* Whether the last wipe of purged data has failed. */
+bool node_purge_has_failed(const struct node *node);
 
 /* node_make_space.c: an operation that found no space waits here while cached data is evicted, and then tries again.
  *

@@ -155,8 +155,9 @@ int node_arrivals_write(void *context, const struct gossip_principal *from,
     struct replica_content_id content;
     struct replica_piece piece;
     int rv;
-    if (node_bench_link_take_filler(node->bench_link, from, head, n))
-        return REPLICA_E_AGAIN; /* There is nothing to report. */
+    NODE_SERVICES_EACH (node, take_piece)
+        if (service->hooks->take_piece(self, from, head, n))
+            return REPLICA_E_AGAIN; /* There is nothing to report. */
     rv = node_pieces_read_head(head, &content, &piece);
     return rv != 0 ? rv : replica_contents_write(node->store->contents, &content, piece, bytes, n);
 }

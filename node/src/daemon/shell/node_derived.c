@@ -17,7 +17,6 @@
 /* Fetching for an upload */
 
 struct relay {
-    struct node_file_fetching fetching;
     struct node_post post;
     struct node *node;
     struct replica_derived derived;
@@ -35,10 +34,9 @@ static void end_relay(void *context)
 
 /* If no node has the chunk, the content stops counting as derived. The commit then finds that nobody has the file, takes
  * the change back and says so (quorum_writer_gone.c). */
-static void fetched(struct node_file_fetching *fetching, int code)
+static void fetched(void *context, int code)
 {
-    struct relay *relay = fetching->context;
-    node_files_release(&fetching->file);
+    struct relay *relay = context;
     relay->code = code;
     if (code == REPLICA_E_ABSENT)
         replica_derived_break(relay->node->store->contents, &relay->derived);
@@ -49,37 +47,31 @@ static void fetched(struct node_file_fetching *fetching, int code)
         node_loop_post(relay->node->loop, &relay->post);
 }
 
-static int open_draft(struct node *node, const struct replica_derived *derived, struct node_file **ret_file)
-{
-    const struct node_file_origin origin = {.volume = derived->volume};
-    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
-                                        .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = derived->draft}};
-    return node_files_open(node->files, &origin, &entry, ret_file);
-}
-
 bool node_derived_fetch(struct node *node, const struct gossip_upload *order,
                         void (*done)(void *context, int code), void *context)
 {
     struct replica_derived derived;
-    struct node_file *file;
+    struct node_draft_fetch fetch;
     struct relay *relay;
     if (node->ending || order->piece.kind != REPLICA_PIECE_CHUNK ||
         !replica_derived_find(node->store->contents, &order->content, &derived))
         return false;
     relay = malloc(sizeof *relay);
-    if (relay == NULL || open_draft(node, &derived, &file) != 0) {
-        free(relay);
+    if (relay == NULL)
         return false;
-    }
     *relay = (struct relay){.node = node, .derived = derived, .done = done, .context = context};
-    relay->fetching = (struct node_file_fetching){.file = file,
-                                                  .offset = order->piece.index * REPLICA_CHUNK_SIZE,
-                                                  .n = REPLICA_CHUNK_SIZE,
-                                                  .is_exact = true,
-                                                  .done = fetched,
-                                                  .context = relay};
-    node_file_fetch(&relay->fetching);
-    return true;
+    fetch = (struct node_draft_fetch){.volume = derived.volume,
+                                      .draft = derived.draft,
+                                      .offset = order->piece.index * REPLICA_CHUNK_SIZE,
+                                      .n = REPLICA_CHUNK_SIZE,
+                                      .is_exact = true,
+                                      .done = fetched,
+                                      .context = relay};
+    NODE_SERVICES_EACH (node, fetch_draft)
+        if (service->hooks->fetch_draft(self, &fetch))
+            return true;
+    free(relay);
+    return false;
 }
 
 /* Retiring. One scan finds the contents, a later one checks them again and retires them, and a worker releases their

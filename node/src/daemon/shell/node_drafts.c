@@ -318,7 +318,8 @@ static int list_needed(struct node *node, const struct drafts *drafts, struct re
     for (size_t i = 0; i < drafts->n; i++)
         (void)replica_buffer_append(needed, &drafts->items[i].draft, sizeof(uint64_t));
     sort_numbers(needed);
-    node_mounts_list_drafts(node->mounts, &open);
+    NODE_SERVICES_EACH (node, list_open_drafts)
+        service->hooks->list_open_drafts(self, &open);
     for (size_t i = 0; i < count_numbers(&open); i++)
         if (!has_number(needed, numbers_of(&open)[i]))
             (void)replica_buffer_append(&node->open_unnamed, &numbers_of(&open)[i], sizeof(uint64_t));
@@ -436,7 +437,8 @@ static void spare_open(struct node *node, struct unnamed *unnamed)
     for (size_t i = 0; i < count_numbers(&node->open_unnamed); i++)
         (void)add_unnamed(unnamed, numbers_of(&node->open_unnamed)[i]);
     replica_buffer_clear(&node->open_unnamed);
-    node_mounts_list_drafts(node->mounts, &open);
+    NODE_SERVICES_EACH (node, list_open_drafts)
+        service->hooks->list_open_drafts(self, &open);
     sort_numbers(&open);
     for (size_t i = 0; i < unnamed->n; i++)
         if (open.failed || has_number(&open, unnamed->drafts[i]))

@@ -21,7 +21,7 @@
  *   node_notice.c    what an operator reads about members and the cluster …
  *   node_voters.c    … and about changes of voters
  *   node_blame.c     who did what no sound node does
- *   node_page.c      the page for browsers
+ *   node_service.c   the registered services
  *   node_wipe.c      the remains of purged data are destroyed
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
@@ -35,17 +35,12 @@
 #define NODE_NODE_INTERNAL_H
 
 #include "backends/store/store.h"
-#include "daemon/shell/node.h"
-#include "fs/files/files.h"
-#include "fs/mount/mount.h"
+#include "daemon/shell/node_service.h"
 #include "gossip/outbox.h"
 #include "platform/process/complain.h"
 #include "platform/process/http.h"
 #include "platform/process/log.h"
 #include "platform/process/resources.h"
-#include "services/api/api.h"
-#include "services/bench/link.h"
-#include "services/overview/overview.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -234,7 +229,18 @@ struct node_flush {
 };
 void node_flush_look(struct node *node); /* each second */
 
+struct node_registration {
+    const struct node_service *hooks;
+    const void *self_at;
+};
+
 struct node {
+    const struct node_assembly *assembly;
+    void *parts; /* the assembly's */
+    struct node_registration services[NODE_SERVICES_MAX];
+    size_t services_n;
+    bool has_started;
+
     const struct node_config *config; /* borrowed, outlives the node */
     struct node_loop *loop;
     struct node_workers *workers;      /* long jobs: hashing files, names, the map's sync */
@@ -246,18 +252,11 @@ struct node {
     struct node_store *store;
     struct node_syncer *syncer;
     struct node_keyring *keyring;
-    struct node_audit *audit;
-    struct node_revoker *revoker;       /* Outlives the transport, whose threads read its set. */
+    struct node_revoked *revoked;       /* borrowed */
     struct node_transport *transport;   /* another one when keys are exchanged */
     struct gossip_principal principal;  /* our own */
     struct gossip_directory *directory; /* for peer */
     struct gossip_peer *peer;
-    struct node_files *files;
-    struct node_api *api;
-    struct node_mounts *mounts;
-    struct node_overview *overview;
-    struct node_leases *leases;
-    struct node_bench_link *bench_link;     /* Outlives the transport, whose threads use it. */
     char endpoint[GOSSIP_ENDPOINT_MAX + 1]; /* where others reach us */
     char bound[GOSSIP_ENDPOINT_MAX + 1];    /* where we listen */
 
@@ -326,9 +325,7 @@ struct node {
     struct node_timer *resolve;
     bool resolving;
 
-    struct node_http *metrics;        /* NULL: not asked for */
-    struct node_dashboard *dashboard; /* likewise */
-    struct mirror *mirror;            /* NULL without --hub */
+    struct node_http *metrics; /* NULL: not asked for */
     struct node_outcomes commits, reloads;
     struct node_lost *lost; /* node_lost.c */
     uint64_t lost_total;    /* paths with a lost version, since the start */
@@ -337,7 +334,6 @@ struct node {
     struct {
         uint64_t wipe_ms;  /* No wipe begins before this time. */
         unsigned failures; /* of wipes, in a row */
-        struct node_survey *surveys;
     } purge;
 
     /* node_tick.c */
@@ -372,7 +368,17 @@ struct node {
     struct node_bucket_wait *bucket_wait; /* NULL until the last commits have ended */
 };
 
-/* node.c */
+/* node_service.c */
+void *node_service_self(const struct node_registration *service);
+/* Any thread. Returns NULL if no service receives that module. */
+const struct node_registration *node_service_of_module(const struct node *node, uint8_t module);
+
+/* Declares `service` and `self`, and runs the body for each existing service that has the hook. */
+#define NODE_SERVICES_EACH(node, hook)                                                                       \
+    for (const struct node_registration *service = (node)->services;                                         \
+         service < (node)->services + (node)->services_n; service++)                                         \
+        for (void *self = service->hooks->hook != NULL ? node_service_self(service) : NULL; self != NULL;    \
+             self = NULL)
 
 /* node_step.c */
 int node_step_init(struct node *node);
@@ -380,8 +386,6 @@ void node_step_close(struct node *node);
 /* One step of the peer and all that follows from it. event's time and batches are filled in here. Never from
  * within a step. */
 void node_step(struct node *node, struct gossip_peer_event *event);
-/* Between steps: writes the log batch of an update that the peer has no part in. Its durable sends leave after the sync. */
-void node_step_apply(struct node *node, struct gossip_update *update);
 void node_step_timer(struct node *node);
 void node_step_on_synced(void *context, uint64_t batch, int code);
 /* A write or a sync failed: said once, to the peer and the operator. */
@@ -431,7 +435,7 @@ void node_uploads_resend(void *context, const struct replica_id *to, const struc
 void node_settle(struct node *node, const struct gossip_settle *order);
 /* node_derived.c */
 /* Fetches the chunk of the base that a piece of a derived content needs, then calls `done` outside any step, with 0
- * or an error of node_file_fetch. Returns false, and calls nothing, for any other piece. */
+ * or the error of the fetch. Returns false, and calls nothing, for any other piece. */
 bool node_derived_fetch(struct node *node, const struct gossip_upload *order,
                         void (*done)(void *context, int code), void *context);
 void node_derived_look(struct node *node); /* every second */
@@ -473,11 +477,7 @@ void node_limit_pass(struct node_limit *limit, size_t n, struct node_limited *it
 
 /* node_metrics.c */
 int node_metrics_start(struct node *node, char **ret_message);
-void node_metrics_write(void *node, struct replica_buffer *page); /* what is served there */
 void node_metrics_add_outcome(struct node_outcomes *outcomes, int code, uint64_t took_us);
-
-/* node_page.c */
-int node_page_start(struct node *node, char **ret_message);
 
 /* node_alarm.c */
 void node_alarm_look(struct node *node); /* each second */

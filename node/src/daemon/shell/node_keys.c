@@ -3,8 +3,6 @@
  * old links, which the peer asks for again. */
 #include "daemon/shell/node_internal.h"
 
-#include "daemon/audit/life.h"
-#include "daemon/revocation/revoker.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -56,10 +54,17 @@ static void on_transport_log(void *context, int level, const char *text)
              "transport", "text=\"%s\"", text);
 }
 
-static void on_hello_refused(void *node, const struct node_hello *hello, const char *address,
+static void on_hello_refused(void *context, const struct node_hello *hello, const char *address,
                              const char *reason)
 {
-    audit_peers_refused(node_get_audit(node), hello, address, reason);
+    const struct node *node = context;
+    NODE_SERVICES_EACH (node, hello_refused)
+        service->hooks->hello_refused(self, hello, address, reason);
+}
+
+void node_keys_enforce(struct node *node, struct node_revoked *revoked)
+{
+    node->revoked = revoked;
 }
 
 static int listen_at(struct node *node, const char *listen, size_t gate, char **ret_message)
@@ -67,7 +72,7 @@ static int listen_at(struct node *node, const char *listen, size_t gate, char **
     const struct node_transport_options options = {
         .listen = listen,
         .keyring = node->keyring,
-        .revoked = node_revoker_set(node->revoker),
+        .revoked = node->revoked,
         .gate = gate,
         .data_plain = node->config->data_plain,
         .handler = {.context = node,
@@ -158,7 +163,8 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     node->principal.store = node->store->id;
     node->principal.is_encrypted = is_encrypted;
     gossip_peer_set_principal(node->peer, &node->principal);
-    audit_events_keys(node->audit);
+    NODE_SERVICES_EACH (node, keys_changed)
+        service->hooks->keys_changed(self);
     rv = listen_at(node, node->bound, gate, &message);
     if (rv == 0)
         rv = node_keys_speak(node, &message);

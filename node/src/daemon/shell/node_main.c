@@ -1,30 +1,15 @@
-/* The program `remora node`: reads its settings, then runs a node until that ends for good. One that only
- * ends for its store to be opened anew is followed by another in the same process, which finds the same
- * settings, and the dashboard's links. */
+/* The command line of `remora node`: its settings and its help. */
 #include "daemon/shell/node_main.h"
 
-#include "daemon/shell/node.h"
-#include "daemon/shell/node_unlock.h"
-#include "fs/mountd/client.h"
 #include "platform/config/config.h"
 #include "platform/process/complain.h"
-#include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
-#include "services/dashboard/dashboard.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
-
-#define REOPEN_RETRY_MS 1000
-#define START_RETRY_MS  500
-#define START_TRIES     5 /* 2 s in total: a real conflict should still be reported promptly. */
-
-enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_SPACE = 5, EXIT_BUSY = 6, EXIT_DENIED = 7 };
 
 static void print_setting(void *context, const char *name, const char *variable, const char *argument,
                           const char *help)
@@ -52,15 +37,15 @@ static int print_help(void)
     node_config_each(print_setting, NULL);
     printf("\n%s", NODE_EXITS);
     if (fflush(stdout) == 0 && !ferror(stdout))
-        return EXIT_OK;
+        return NODE_EXIT_OK;
     fprintf(stderr, "remora node: cannot write to standard output: %s\n", strerror(errno));
-    return EXIT_FAILED;
+    return NODE_EXIT_FAILED;
 }
 
 static int complain(const char *message)
 {
     fprintf(stderr, "remora node: %s\n", message);
-    return EXIT_USAGE;
+    return NODE_EXIT_USAGE;
 }
 
 /* "--name value", "--name=value", "--name" of a switch. Only --config is read in the first pass, all else in
@@ -112,93 +97,7 @@ int node_main_config(struct node_config *config, int argc, char **argv, char **r
     return rv == 0 ? node_config_check(config, ret_message) : rv;
 }
 
-/* Waits that long for a signal that ends the process. Nodes leave these signals blocked. */
-static bool is_told_to_end(unsigned ms)
-{
-    struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    sigset_t set;
-    sigemptyset(&set);
-    sigaddset(&set, SIGTERM);
-    sigaddset(&set, SIGINT);
-    return sigtimedwait(&set, NULL, &time) > 0;
-}
-
-/* A child that the previous node was spawning when it died holds that node's ports and locks until it reaches exec, so BUSY
- * can be transient. */
-static int start(struct node_config *config, struct node_vault *vault, struct node **ret_node,
-                 char **ret_message)
-{
-    for (unsigned tries = 1;; tries++) {
-        /* Unlocking changes config->data, so it must succeed only once. */
-        int rv = vault->directory < 0 ? node_unlock_begin(config, vault, ret_message) : 0;
-        if (rv == 0)
-            rv = node_new(config, ret_node, ret_message);
-        if (rv != REPLICA_E_BUSY || tries == START_TRIES || is_told_to_end(START_RETRY_MS))
-            return rv;
-        free(*ret_message);
-        *ret_message = NULL;
-    }
-}
-
-/* Tries until it succeeds: the space may be taken again, or the old port not be free yet. */
-static int reopen(const struct node_config *config, struct node **ret_node, char **ret_message)
-{
-    int rv;
-    while ((rv = node_new(config, ret_node, ret_message)) == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
-        node_log(NODE_LOG_WARNING, "store_reopens", "error=%s text=\"%s\"", replica_error_symbol(rv),
-                 *ret_message != NULL ? *ret_message : replica_error_text(rv));
-        if (is_told_to_end(REOPEN_RETRY_MS))
-            break;
-        free(*ret_message);
-        *ret_message = NULL;
-    }
-    return rv;
-}
-
-static int run(struct node_config *config)
-{
-    struct node_vault vault = {.directory = -1};
-    struct node_dashboard_kept *links = NULL;
-    struct node *node = NULL;
-    char *message = NULL;
-    size_t unfinished = 0;
-    bool again = false, reopens = false;
-    int rv = node_descriptors_init(&message);
-    if (rv == 0)
-        rv = start(config, &vault, &node, &message);
-    while (rv == 0) {
-        node_dashboard_take_up(node_get_dashboard(node), &links);
-        mountd_client_confirm();
-        rv = node_run(node, again, &unfinished);
-        reopens = rv == 0 && node_is_to_reopen(node);
-        if (reopens)
-            links = node_dashboard_keep(node_get_dashboard(node));
-        node_destroy(&node);
-        if (!reopens)
-            break;
-        again = true;
-        rv = reopen(config, &node, &message);
-    }
-    node_dashboard_take_up(NULL, &links);
-    node_unlock_end(&vault, mountd_client_close());
-    if (rv != 0)
-        fprintf(stderr, "remora node: %s\n", message != NULL ? message : replica_error_text(rv));
-    free(message);
-    switch (rv) {
-    case 0:
-        return unfinished > 0 ? EXIT_FAILED : EXIT_OK;
-    case REPLICA_E_NOSPACE:
-        return EXIT_NO_SPACE;
-    case REPLICA_E_BUSY:
-        return EXIT_BUSY;
-    case REPLICA_E_DENIED:
-        return EXIT_DENIED;
-    default:
-        return EXIT_FAILED;
-    }
-}
-
-int node_main(int argc, char **argv)
+int node_main(int argc, char **argv, int (*run)(struct node_config *config))
 {
     struct node_config config;
     char *message = NULL;

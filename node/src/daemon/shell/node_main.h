@@ -4,10 +4,18 @@
 
 #include "platform/config/config.h"
 
-/* argv[0] is the verb itself. Returns the process's exit code: 0 after a clean stop, 1 (it could not start,
- * or something was left uncommitted), 2 (a flag or setting is wrong), 5 (no space), 6 (the port or the data
- * directory is in use), 7 (the key or the directory may not be read). Messages go to standard error. */
-int node_main(int argc, char **argv);
+enum {
+    NODE_EXIT_OK = 0,
+    NODE_EXIT_FAILED = 1, /* The node could not start, or left changes uncommitted. */
+    NODE_EXIT_USAGE = 2,
+    NODE_EXIT_NO_SPACE = 5,
+    NODE_EXIT_BUSY = 6,   /* The port or the data directory is in use. */
+    NODE_EXIT_DENIED = 7, /* The key or the directory may not be read. */
+};
+
+/* Reads the settings, and passes them to `run`. Both return an exit code. argv[0] is the command itself. Messages go to
+ * standard error. */
+int node_main(int argc, char **argv, int (*run)(struct node_config *config));
 
 /* The settings that these arguments, the environment and a file give; config is initialised. Errors: INVALID,
  * NOMEM; ret_message: malloc'ed, returned to the caller. */

@@ -6,16 +6,14 @@
 #include "daemon/shell/node_internal.h"
 
 #include "backends/bucket/counters.h"
-#include "daemon/audit/life.h"
-#include "fs/files/files.h"
 #include "gossip/bucket_status.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
 #include "gossip/scope.h"
+#include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 #include "replica/vector.h"
-#include "services/mirror/mirror.h"
 
 #include <dirent.h>
 #include <stdarg.h>
@@ -48,13 +46,13 @@ static void begin_family(struct replica_buffer *page, const char *name, const ch
     say(page, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void gauge(struct replica_buffer *page, const char *name, const char *help, uint64_t value)
+void node_metrics_gauge(struct replica_buffer *page, const char *name, const char *help, uint64_t value)
 {
     begin_family(page, name, "gauge", help);
     say(page, "%s %llu\n", name, (unsigned long long)value);
 }
 
-static void counter(struct replica_buffer *page, const char *name, const char *help, uint64_t value)
+void node_metrics_counter(struct replica_buffer *page, const char *name, const char *help, uint64_t value)
 {
     begin_family(page, name, "counter", help);
     say(page, "%s %llu\n", name, (unsigned long long)value);
@@ -136,15 +134,16 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
     gossip_control_status(control, &status);
     begin_family(page, "remora_build_info", "gauge", "The running version of Remora.");
     say(page, "remora_build_info{version=\"%s\"} 1\n", REMORA_VERSION);
-    gauge(page, "remora_ready", "1 once the node is in a cluster.",
-          gossip_control_waiting(control)[0] == '\0');
-    gauge(page, "remora_control_leader", "1 while this node knows a leader of the control log.",
-          !replica_id_is_zero(&status.leader));
-    gauge(page, "remora_diverged_volumes",
-          "Volumes whose history on this node has diverged from that of their voters.",
-          node->history.diverged);
-    gauge(page, "remora_rescued_copies",
-          "States of volumes that this node keeps because the cluster has lost them.", node->history.rescued);
+    node_metrics_gauge(page, "remora_ready", "1 once the node is in a cluster.",
+                       gossip_control_waiting(control)[0] == '\0');
+    node_metrics_gauge(page, "remora_control_leader", "1 while this node knows a leader of the control log.",
+                       !replica_id_is_zero(&status.leader));
+    node_metrics_gauge(page, "remora_diverged_volumes",
+                       "Volumes whose history on this node has diverged from that of their voters.",
+                       node->history.diverged);
+    node_metrics_gauge(page, "remora_rescued_copies",
+                       "States of volumes that this node keeps because the cluster has lost them.",
+                       node->history.rescued);
     write_members(page, gossip_peer_member(node->peer));
 }
 
@@ -226,7 +225,8 @@ static void write_volumes(struct replica_buffer *page, const struct node *node)
         volumes[told] = volume;
         figures[told++] = figures_of(node, volume);
     }
-    gauge(page, "remora_volumes", "Volumes in the cluster. The first 1000 have per-volume metrics.", all);
+    node_metrics_gauge(page, "remora_volumes",
+                       "Volumes in the cluster. The first 1000 have per-volume metrics.", all);
     for (size_t g = 0; g < sizeof VOLUME_GAUGES / sizeof VOLUME_GAUGES[0]; g++) {
         begin_family(page, VOLUME_GAUGES[g].name, "gauge", VOLUME_GAUGES[g].help);
         for (size_t i = 0; i < told; i++)
@@ -295,56 +295,57 @@ static void write_store(struct replica_buffer *page, struct node *node)
 {
     struct replica_contents_totals totals;
     replica_contents_totals(node->store->contents, &totals);
-    gauge(page, "remora_contents", "Blobs stored on this node.", totals.count);
-    gauge(page, "remora_contents_bytes", "Size of the blobs stored on this node.", totals.bytes);
-    gauge(page, "remora_contents_limit_bytes", "Limit set by --capacity and --cache-size; 0: the whole disk.",
-          node_space_limit(node->config, node_votes(node)));
-    gauge(page, "remora_disk_free_bytes", "Free space on the disk of --data.", node_store_space(node->store));
-    gauge(page, "remora_disk_floor_bytes", "Disk space that --free-space reserves.", node->space.kept_free);
-    gauge(page, "remora_disk_full", "1 while writes fail with NOSPACE.", node->space.low);
-    gauge(page, "remora_store_failed", "1 after a write or sync failed: the node no longer votes.",
-          node->failed != 0);
-    counter(page, "remora_space_refusals_total",
-            "Commits and puts that this voter refused for lack of space.", node_full_refusals(node));
-    counter(page, "remora_history_freed_bytes_total", "History that this voter has freed before it expired.",
-            gossip_space_status(node->peer).freed_bytes);
-    counter(page, "remora_syncs_total", "Syncs of the store to disk.", node->syncs);
-    counter(page, "remora_damaged_contents_total",
-            "Blobs that were found damaged or missing, and quarantined.", node->damages.count);
-    counter(page, "remora_scrubbed_bytes_total", "File data that the scrub has verified.",
-            node->scrubbed_bytes);
-    counter(page, "remora_scrubs_total", "Completed scrub passes.", node->scrubs);
+    node_metrics_gauge(page, "remora_contents", "Blobs stored on this node.", totals.count);
+    node_metrics_gauge(page, "remora_contents_bytes", "Size of the blobs stored on this node.", totals.bytes);
+    node_metrics_gauge(page, "remora_contents_limit_bytes",
+                       "Limit set by --capacity and --cache-size; 0: the whole disk.",
+                       node_space_limit(node->config, node_votes(node)));
+    node_metrics_gauge(page, "remora_disk_free_bytes", "Free space on the disk of --data.",
+                       node_store_space(node->store));
+    node_metrics_gauge(page, "remora_disk_floor_bytes", "Disk space that --free-space reserves.",
+                       node->space.kept_free);
+    node_metrics_gauge(page, "remora_disk_full", "1 while writes fail with NOSPACE.", node->space.low);
+    node_metrics_gauge(page, "remora_store_failed",
+                       "1 after a write or sync failed: the node no longer votes.", node->failed != 0);
+    node_metrics_counter(page, "remora_space_refusals_total",
+                         "Commits and puts that this voter refused for lack of space.",
+                         node_full_refusals(node));
+    node_metrics_counter(page, "remora_history_freed_bytes_total",
+                         "History that this voter has freed before it expired.",
+                         gossip_space_status(node->peer).freed_bytes);
+    node_metrics_counter(page, "remora_syncs_total", "Syncs of the store to disk.", node->syncs);
+    node_metrics_counter(page, "remora_damaged_contents_total",
+                         "Blobs that were found damaged or missing, and quarantined.", node->damages.count);
+    node_metrics_counter(page, "remora_scrubbed_bytes_total", "File data that the scrub has verified.",
+                         node->scrubbed_bytes);
+    node_metrics_counter(page, "remora_scrubs_total", "Completed scrub passes.", node->scrubs);
 }
 
 static void write_group(struct replica_buffer *page, const struct node *node,
                         const struct gossip_swarm_group_status *group)
 {
-    gauge(page, "remora_group_members", "Live members of this node's cache group, including this node.",
-          gossip_group_size(gossip_peer_member(node->peer)));
-    counter(page, "remora_group_received_bytes_total", "File data received from members of the cache group.",
-            group->received_bytes);
-    counter(page, "remora_group_relayed_bytes_total",
-            "File data that members requested from this node before it was cached here.",
-            group->relayed_bytes);
-    counter(page, "remora_group_fallbacks_total",
-            "Stripes that were fetched from voters because their owner was not usable.", group->fallbacks);
-    counter(page, "remora_group_timeouts_total",
-            "Times that a member was skipped after a timeout or corrupt data.", group->timeouts);
+    node_metrics_gauge(page, "remora_group_members",
+                       "Live members of this node's cache group, including this node.",
+                       gossip_group_size(gossip_peer_member(node->peer)));
+    node_metrics_counter(page, "remora_group_received_bytes_total",
+                         "File data received from members of the cache group.", group->received_bytes);
+    node_metrics_counter(page, "remora_group_relayed_bytes_total",
+                         "File data that members requested from this node before it was cached here.",
+                         group->relayed_bytes);
+    node_metrics_counter(page, "remora_group_fallbacks_total",
+                         "Stripes that were fetched from voters because their owner was not usable.",
+                         group->fallbacks);
+    node_metrics_counter(page, "remora_group_timeouts_total",
+                         "Times that a member was skipped after a timeout or corrupt data.", group->timeouts);
 }
 
 static void write_cache(struct replica_buffer *page, const struct node *node)
 {
-    const struct node_files_reads reads = node_files_count_reads(node->files);
     const struct gossip_cache_status status = gossip_cache_status(node->peer);
-    counter(page, "remora_cache_hits_total", "Reads whose data was on this node.", reads.hits);
-    counter(page, "remora_cache_hit_bytes_total", "Bytes of the reads whose data was on this node.",
-            reads.hit_bytes);
-    counter(page, "remora_cache_misses_total", "Reads that waited for data from a peer.", reads.misses);
-    counter(page, "remora_cache_miss_bytes_total", "Bytes of the reads that waited for data from a peer.",
-            reads.miss_bytes);
-    counter(page, "remora_cache_evictions_total", "Files or parts of files evicted for lack of space.",
-            status.evictions);
-    counter(page, "remora_cache_evicted_bytes_total", "Bytes freed by evictions.", status.evicted_bytes);
+    node_metrics_counter(page, "remora_cache_evictions_total",
+                         "Files or parts of files evicted for lack of space.", status.evictions);
+    node_metrics_counter(page, "remora_cache_evicted_bytes_total", "Bytes freed by evictions.",
+                         status.evicted_bytes);
 }
 
 static void write_transfers(struct replica_buffer *page, const struct node *node)
@@ -364,29 +365,34 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
     for (int cause = GOSSIP_STALL_NONE + 1; cause < GOSSIP_STALL_N; cause++)
         say(page, "remora_stalled_fetches{cause=\"%s\"} %zu\n",
             gossip_swarm_report_cause((enum gossip_swarm_stall)cause), stalls[cause]);
-    counter(page, "remora_contents_received_bytes_total", "File data received and verified.",
-            swarm.received_bytes);
-    counter(page, "remora_contents_sent_bytes_total", "File data sent to peers.", swarm.sent_bytes);
-    counter(page, "remora_contents_duplicate_bytes_total", "Received file data that this node already had.",
-            swarm.duplicate_bytes);
-    counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.", swarm.bad_pieces);
+    node_metrics_counter(page, "remora_contents_received_bytes_total", "File data received and verified.",
+                         swarm.received_bytes);
+    node_metrics_counter(page, "remora_contents_sent_bytes_total", "File data sent to peers.",
+                         swarm.sent_bytes);
+    node_metrics_counter(page, "remora_contents_duplicate_bytes_total",
+                         "Received file data that this node already had.", swarm.duplicate_bytes);
+    node_metrics_counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.",
+                         swarm.bad_pieces);
     write_group(page, node, &swarm.group);
-    counter(page, "remora_transport_received_bytes_total", "Bytes received from peers.",
-            transport.received_bytes);
-    counter(page, "remora_transport_sent_bytes_total", "Bytes sent to peers.", transport.sent_bytes);
-    counter(page, "remora_bulk_received_bytes_total", "Bytes received from peers over the bulk channel.",
-            transport.bulk_received_bytes);
-    counter(page, "remora_bulk_sent_bytes_total", "Bytes sent to peers over the bulk channel.",
-            transport.bulk_sent_bytes);
-    counter(page, "remora_control_messages_sent_total",
-            "Messages sent to other nodes over the control channel.", node->control_messages_sent);
-    counter(page, "remora_transport_dropped_total",
-            "Messages dropped because there was no route or a queue was full.", transport.dropped);
-    counter(page, "remora_transport_refused_total",
-            "Handshakes refused because of a different key or cluster.", transport.refused);
-    counter(page, "remora_malformed_messages_total", "Messages dropped as malformed or unauthorised.",
-            gossip_peer_malformed(node->peer));
-    gauge(page, "remora_transport_links", "Open connections to peers.", transport.links);
+    node_metrics_counter(page, "remora_transport_received_bytes_total", "Bytes received from peers.",
+                         transport.received_bytes);
+    node_metrics_counter(page, "remora_transport_sent_bytes_total", "Bytes sent to peers.",
+                         transport.sent_bytes);
+    node_metrics_counter(page, "remora_bulk_received_bytes_total",
+                         "Bytes received from peers over the bulk channel.", transport.bulk_received_bytes);
+    node_metrics_counter(page, "remora_bulk_sent_bytes_total", "Bytes sent to peers over the bulk channel.",
+                         transport.bulk_sent_bytes);
+    node_metrics_counter(page, "remora_control_messages_sent_total",
+                         "Messages sent to other nodes over the control channel.",
+                         node->control_messages_sent);
+    node_metrics_counter(page, "remora_transport_dropped_total",
+                         "Messages dropped because there was no route or a queue was full.",
+                         transport.dropped);
+    node_metrics_counter(page, "remora_transport_refused_total",
+                         "Handshakes refused because of a different key or cluster.", transport.refused);
+    node_metrics_counter(page, "remora_malformed_messages_total",
+                         "Messages dropped as malformed or unauthorised.", gossip_peer_malformed(node->peer));
+    node_metrics_gauge(page, "remora_transport_links", "Open connections to peers.", transport.links);
 }
 
 /* Anonymous memory is what a container's limit is hit by; the rest is mapped files, and given back. */
@@ -421,13 +427,13 @@ static void write_process(struct replica_buffer *page, const struct node_store *
     struct rlimit limit = {0};
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
     getrlimit(RLIMIT_NOFILE, &limit);
-    gauge(page, "remora_memory_anonymous_bytes",
-          "Anonymous memory of the process, which excludes mapped files.", anonymous_bytes());
-    gauge(page, "remora_memory_databases_bytes",
-          "Anonymous memory in the databases' buffers and caches, which grow up to a limit.",
-          replica_kv_leveldb_memory(store->log) + replica_kv_leveldb_memory(store->map));
-    gauge(page, "process_open_fds", "Open file descriptors.", open_descriptors());
-    gauge(page, "process_max_fds", "Limit of open file descriptors.", limit.rlim_cur);
+    node_metrics_gauge(page, "remora_memory_anonymous_bytes",
+                       "Anonymous memory of the process, which excludes mapped files.", anonymous_bytes());
+    node_metrics_gauge(page, "remora_memory_databases_bytes",
+                       "Anonymous memory in the databases' buffers and caches, which grow up to a limit.",
+                       replica_kv_leveldb_memory(store->log) + replica_kv_leveldb_memory(store->map));
+    node_metrics_gauge(page, "process_open_fds", "Open file descriptors.", open_descriptors());
+    node_metrics_gauge(page, "process_max_fds", "Limit of open file descriptors.", limit.rlim_cur);
     begin_family(page, "process_cpu_seconds_total", "counter", "User and system CPU time.");
     say(page, "process_cpu_seconds_total %.3f\n", (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 }
@@ -439,48 +445,18 @@ static void write_bucket_requests(struct replica_buffer *page, const struct node
     for (enum node_bucket_operation i = 0; i < NODE_BUCKET_OPERATIONS_N; i++)
         say(page, "remora_bucket_requests_total{operation=\"%s\"} %llu\n",
             node_bucket_counters_operation_name(i), (unsigned long long)counters->requests[i]);
-    counter(page, "remora_bucket_retries_total", "Requests that repeated a failed one.", counters->retries);
+    node_metrics_counter(page, "remora_bucket_retries_total", "Requests that repeated a failed one.",
+                         counters->retries);
     begin_family(page, "remora_bucket_errors_total", "counter",
                  "Operations that failed after their retries.");
     for (enum s3_cause i = S3_OK + 1; i < S3_CAUSES_N; i++)
         if (i != S3_E_CANCELLED)
             say(page, "remora_bucket_errors_total{cause=\"%s\"} %llu\n", s3_error_name(i),
                 (unsigned long long)counters->errors[i]);
-    counter(page, "remora_bucket_sent_bytes_total", "Request bodies sent to buckets.", counters->bytes_sent);
-    counter(page, "remora_bucket_received_bytes_total", "Response bodies received from buckets.",
-            counters->bytes_received);
-}
-
-static void write_hub(struct replica_buffer *page, const struct mirror_counters *hub)
-{
-    counter(page, "remora_hub_requests_total", "Requests to the Hub endpoint.", hub->requests);
-    counter(page, "remora_hub_errors_total",
-            "Responses of the Hub endpoint with a status from 500 on, or that it aborted.", hub->errors);
-    counter(page, "remora_hub_sent_bytes_total", "File data that the Hub endpoint sent to clients.",
-            hub->sent_bytes);
-    counter(page, "remora_hub_upstream_requests_total",
-            "Requests to the Hub, including retries and redirects.", hub->upstream_requests);
-    counter(page, "remora_hub_upstream_bytes_total", "File data that this node downloaded from the Hub.",
-            hub->upstream_bytes);
-    counter(page, "remora_hub_stale_answers_total",
-            "Times that expired metadata was kept because the Hub was unavailable.", hub->stale_answers);
-    counter(page, "remora_hub_mismatches_total",
-            "Downloads and responses that did not match the Hub's checksum.", hub->mismatches);
-    counter(page, "remora_hub_evictions_total", "Repositories that this node evicted from the Hub volume.",
-            hub->evictions);
-}
-
-static void write_audit(struct replica_buffer *page, struct node_audit *audit)
-{
-    const struct audit_writer_status status = audit_life_status(audit);
-    const uint64_t unanchored = status.written.seq - audit_anchor_confirmed(audit_life_anchor(audit));
-    counter(page, "remora_audit_records_total", "Records written to the audit log.", status.records);
-    counter(page, "remora_audit_bytes_total", "Bytes written to the audit log.", status.bytes);
-    counter(page, "remora_audit_errors_total", "Failed attempts to write to the audit log.", status.failures);
-    gauge(page, "remora_audit_failed", "1 while the audit log cannot be written.", status.error != 0);
-    gauge(page, "remora_audit_unanchored_records",
-          "Records after the last head that a majority of the voters has stored.",
-          unanchored < status.records ? unanchored : status.records);
+    node_metrics_counter(page, "remora_bucket_sent_bytes_total", "Request bodies sent to buckets.",
+                         counters->bytes_sent);
+    node_metrics_counter(page, "remora_bucket_received_bytes_total", "Response bodies received from buckets.",
+                         counters->bytes_received);
 }
 
 void node_metrics_write(void *context, struct replica_buffer *page)
@@ -488,9 +464,10 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     struct node *node = context;
     write_cluster(page, node);
     write_outcomes(page, "commit", &node->commits);
-    counter(page, "remora_lost_versions_total",
-            "Paths at which a commit of this node conflicted with another writer, and a version was lost.",
-            node->lost_total);
+    node_metrics_counter(
+        page, "remora_lost_versions_total",
+        "Paths at which a commit of this node conflicted with another writer, and a version was lost.",
+        node->lost_total);
     write_outcomes(page, "reload", &node->reloads);
     write_volumes(page, node);
     write_archives(page, node);
@@ -498,11 +475,8 @@ void node_metrics_write(void *context, struct replica_buffer *page)
     write_cache(page, node);
     write_transfers(page, node);
     write_bucket_requests(page, node);
-    write_audit(page, node->audit);
-    if (node->mirror != NULL)
-        write_hub(page, mirror_get_counters(node->mirror));
-    gauge(page, "remora_api_connections", "Clients connected to the API socket.",
-          node_api_connections(node->api));
+    NODE_SERVICES_EACH (node, write_metrics)
+        service->hooks->write_metrics(self, page);
     write_process(page, node->store);
 }
 

@@ -3,8 +3,8 @@
 
 #include "backends/store/wipe.h"
 #include "daemon/shell/node_wipe.h"
+#include "gossip/purge.h"
 #include "replica/contents_wipe.h"
-#include "services/purge/survey.h"
 
 #define WIPE_RETRY_MS      10000 /* A wipe rewrites both databases, so a failed one is not repeated at once. */
 #define WIPE_DOUBLINGS_MAX 5u    /* of that pause */
@@ -50,13 +50,7 @@ void node_purge_check(struct node *node)
     node_wipe_start(node, &request);
 }
 
-struct node_survey **node_purge_surveys(struct node *node)
+bool node_purge_has_failed(const struct node *node)
 {
-    return &node->purge.surveys;
-}
-
-struct node_survey_store node_purge_examine_store(const struct node *node)
-{
-    return (struct node_survey_store){.has_failed = node->purge.failures > 0,
-                                      .has_quarantine = store_wipe_has_quarantine(node->store)};
+    return node->purge.failures > 0;
 }

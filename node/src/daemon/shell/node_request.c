@@ -10,8 +10,6 @@
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
 #include "daemon/shell/node_internal.h"
 
-#include "daemon/audit/life.h"
-#include "fs/mount/writers.h"
 #include "platform/process/user.h"
 #include "replica/error.h"
 
@@ -183,10 +181,25 @@ static void attribute_commit(struct node *node, struct gossip_peer_request *requ
     if (view == NULL)
         return;
     uid = replica_view_info(view)->options.uid;
-    if (node->mounts != NULL)
-        uid = node_mounts_take_writer(node->mounts, &request->view, uid);
+    NODE_SERVICES_EACH (node, take_writer)
+        uid = service->hooks->take_writer(self, &request->view, uid);
     if (!request->message.user.is_known)
         request->message.user = node_user_find(uid);
+}
+
+static bool is_reload_taken(struct node *node, const struct gossip_peer_request *request)
+{
+    NODE_SERVICES_EACH (node, take_reload)
+        if (service->hooks->take_reload(self, request))
+            return true;
+    return false;
+}
+
+static bool waits_for_flush(struct node *node, struct node_queued_request *queued)
+{
+    NODE_SERVICES_EACH (node, flush)
+        return service->hooks->flush(self, &queued->request.view, enqueue_flushed, queued);
+    return false;
 }
 
 uint64_t node_request(struct node *node, const struct gossip_peer_request *request, node_answer_fn answer,
@@ -223,11 +236,9 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     queued->request.control.token = token;
     if (request->kind == GOSSIP_PEER_COMMIT)
         attribute_commit(node, &queued->request);
-    if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && node->mounts != NULL &&
-        node_mounts_reload(node->mounts, &queued->request))
+    if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && is_reload_taken(node, &queued->request))
         free(queued);
-    else if (request->kind != GOSSIP_PEER_COMMIT || node->mounts == NULL ||
-             !node_mounts_flush(node->mounts, &request->view, enqueue_flushed, queued))
+    else if (request->kind != GOSSIP_PEER_COMMIT || !waits_for_flush(node, queued))
         enqueue(node, queued);
     return token;
 }
@@ -311,12 +322,11 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
         count(node, *at, code);
         forget(node, at);
         if (has_committed) {
-            audit_events_committed(node->audit, &view, result, n);
+            NODE_SERVICES_EACH (node, committed)
+                service->hooks->committed(self, &view, result, n);
             node_lost_note(node, &view, result, n);
             node_unseen_check(node, &view);
             node_uncommitted_check(node, &view);
-            if (node->mounts != NULL)
-                node_mounts_note_published(node->mounts, &view);
         }
     }
     call(context, code, result, n, answer->final);

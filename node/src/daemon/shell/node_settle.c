@@ -42,10 +42,7 @@ struct settle {
     bool has_base, may_derive;
     bool needs_one_chunk; /* of the base, derivation.missing; otherwise all that the draft uses */
     struct replica_derived_request derivation;
-    /* Set while parts of the draft's base are fetched from others */
-    struct node_file *file;
-    struct node_file_fetching fetching;
-    unsigned fetches;
+    unsigned fetches; /* of parts of the draft's base, so far */
 };
 
 static void settled(struct node_job *job);
@@ -104,11 +101,9 @@ static void settle_again(void *context)
 }
 
 /* Perhaps called from within a step: so it goes on in the loop's next turn. */
-static void fetched_base(struct node_file_fetching *fetching, int code)
+static void fetched_base(void *context, int code)
 {
-    struct settle *settle = fetching->context;
-    assert(settle->file != NULL);
-    node_files_release(&settle->file);
+    struct settle *settle = context;
     settle->code = code;
     settle->job.post = (struct node_post){.call = settle_again, .context = settle};
     node_loop_post(settle->node->loop, &settle->job.post);
@@ -119,27 +114,26 @@ static bool fetch_base(struct settle *settle)
 {
     struct node *node = settle->node;
     const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &settle->order.view);
-    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
-                                        .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = settle->order.draft}};
-    struct node_file_origin origin = {.view = settle->order.view};
+    struct node_draft_fetch fetch = {.view = settle->order.view,
+                                     .draft = settle->order.draft,
+                                     .n = REPLICA_CONTENT_SIZE_MAX,
+                                     .done = fetched_base,
+                                     .context = settle};
     /* A derivation needs one chunk for each page of ids, and the chunks whose length has changed. */
     const unsigned fetches_max =
         FETCHES_MAX + (settle->may_derive ? 2 * replica_merkle_pages(settle->size) + 2 : 0);
-    assert(settle->file == NULL);
     if (view == NULL || node->ending || ++settle->fetches > fetches_max)
         return false;
-    origin.volume = replica_view_info(view)->options.volume;
-    if (node_files_open(node->files, &origin, &entry, &settle->file) != 0)
-        return false;
-    settle->fetching = (struct node_file_fetching){
-        .file = settle->file, .n = REPLICA_CONTENT_SIZE_MAX, .done = fetched_base, .context = settle};
+    fetch.volume = replica_view_info(view)->options.volume;
     if (settle->needs_one_chunk) {
-        settle->fetching.offset = settle->derivation.missing * REPLICA_CHUNK_SIZE;
-        settle->fetching.n = REPLICA_CHUNK_SIZE;
-        settle->fetching.is_exact = true;
+        fetch.offset = settle->derivation.missing * REPLICA_CHUNK_SIZE;
+        fetch.n = REPLICA_CHUNK_SIZE;
+        fetch.is_exact = true;
     }
-    node_file_fetch(&settle->fetching);
-    return true;
+    NODE_SERVICES_EACH (node, fetch_draft)
+        if (service->hooks->fetch_draft(self, &fetch))
+            return true;
+    return false;
 }
 
 static void report(struct settle *settle);
@@ -176,7 +170,6 @@ static bool wait_for_space(struct settle *settle)
 static void settled(struct node_job *job)
 {
     struct settle *settle = (struct settle *)job;
-    assert(settle->file == NULL); /* nothing is being fetched for it */
     if (settle->code == REPLICA_E_ABSENT && fetch_base(settle))
         return;
     if (settle->code != REPLICA_E_NOSPACE || !wait_for_space(settle))
@@ -199,10 +192,11 @@ static void report(struct settle *settle)
     node_uncommitted_expect(node, &settle->expected, 0);
     if (settle->order.draft >= REPLICA_DRAFT_DATED)
         event.mtime_ns = &settle->mtime_ns;
-    if (settle->code == 0)
+    if (settle->code == 0) {
         node->contents_dirty = true;
-    if (settle->code == 0 && node->mounts != NULL)
-        node_mounts_settled(node->mounts, &event.view, event.draft, &event.blob);
+        NODE_SERVICES_EACH (node, settled)
+            service->hooks->settled(self, &event.view, event.draft, &event.blob);
+    }
     node_step(node, &event);
     if (settle->previous != NULL)
         settle->previous->next = settle->next;

@@ -20,10 +20,8 @@
 #include "daemon/shell/node_internal.h"
 #include "daemon/shell/node_orders.h"
 
-#include "daemon/audit/life.h"
 #include "gossip/bucket_status.h"
 #include "replica/error.h"
-#include "services/api/job.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -53,7 +51,18 @@ static bool is_unfinished(const struct node *node, const struct replica_view_inf
 
 static bool is_kept_mount(const struct node *node, const struct replica_view_info *info)
 {
-    return node->keeps_mounts && node_mounts_path(node->mounts, &info->options.id) != NULL;
+    NODE_SERVICES_EACH (node, keeps_view)
+        if (node->keeps_mounts && service->hooks->keeps_view(self, &info->options.id))
+            return true;
+    return false;
+}
+
+static bool is_deferred(const struct node *node, const struct replica_view_info *info)
+{
+    NODE_SERVICES_EACH (node, defers_commit)
+        if (is_kept_mount(node, info) && service->hooks->defers_commit(self, &info->options.id))
+            return true;
+    return false;
 }
 
 /* Programs go on writing to a kept mount, so its changes count only if a last commit has not succeeded. */
@@ -83,7 +92,8 @@ static void leave(void *context)
     struct node *node = context;
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_LEAVE};
     assert(node->stopping && node->leaving);
-    audit_life_leave(node->audit);
+    NODE_SERVICES_EACH (node, leave)
+        service->hooks->leave(self);
     if (gossip_member_count(gossip_peer_member(node->peer)) == 1) {
         node_loop_stop(node->loop);
         return;
@@ -104,20 +114,25 @@ static void finish_commits(struct node *node)
                  node->unfinished);
     node->unfinished += node_bucket_wait_end(node);
     node->leaving = true;
-    if (!node->keeps_mounts) {
-        leave(node);
-        return;
-    }
-    node_loop_timer_set(node->left, node_now_ms() + WRITE_BACK_MS);
-    node_mounts_write_back(node->mounts, leave, node);
+    NODE_SERVICES_EACH (node, write_back)
+        if (node->keeps_mounts) {
+            node_loop_timer_set(node->left, node_now_ms() + WRITE_BACK_MS);
+            service->hooks->write_back(self, leave, node);
+            return;
+        }
+    leave(node);
 }
 
 /* A client's file may be in a kept mount, which must be served until the node has closed that file. */
 static void finish_if_done(struct node *node)
 {
-    if (node->stopping && !node->leaving && node->last_commits == 0 && node->commits_open == 0 &&
-        node_bucket_wait_continue(node) && (!node->keeps_mounts || api_job_cancel_reading(node->api)))
-        finish_commits(node);
+    if (!node->stopping || node->leaving || node->last_commits > 0 || node->commits_open > 0 ||
+        !node_bucket_wait_continue(node))
+        return;
+    NODE_SERVICES_EACH (node, close_client_files)
+        if (node->keeps_mounts && !service->hooks->close_client_files(self))
+            return;
+    finish_commits(node);
 }
 
 static void on_deadline(void *context)
@@ -149,8 +164,7 @@ static void begin_commits(struct node *node)
     for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = info->options.id};
-        if (!is_unfinished(node, info) || info->options.flags & REPLICA_VIEW_HELD ||
-            (is_kept_mount(node, info) && node_mounts_defer(node->mounts, &info->options.id)))
+        if (!is_unfinished(node, info) || info->options.flags & REPLICA_VIEW_HELD || is_deferred(node, info))
             continue;
         request.timeout_ms = node->config->shutdown_timeout_s * 1000;
         node->last_commits++;
@@ -187,11 +201,14 @@ void node_shutdown(struct node *node)
     gossip_peer_bucket_begin_stop(node->peer);
     node_log(NODE_LOG_INFO, "stopping", "views=%zu", count_unfinished(node));
     sd_notify(0, "STOPPING=1");
-    node_api_stop_accepting(node->api);
+    NODE_SERVICES_EACH (node, stop_accepting)
+        service->hooks->stop_accepting(self);
     node_loop_timer_set(node->deadline, node_now_ms() + 1000ull * node->config->shutdown_timeout_s);
-    if (node->keeps_mounts)
-        node_mounts_keep(node->mounts);
-    node_mounts_leave(node->mounts, on_unmounted, node);
+    NODE_SERVICES_EACH (node, drain) {
+        service->hooks->drain(self, node->keeps_mounts, on_unmounted, node);
+        return;
+    }
+    on_unmounted(node);
 }
 
 static void on_signal(void *context, uint32_t events)

@@ -10,7 +10,6 @@
  * Invariant: batches up to node->synced are durable, and nothing that depends on a later one has left. */
 #include "daemon/shell/node_internal.h"
 
-#include "daemon/audit/life.h"
 #include "daemon/shell/node_orders.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -178,8 +177,8 @@ static int apply(struct node *node)
     struct gossip_update *update = &node->update;
     int rv = 0;
     assert(node->failed == 0);
-    if (node->mounts != NULL)
-        node_mounts_stamp(node->mounts, &update->log);
+    NODE_SERVICES_EACH (node, before_write)
+        service->hooks->before_write(self, &update->log);
     if (update->log.failed || update->map.failed) /* Its first write may have failed, so it can look empty. */
         return REPLICA_E_NOMEM;
     if (update->log.count > 0) {
@@ -231,8 +230,9 @@ static void carry_out(struct node *node, bool is_edit)
         node_step_fail(node, "write", rv);
     if (node->failed == 0)
         replica_view_draft_lost_names(&node->update.log, &node->lost_names);
-    if (node->mounts != NULL && !node->ending)
-        node_mounts_stepped(node->mounts, node->failed == 0 ? &node->update.log : NULL);
+    if (!node->ending)
+        NODE_SERVICES_EACH (node, after_write)
+            service->hooks->after_write(self, node->failed == 0 ? &node->update.log : NULL);
     durable = gossip_outbox_take(&node->outbox, &node->update, node->batch, node->synced);
     if (dropped == 0 && node->outbox.dropped > 0)
         node_log(NODE_LOG_WARNING, "sends_dropped", "reason=\"more than %zu bytes wait for the disk\"",
@@ -309,8 +309,9 @@ static bool renews_identity(struct node *node)
 
 void node_step_report_reads(struct node *node)
 {
-    if (node->files != NULL && node->peer != NULL)
-        node_files_report_reads(node->files, node->peer);
+    if (node->peer != NULL)
+        NODE_SERVICES_EACH (node, report_reads)
+            service->hooks->report_reads(self, node->peer);
 }
 
 void node_step(struct node *node, struct gossip_peer_event *event)
@@ -329,10 +330,8 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     gossip_update_clear(&node->update);
     node_space_look(node); /* Modules write during the step, and may need the reserve. */
     rv = gossip_peer_step(node->peer, event, &node->update);
-    if (rv == 0 && node->audit != NULL)
-        rv = audit_volumes_refresh(node->audit);
-    if (node->files != NULL)
-        node_files_stepped(node->files);
+    NODE_SERVICES_EACH (node, stepped)
+        rv = service->hooks->stepped(self, rv);
     if (rv == REPLICA_E_NOSPACE) /* a module's own write */
         node_step_fail(node, "write", rv);
     else if (rv != 0 && !node_store_map_is_damaged(node->store))

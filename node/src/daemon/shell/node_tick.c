@@ -2,8 +2,6 @@
  * late. */
 #include "daemon/shell/node_internal.h"
 
-#include "daemon/audit/life.h"
-#include "daemon/revocation/revoker.h"
 #include "replica/contents_files.h"
 
 #define TICK_MS 1000
@@ -13,8 +11,8 @@ static void on_tick(void *context)
     struct node *node = context;
     uint64_t now_ms = node_now_ms();
     node_notice_members(node);
-    node_revoker_tick(node->revoker);
-    audit_life_tick(node->audit);
+    NODE_SERVICES_EACH (node, tick)
+        service->hooks->tick(self);
     node_alarm_look(node);
     node_history_look(node);
     node_space_look(node);

@@ -1,11 +1,7 @@
 /* Control messages. A frame is module u8, type u8, payload; docs/protocol.md. */
 #include "daemon/shell/node_internal.h"
 
-#include "daemon/audit/life.h"
-#include "daemon/revocation/revoker.h"
 #include "replica/error.h"
-#include "services/lease/lease.h"
-#include "services/purge/survey.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -158,10 +154,7 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
     if (channel == NODE_CHANNEL_DATA)
         node_arrivals_on_frame(node, from, bytes, n);
     else if (n >= FRAME_HEADER_SIZE && n <= FRAME_HEADER_SIZE + GOSSIP_MESSAGE_SIZE_MAX &&
-             (bytes[0] < GOSSIP_MODULE_N || bytes[0] == NODE_MODULE_OVERVIEW ||
-              bytes[0] == NODE_MODULE_BENCH || bytes[0] == NODE_MODULE_REVOCATION ||
-              bytes[0] == NODE_MODULE_LEASE || bytes[0] == NODE_MODULE_AUDIT ||
-              bytes[0] == NODE_MODULE_PURGE))
+             (bytes[0] < GOSSIP_MODULE_N || node_service_of_module(node, bytes[0]) != NULL))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);
     else
         node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"the message belongs to no known module\"", n);
@@ -177,23 +170,12 @@ static void step_message(struct node *node, const struct node_message *message)
                     .payload = message->payload,
                     .size = message->size},
     };
-    if (message->module < GOSSIP_MODULE_N)
+    if (message->module < GOSSIP_MODULE_N) {
         node_step(node, &event);
-    else if (node->overview == NULL) /* The node is still starting: peers ask again. */
-        return;
-    else if (message->module == NODE_MODULE_LEASE)
-        node_lease_receive(node->leases, &message->from, message->type, message->payload, message->size);
-    else if (message->module == NODE_MODULE_REVOCATION)
-        node_revoker_receive(node->revoker, &event.message);
-    else if (message->module == NODE_MODULE_AUDIT)
-        audit_anchor_receive(audit_life_anchor(node->audit), &event.message);
-    else if (message->module == NODE_MODULE_PURGE)
-        node_survey_receive(node, &event.message);
-    else if (message->module == NODE_MODULE_BENCH)
-        node_bench_link_heard(node->bench_link, &message->from, message->type, message->payload,
-                              message->size);
-    else
-        node_overview_heard(node->overview, &message->from, message->type, message->payload, message->size);
+    } else if (node->has_started) { /* Otherwise peers ask again. */
+        const struct node_registration *service = node_service_of_module(node, message->module);
+        service->hooks->receive(node_service_self(service), &event.message);
+    }
 }
 
 /* posted stays true while messages are left, so exactly one post is under way. */

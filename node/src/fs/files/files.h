@@ -24,7 +24,7 @@
 
 struct gossip_peer;
 struct node;
-struct node_files; /* all files of a node that are open; node_get_files (shell/node.h) */
+struct node_files; /* all files of a node that are open */
 struct node_file;
 
 /* Loop only, as the node begins and ends; nothing is open at the end. Errors: NOMEM. */
@@ -227,5 +227,8 @@ int node_file_seal(struct node_files *files, const struct replica_entry *entry);
  * and its hashing waits for them. Their files stay open, and the next write to each begins a new draft over
  * the frozen one. */
 void node_files_stepped(struct node_files *files);
+
+extern const struct node_service NODE_FILES_SERVICE;
+struct node_files *node_get_files(struct node *node);
 
 #endif

@@ -194,4 +194,7 @@ int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *vie
 bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view, void (*done)(void *context),
                        void *context);
 
+extern const struct node_service NODE_MOUNTS_SERVICE;
+struct node_mounts *node_get_mounts(struct node *node); /* NULL in a build without FUSE */
+
 #endif

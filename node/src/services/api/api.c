@@ -4,9 +4,11 @@
 #include "services/api/methods.h"
 
 #include "client/socket_path.h"
+#include "daemon/shell/node_service.h"
 #include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "platform/process/unmapped.h"
+#include "services/api/job.h"
 #include "services/api/pin_keeper.h"
 
 #include <assert.h>
@@ -422,3 +424,38 @@ void node_api_destroy(struct node_api **api)
     free(*api);
     *api = NULL;
 }
+
+static void on_write_metrics(void *api, struct replica_buffer *page)
+{
+    node_metrics_gauge(page, "remora_api_connections", "Clients connected to the API socket.",
+                       node_api_connections(api));
+}
+
+static void on_stop_accepting(void *api)
+{
+    node_api_stop_accepting(api);
+}
+
+static bool on_close_client_files(void *api)
+{
+    return api_job_cancel_reading(api);
+}
+
+/* Programs that come from now on find no socket until the next node has made one, and wait for it. */
+static void on_reopening(void *api, int code)
+{
+    if (code == REPLICA_E_NOSPACE)
+        node_api_refuse(api, code,
+                        "there was no space left on the disk of this node's store; space is available now, "
+                        "and the store is being reopened: try again");
+    else
+        node_api_refuse(api, REPLICA_E_UNAVAILABLE,
+                        "the node is restarting in the same process: connect again");
+}
+
+const struct node_service NODE_API_SERVICE = {
+    .write_metrics = on_write_metrics,
+    .stop_accepting = on_stop_accepting,
+    .close_client_files = on_close_client_files,
+    .reopening = on_reopening,
+};

@@ -42,4 +42,6 @@ void node_api_give_up(struct node_api *api);
  * call is under way. Answers to requests that are still open are not to be delivered any more. */
 void node_api_destroy(struct node_api **api);
 
+extern const struct node_service NODE_API_SERVICE;
+
 #endif

@@ -1,6 +1,7 @@
 /* What both roles of a link test share. */
 #include "services/bench/link_internal.h"
 
+#include "daemon/shell/node_service.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
@@ -61,4 +62,26 @@ bool node_bench_link_take_filler(struct node_bench_link *link, const struct goss
                                  const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
 {
     return link != NULL && bench_flow_meter_count(&link->meter, &from->store, head, n);
+}
+
+static void on_receive(void *link, const struct gossip_message *message)
+{
+    node_bench_link_heard(link, message->from, message->type, message->payload, message->size);
+}
+
+static bool on_take_piece(void *link, const struct gossip_principal *from,
+                          const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n)
+{
+    return node_bench_link_take_filler(link, from, head, n);
+}
+
+const struct node_service NODE_BENCH_LINK_SERVICE = {
+    .module = NODE_MODULE_BENCH,
+    .receive = on_receive,
+    .take_piece = on_take_piece,
+};
+
+struct node_bench_link *node_get_bench_link(struct node *node)
+{
+    return node_service_find(node, &NODE_BENCH_LINK_SERVICE);
 }

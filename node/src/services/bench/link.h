@@ -11,7 +11,7 @@
 #include "daemon/shell/node.h"
 #include "services/bench/bench.h"
 
-struct node_bench_link; /* node_get_bench_link (shell/node.h) */
+struct node_bench_link;
 
 /* Errors: NOMEM. */
 int node_bench_link_new(struct node *node, struct node_bench_link **ret_link);
@@ -32,5 +32,10 @@ int node_bench_link_ask_begin(struct node_bench_link *link, const struct replica
 bool node_bench_link_ask_poll(struct node_bench_link *link);
 /* Ends the test, whether or not it is complete. */
 void node_bench_link_ask_end(struct node_bench_link *link);
+
+#define NODE_MODULE_BENCH 65
+
+extern const struct node_service NODE_BENCH_LINK_SERVICE;
+struct node_bench_link *node_get_bench_link(struct node *node);
 
 #endif

@@ -1,5 +1,6 @@
 #include "services/dashboard/inside.h"
 
+#include "daemon/shell/node_service.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -140,4 +141,11 @@ int node_dashboard_lend(struct node_dashboard *dashboard, const struct node_visi
     ret_link->ends_ms = node_wall_ms() + 1000ull * life_s;
     sodium_memzero(secret, sizeof secret);
     return 0;
+}
+
+const struct node_service NODE_DASHBOARD_SERVICE = {0};
+
+struct node_dashboard *node_get_dashboard(struct node *node)
+{
+    return node_service_find(node, &NODE_DASHBOARD_SERVICE);
 }

@@ -51,4 +51,8 @@ struct node_dashboard_kept *node_dashboard_keep(const struct node_dashboard *das
 /* Of a new dashboard, before its loop runs. kept is taken. Either may be NULL: without a dashboard the links end. */
 void node_dashboard_take_up(struct node_dashboard *dashboard, struct node_dashboard_kept **kept);
 
+struct node;
+extern const struct node_service NODE_DASHBOARD_SERVICE;
+struct node_dashboard *node_get_dashboard(struct node *node); /* NULL without --http */
+
 #endif

@@ -5,6 +5,7 @@
  *          └────────silence────────┘ */
 #include "services/lease/lease.h"
 
+#include "daemon/shell/node_service.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "services/lease/table.h"
@@ -279,4 +280,16 @@ void node_lease_destroy(struct node_leases **leases)
     node_lease_table_close(&(*leases)->table);
     free(*leases);
     *leases = NULL;
+}
+
+static void on_receive(void *leases, const struct gossip_message *message)
+{
+    node_lease_receive(leases, message->from, message->type, message->payload, message->size);
+}
+
+const struct node_service NODE_LEASE_SERVICE = {.module = NODE_MODULE_LEASE, .receive = on_receive};
+
+struct node_leases *node_get_leases(struct node *node)
+{
+    return node_service_find(node, &NODE_LEASE_SERVICE);
 }

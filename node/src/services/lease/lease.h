@@ -27,7 +27,7 @@ struct node_lease_call {
     unsigned sends;
 };
 
-struct node_leases; /* node_get_leases (shell/node.h) */
+struct node_leases;
 
 /* self is the node's own principal, and is borrowed. Errors: NOMEM. */
 int node_lease_new(struct node *node, const struct gossip_principal *self, struct node_leases **ret_leases);
@@ -44,5 +44,10 @@ struct replica_id node_lease_key(const void *name, size_t n);
 void node_lease_ask(struct node_leases *leases, struct node_lease_call *call);
 /* done is not called any more, but the request may still take effect. Does nothing to a call that is not in flight. */
 void node_lease_cancel(struct node_lease_call *call);
+
+#define NODE_MODULE_LEASE 67
+
+extern const struct node_service NODE_LEASE_SERVICE;
+struct node_leases *node_get_leases(struct node *node);
 
 #endif

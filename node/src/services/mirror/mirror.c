@@ -1,5 +1,6 @@
 #include "services/mirror/inside.h"
 
+#include "daemon/shell/node_service.h"
 #include "platform/process/complain.h"
 #include "platform/process/http.h"
 #include "platform/process/log.h"
@@ -138,7 +139,26 @@ void mirror_destroy(struct mirror **mirror)
     *mirror = NULL;
 }
 
-const struct mirror_counters *mirror_get_counters(const struct mirror *mirror)
+static void on_write_metrics(void *self, struct replica_buffer *page)
 {
-    return &mirror->counters;
+    const struct mirror_counters *hub = &((struct mirror *)self)->counters;
+    node_metrics_counter(page, "remora_hub_requests_total", "Requests to the Hub endpoint.", hub->requests);
+    node_metrics_counter(page, "remora_hub_errors_total",
+                         "Responses of the Hub endpoint with a status from 500 on, or that it aborted.",
+                         hub->errors);
+    node_metrics_counter(page, "remora_hub_sent_bytes_total",
+                         "File data that the Hub endpoint sent to clients.", hub->sent_bytes);
+    node_metrics_counter(page, "remora_hub_upstream_requests_total",
+                         "Requests to the Hub, including retries and redirects.", hub->upstream_requests);
+    node_metrics_counter(page, "remora_hub_upstream_bytes_total",
+                         "File data that this node downloaded from the Hub.", hub->upstream_bytes);
+    node_metrics_counter(page, "remora_hub_stale_answers_total",
+                         "Times that expired metadata was kept because the Hub was unavailable.",
+                         hub->stale_answers);
+    node_metrics_counter(page, "remora_hub_mismatches_total",
+                         "Downloads and responses that did not match the Hub's checksum.", hub->mismatches);
+    node_metrics_counter(page, "remora_hub_evictions_total",
+                         "Repositories that this node evicted from the Hub volume.", hub->evictions);
 }
+
+const struct node_service NODE_MIRROR_SERVICE = {.write_metrics = on_write_metrics};

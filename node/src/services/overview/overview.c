@@ -9,6 +9,7 @@
  * speaks by itself, while others may have it whole. */
 #include "services/overview/inside.h"
 
+#include "daemon/shell/node_service.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -336,4 +337,16 @@ const struct node_sheet *node_overview_of(struct node_overview *overview, const 
         return NULL;
     *ret_age_ms = now_ms - other->heard_ms;
     return &overview->sheet;
+}
+
+static void on_receive(void *overview, const struct gossip_message *message)
+{
+    node_overview_heard(overview, message->from, message->type, message->payload, message->size);
+}
+
+const struct node_service NODE_OVERVIEW_SERVICE = {.module = NODE_MODULE_OVERVIEW, .receive = on_receive};
+
+struct node_overview *node_get_overview(struct node *node)
+{
+    return node_service_find(node, &NODE_OVERVIEW_SERVICE);
 }

@@ -29,7 +29,7 @@ struct node_sheet {
     struct node_sheet_transfer transfers[NODE_SHEET_TRANSFERS_MAX];
 };
 
-struct node_overview; /* node_get_overview (shell/node.h) */
+struct node_overview;
 
 /* Errors: NOMEM. */
 int node_overview_new(struct node *node, struct node_overview **ret_overview);
@@ -56,5 +56,10 @@ struct node_overview_content {
 };
 size_t node_overview_copies_count(struct node_overview *overview,
                                   struct node_overview_content ret_contents[NODE_SUBJECTS_MAX]);
+
+#define NODE_MODULE_OVERVIEW 64
+
+extern const struct node_service NODE_OVERVIEW_SERVICE;
+struct node_overview *node_get_overview(struct node *node);
 
 #endif

@@ -1,5 +1,7 @@
 #include "services/purge/survey.h"
 
+#include "backends/store/wipe.h"
+#include "daemon/shell/node_service.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/scope.h"
 #include "replica/purge.h"
@@ -21,7 +23,8 @@ static struct node_survey_report own_report(struct node *node, const struct repl
         return report;
     report.digest = replica_purge_state(replica)->digest;
     report.copies_n = replica_purge_state(replica)->copies_n;
-    report.store = node_purge_examine_store(node);
+    report.store.has_failed = node_purge_has_failed(node);
+    report.store.has_quarantine = store_wipe_has_quarantine(node_get_store(node));
     report.is_bucket_clean = gossip_peer_bucket_is_wiped(peer, volume, &reason);
     snprintf(report.bucket_reason, sizeof report.bucket_reason, "%s", reason == NULL ? "" : reason);
     return report;
@@ -72,13 +75,19 @@ static void ask_member(struct node_survey *survey, struct node_survey_member *me
     }
 }
 
+static struct node_survey **running_surveys(struct node *node)
+{
+    struct node_surveys *surveys = node_service_find(node, &NODE_SURVEY_SERVICE);
+    return &surveys->running;
+}
+
 int node_survey_start(struct node_survey *survey, struct node *node, const struct gossip_volume *volume,
                       const struct replica_id *id)
 {
     struct replica_buffer question;
     struct gossip_seats seats;
-    *survey = (struct node_survey){.node = node, .next = *node_purge_surveys(node), .id = *id};
-    *node_purge_surveys(node) = survey;
+    *survey = (struct node_survey){.node = node, .next = *running_surveys(node), .id = *id};
+    *running_surveys(node) = survey;
     gossip_configuration_seats(&volume->configuration, &seats);
     if (list_members(survey, gossip_peer_member(node_get_peer(node)), &seats) != 0)
         return REPLICA_E_NOMEM;
@@ -97,7 +106,7 @@ void node_survey_close(struct node_survey *survey)
     struct node_survey **at;
     if (survey->node == NULL)
         return;
-    for (at = node_purge_surveys(survey->node); *at != survey;)
+    for (at = running_surveys(survey->node); *at != survey;)
         at = &(*at)->next;
     *at = survey->next;
     free(survey->members);
@@ -223,7 +232,15 @@ void node_survey_receive(struct node *node, const struct gossip_message *message
         return;
     if (message->type == SURVEY_ASK)
         answer_survey(node, message->from, &id, &reader);
-    for (struct node_survey *survey = *node_purge_surveys(node); survey != NULL; survey = survey->next)
+    for (struct node_survey *survey = *running_surveys(node); survey != NULL; survey = survey->next)
         if (message->type == SURVEY_REPORT && replica_id_equal(&survey->id, &id))
             take_report(survey, &message->from->store, &reader);
 }
+
+static void on_receive(void *self, const struct gossip_message *message)
+{
+    const struct node_surveys *surveys = self;
+    node_survey_receive(surveys->node, message);
+}
+
+const struct node_service NODE_SURVEY_SERVICE = {.module = NODE_MODULE_PURGE, .receive = on_receive};

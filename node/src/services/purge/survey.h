@@ -51,8 +51,12 @@ bool node_survey_read_report(struct replica_pack_reader *reader, struct node_sur
 /* Handles a message of NODE_MODULE_PURGE. Malformed ones are ignored. */
 void node_survey_receive(struct node *node, const struct gossip_message *message);
 
-/* The head of the list of running surveys, which the shell keeps. */
-struct node_survey **node_purge_surveys(struct node *node);
-struct node_survey_store node_purge_examine_store(const struct node *node);
+/* The service's object. */
+struct node_surveys {
+    struct node *node;
+    struct node_survey *running;
+};
+
+extern const struct node_service NODE_SURVEY_SERVICE;
 
 #endif

@@ -15,6 +15,7 @@ static const struct replica_content_id CONTENT = {.root = {1}, .length = 1024 * 
 static struct node_store store;
 static struct node_config config;
 static struct node node;
+static struct node_files *files;
 static struct node_file *file;
 static uint64_t now_ms;
 static struct file_chunks reports[REPORTS_MAX];
@@ -50,14 +51,14 @@ static int open_file(void **state)
     now_ms = 1000;
     assert_int_equal(replica_contents_begin(store.contents, &CONTENT), 0);
     assert_int_equal(node_loop_new(&node.loop), 0);
-    assert_int_equal(node_files_new(&node, &node.files), 0);
-    return node_files_open(node.files, &(struct node_file_origin){0}, &entry, &file);
+    assert_int_equal(node_files_new(&node, &files), 0);
+    return node_files_open(files, &(struct node_file_origin){0}, &entry, &file);
 }
 
 static int close_file(void **state)
 {
     node_files_release(&file);
-    node_files_destroy(&node.files);
+    node_files_destroy(&files);
     node_loop_destroy(&node.loop);
     return teardown(state);
 }

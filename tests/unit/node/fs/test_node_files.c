@@ -1,6 +1,7 @@
 /* Files of a real node, as a mount uses them: from threads beside its loop, which runs in this process. */
 #include "power_fixture.h"
 
+#include "assembly.h"
 #include "fs/files/files.h"
 
 #include <fcntl.h>
@@ -37,7 +38,7 @@ static struct inside *start(struct fixture *fixture)
     char *message = NULL;
     inside->fixture = fixture;
     assert_int_equal(fixture_configure(fixture, &inside->config, &message), 0);
-    if (node_new(&inside->config, &inside->node, &message) != 0)
+    if (node_new(&NODE_ASSEMBLY, &inside->config, &inside->node, &message) != 0)
         fail_msg("%s", message);
     pthread_create(&inside->thread, NULL, run_node, inside);
     fixture->remora = fixture_connect(fixture);

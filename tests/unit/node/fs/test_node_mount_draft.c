@@ -15,6 +15,7 @@
 
 void __wrap_node_file_begin(struct node_file_beginning *beginning);
 
+static struct node_files *files;
 static struct node_loop *loop;
 static sem_t is_acting, goes_on;
 static unsigned begins, acts, answers;
@@ -71,7 +72,7 @@ static struct mount_inode *open_file(struct node_mount *mount)
     struct mount_inode *inode;
     struct node_file *file;
     assert_int_equal(mount_inodes_bind(&mount->inodes, &mount->inodes.root, "f", 1, &found, &inode), 0);
-    assert_int_equal(node_files_open(mount->node->files, &mount->origin, &entry, &file), 0);
+    assert_int_equal(node_files_open(files, &mount->origin, &entry, &file), 0);
     mount_file_adopt(mount, inode, &file, true);
     return inode;
 }
@@ -91,7 +92,8 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
     node->store = &store;
     node->config = &config;
     assert_int_equal(node_workers_new(loop, "worker", 1, &node->workers), 0);
-    assert_int_equal(node_files_new(node, &node->files), 0);
+    assert_int_equal(node_files_new(node, &files), 0);
+    node_service_register(node, &NODE_FILES_SERVICE, &files);
     mount->node = node;
     mount->mounts = &mounts;
     mount->state = MOUNT_LIVE;
@@ -117,7 +119,7 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
     mount_inodes_close(&mount->inodes);
     pthread_mutex_destroy(&mount->lock);
     free(mount);
-    node_files_destroy(&node->files);
+    node_files_destroy(&files);
     node_loop_destroy(&loop);
     free(node);
 }

@@ -3,6 +3,7 @@
 #include "fs/mount/writers.h"
 
 #include "daemon/shell/node.h"
+#include "daemon/shell/node_service.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 
@@ -23,39 +24,10 @@ int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mount
     return 0;
 }
 
-void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), void *context)
-{
-    (void)mounts;
-    left(context);
-}
-
-void node_mounts_keep(struct node_mounts *mounts)
-{
-    (void)mounts;
-}
-
-void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *context), void *context)
-{
-    (void)mounts;
-    done(context);
-}
-
 bool node_mounts_are_pending(const struct node_mounts *mounts)
 {
     (void)mounts;
     return false;
-}
-
-void node_mounts_stamp(struct node_mounts *mounts, struct replica_kv_batch *log)
-{
-    (void)mounts;
-    (void)log;
-}
-
-void node_mounts_list_drafts(struct node_mounts *mounts, struct replica_buffer *drafts)
-{
-    (void)mounts;
-    (void)drafts;
 }
 
 void node_mounts_stop(struct node_mounts *mounts)
@@ -110,12 +82,6 @@ const char *node_mounts_path(const struct node_mounts *mounts, const struct repl
     return NULL;
 }
 
-void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log)
-{
-    (void)mounts;
-    (void)log;
-}
-
 void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *view, const uint8_t *answer,
                           size_t n)
 {
@@ -125,15 +91,6 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
     (void)n;
 }
 
-void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
-                         const struct replica_blob *blob)
-{
-    (void)mounts;
-    (void)view;
-    (void)draft;
-    (void)blob;
-}
-
 bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view)
 {
     (void)mounts;
@@ -141,37 +98,9 @@ bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view
     return false;
 }
 
-uint32_t node_mounts_take_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t fallback)
-{
-    (void)mounts, (void)view;
-    return fallback;
-}
-
 void node_mounts_note_writer(struct node_mounts *mounts, const struct replica_id *view, uint32_t uid)
 {
     (void)mounts, (void)view, (void)uid;
-}
-
-void node_mounts_note_published(struct node_mounts *mounts, const struct replica_id *view)
-{
-    (void)mounts, (void)view;
-}
-
-bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view, void (*done)(void *context),
-                       void *context)
-{
-    (void)mounts;
-    (void)view;
-    (void)done;
-    (void)context;
-    return false;
-}
-
-bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request)
-{
-    (void)mounts;
-    (void)request;
-    return false;
 }
 
 bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
@@ -248,4 +177,12 @@ struct node_file_tracker *node_mounts_share_tracker(struct node_mounts_share *sh
 void node_mounts_share_close(struct node_mounts_share **share)
 {
     (void)share;
+}
+
+const struct node_service NODE_MOUNTS_SERVICE = {0};
+
+struct node_mounts *node_get_mounts(struct node *node)
+{
+    (void)node;
+    return NULL;
 }

@@ -1,0 +1,162 @@
+/* The one place that knows all services of a node, and the order in which they start and end. */
+#include "assembly.h"
+
+#include "backends/store/store.h"
+#include "daemon/audit/life.h"
+#include "daemon/revocation/revoker.h"
+#include "fs/files/files.h"
+#include "fs/mount/mount.h"
+#include "platform/process/complain.h"
+#include "services/api/api.h"
+#include "services/bench/link.h"
+#include "services/dashboard/dashboard.h"
+#include "services/lease/lease.h"
+#include "services/mirror/mirror.h"
+#include "services/overview/overview.h"
+#include "services/purge/survey.h"
+
+#include <stdlib.h>
+
+struct parts {
+    struct node_bench_link *bench_link; /* The first three outlive the transport, whose threads use them. */
+    struct node_revoker *revoker;
+    struct node_audit *audit;
+    struct node_files *files;
+    struct node_mounts *mounts;
+    struct node_leases *leases;
+    struct node_overview *overview;
+    struct node_surveys *surveys, surveys_storage;
+    struct node_dashboard *dashboard; /* NULL without --http */
+    struct mirror *mirror;            /* NULL without --hub */
+    struct node_api *api;
+};
+
+static void register_services(struct node *node, struct parts *parts)
+{
+    node_service_register(node, &NODE_BENCH_LINK_SERVICE, &parts->bench_link);
+    node_service_register(node, &NODE_REVOKER_SERVICE, &parts->revoker);
+    node_service_register(node, &NODE_AUDIT_SERVICE, &parts->audit);
+    node_service_register(node, &NODE_FILES_SERVICE, &parts->files);
+    node_service_register(node, &NODE_MOUNTS_SERVICE, &parts->mounts);
+    node_service_register(node, &NODE_LEASE_SERVICE, &parts->leases);
+    node_service_register(node, &NODE_OVERVIEW_SERVICE, &parts->overview);
+    node_service_register(node, &NODE_SURVEY_SERVICE, &parts->surveys);
+    node_service_register(node, &NODE_DASHBOARD_SERVICE, &parts->dashboard);
+    node_service_register(node, &NODE_MIRROR_SERVICE, &parts->mirror);
+    node_service_register(node, &NODE_API_SERVICE, &parts->api);
+}
+
+static int start_with_keys(struct node *node, struct parts *parts, char **ret_message)
+{
+    int rv = node_bench_link_new(node, &parts->bench_link);
+    if (rv == 0)
+        rv = node_revoker_new(node, &parts->revoker);
+    if (rv != 0)
+        return rv;
+    node_keys_enforce(node, node_revoker_set(parts->revoker));
+    return node_api_socket_check(node_get_config(node)->socket, ret_message);
+}
+
+static int connect_visitor(void *node, const struct node_visitor *visitor, int *ret_fd)
+{
+    struct node_api *api = node_service_find(node, &NODE_API_SERVICE);
+    return api == NULL ? REPLICA_E_UNAVAILABLE : node_api_connect(api, visitor, ret_fd);
+}
+
+static void record_refusal(void *node, const char *reason)
+{
+    audit_events_dashboard_refused(node_get_audit(node), reason);
+}
+
+static int take_ports(struct node *node, struct parts *parts, char **ret_message)
+{
+    const struct node_config *config = node_get_config(node);
+    const struct node_dashboard_options options = {.address = config->http,
+                                                   .public_url = config->http_url,
+                                                   .connect = connect_visitor,
+                                                   .write_metrics = node_metrics_write,
+                                                   .on_refused = record_refusal,
+                                                   .context = node};
+    char *reason = NULL;
+    int rv = 0;
+    if (config->http != NULL)
+        rv = node_dashboard_new(node_get_loop(node), &options, &parts->dashboard, &reason);
+    if (rv != 0 && reason != NULL)
+        rv = node_complain(rv, ret_message, "http: %s", reason);
+    free(reason);
+    return rv == 0 && config->hub.address != NULL ? mirror_new(config, &parts->mirror, ret_message) : rv;
+}
+
+static int start_with_store(struct node *node, struct parts *parts, char **ret_message)
+{
+    const struct node_store *store = node_get_store(node);
+    const struct audit_anchor_options options = {
+        .node = node, .store = store->id, .log = store->log, .apply = node_step_apply};
+    const int rv = node_revoker_load(parts->revoker, store->directory, ret_message);
+    return rv != 0 ? rv : audit_life_new(&options, &parts->audit);
+}
+
+static int start_serving(struct node *node, struct parts *parts, char **ret_message)
+{
+    int rv = node_files_new(node, &parts->files);
+    parts->surveys = &parts->surveys_storage;
+    parts->surveys->node = node;
+    if (rv == 0)
+        rv = node_lease_new(node, node_get_principal(node), &parts->leases);
+    if (rv == 0)
+        rv = node_overview_new(node, &parts->overview);
+    if (rv == 0)
+        rv = node_api_new(node, node_get_config(node)->socket, &parts->api, ret_message);
+    return rv == 0 && parts->mirror != NULL ? mirror_start(parts->mirror, parts->audit) : rv;
+}
+
+static int start_stage(struct node *node, void *context, enum node_start_stage stage, char **ret_message)
+{
+    struct parts *parts = context;
+    switch (stage) {
+    case NODE_START_KEYS:
+        register_services(node, parts);
+        return start_with_keys(node, parts, ret_message);
+    case NODE_START_PORTS:
+        return take_ports(node, parts, ret_message);
+    case NODE_START_STORE:
+        return start_with_store(node, parts, ret_message);
+    case NODE_START_PEER:
+        return node_mounts_new(node, node_get_store(node)->log, &parts->mounts);
+    case NODE_START_MAP:
+        return start_serving(node, parts, ret_message);
+    }
+    abort();
+}
+
+static void end_stage(void *context, enum node_end_stage stage)
+{
+    struct parts *parts = context;
+    switch (stage) {
+    case NODE_END_STEPS:
+        node_dashboard_destroy(&parts->dashboard);
+        mirror_destroy(&parts->mirror);
+        if (parts->api != NULL)
+            node_api_give_up(parts->api);
+        if (parts->mounts != NULL)
+            node_mounts_stop(parts->mounts);
+        audit_life_stop(parts->audit);
+        break;
+    case NODE_END_THREADS:
+        if (parts->api != NULL)
+            node_api_destroy(&parts->api);
+        break;
+    case NODE_END_REQUESTS:
+        node_mounts_destroy(&parts->mounts);
+        node_files_destroy(&parts->files);
+        node_lease_destroy(&parts->leases);
+        node_overview_destroy(&parts->overview);
+        node_bench_link_destroy(&parts->bench_link);
+        node_revoker_destroy(&parts->revoker);
+        audit_life_destroy(&parts->audit);
+        break;
+    }
+}
+
+const struct node_assembly NODE_ASSEMBLY = {
+    .size = sizeof(struct parts), .start = start_stage, .end = end_stage};

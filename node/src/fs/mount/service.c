@@ -1,0 +1,89 @@
+/* The hooks through which the shell reaches the mounts. */
+#include "daemon/shell/node_service.h"
+#include "fs/mount/mount.h"
+#include "fs/mount/writers.h"
+
+static void on_before_write(void *mounts, struct replica_kv_batch *log)
+{
+    node_mounts_stamp(mounts, log);
+}
+
+static void on_after_write(void *mounts, const struct replica_kv_batch *log)
+{
+    node_mounts_stepped(mounts, log);
+}
+
+static uint32_t on_take_writer(void *mounts, const struct replica_id *view, uint32_t fallback)
+{
+    return node_mounts_take_writer(mounts, view, fallback);
+}
+
+static bool on_flush(void *mounts, const struct replica_id *view, void (*done)(void *context), void *context)
+{
+    return node_mounts_flush(mounts, view, done, context);
+}
+
+static void on_committed(void *mounts, const struct replica_id *view, const uint8_t *result, size_t n)
+{
+    (void)result;
+    (void)n;
+    node_mounts_note_published(mounts, view);
+}
+
+static bool on_take_reload(void *mounts, const struct gossip_peer_request *request)
+{
+    return node_mounts_reload(mounts, request);
+}
+
+static void on_list_open_drafts(void *mounts, struct replica_buffer *numbers)
+{
+    node_mounts_list_drafts(mounts, numbers);
+}
+
+static void on_settled(void *mounts, const struct replica_id *view, uint64_t draft,
+                       const struct replica_blob *blob)
+{
+    node_mounts_settled(mounts, view, draft, blob);
+}
+
+static void on_drain(void *mounts, bool keeps, void (*done)(void *context), void *context)
+{
+    if (keeps)
+        node_mounts_keep(mounts);
+    node_mounts_leave(mounts, done, context);
+}
+
+static bool on_keeps_view(void *mounts, const struct replica_id *view)
+{
+    return node_mounts_path(mounts, view) != NULL;
+}
+
+static bool on_defers_commit(void *mounts, const struct replica_id *view)
+{
+    return node_mounts_defer(mounts, view);
+}
+
+static void on_write_back(void *mounts, void (*done)(void *context), void *context)
+{
+    node_mounts_write_back(mounts, done, context);
+}
+
+const struct node_service NODE_MOUNTS_SERVICE = {
+    .before_write = on_before_write,
+    .after_write = on_after_write,
+    .take_writer = on_take_writer,
+    .flush = on_flush,
+    .committed = on_committed,
+    .take_reload = on_take_reload,
+    .list_open_drafts = on_list_open_drafts,
+    .settled = on_settled,
+    .drain = on_drain,
+    .keeps_view = on_keeps_view,
+    .defers_commit = on_defers_commit,
+    .write_back = on_write_back,
+};
+
+struct node_mounts *node_get_mounts(struct node *node)
+{
+    return node_service_find(node, &NODE_MOUNTS_SERVICE);
+}

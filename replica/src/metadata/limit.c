@@ -4,6 +4,7 @@
 
 #include "metadata/catalog/catalog.h"
 #include "metadata/map/map.h"
+#include "metadata/volume/volume.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -74,7 +75,7 @@ static int check_inodes(const struct replica_volume *volume, uint64_t added, uin
 {
     const uint64_t inodes = replica_volume_state(volume)->totals.inodes + added;
     uint64_t of_catalog = 0;
-    const int rv = inodes > inodes_max ? catalog_count_entries(volume, reads, &of_catalog) : 0;
+    const int rv = inodes > inodes_max ? bookkeeping_count_entries(volume, reads, &of_catalog) : 0;
     return rv == 0 && inodes > inodes_max + of_catalog ? REPLICA_E_LIMIT : rv;
 }
 

@@ -258,6 +258,9 @@ void draft_derived_name(uint64_t number, const char *end,
 int draft_derived_load(struct files *files, uint64_t number);
 void draft_derived_close_all(struct files *files);
 
+/* draft_files.c: the name of a draft's file in draft/. */
+void draft_files_name(uint64_t number, char ret_name[FILES_NAME_MAX]);
+
 /* draft_whole.c */
 /* A draft at rest that has a base becomes a content. Errors: those of replica_contents_files_ingest_draft;
  * ABSENT. */

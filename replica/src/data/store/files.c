@@ -1,5 +1,5 @@
 /* The store of a node: its directories on the file system. */
-#include "data/draft/draft.h"
+#include "data/store/files.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -24,80 +24,11 @@ uint64_t replica_contents_files_hashed(const struct replica_contents *contents)
     return atomic_load(&files_of(contents)->hashed);
 }
 
-/* Opening and closing */
-
-static void destroy(struct replica_contents *contents)
-{
-    struct files *files = files_of(contents);
-    const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
-    draft_derived_close_all(files);
-    draft_close_all(files);
-    store_close(&files->store);
-    for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
-    files->store.disk->ops->destroy(files->store.disk);
-    pthread_mutex_destroy(&files->drafts_lock);
-    pthread_mutex_destroy(&files->slabs_lock);
-    free(files);
-}
-
 struct files *files_of(const struct replica_contents *contents)
 {
-    assert(contents->ops->destroy == destroy);
-    return (struct files *)contents;
-}
-
-static int open_directory(const struct files *files, const char *name, int *ret_fd)
-{
-    if (mkdirat(files->directory, name, 0700) != 0 && errno != EEXIST)
-        return files_errno();
-    *ret_fd = openat(files->directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return *ret_fd >= 0 ? 0 : files_errno();
-}
-
-static int open_directories(struct files *files)
-{
-    int rv = open_directory(files, "draft", &files->draft);
-    if (rv == 0)
-        rv = open_directory(files, "quarantine", &files->quarantine);
-    if (rv == 0)
-        rv = open_directory(files, "data", &files->data);
-    return rv != 0 ? rv : open_directory(files, "tmp", &files->temporary);
-}
-
-int replica_contents_files_open(const char *path, const struct replica_contents_options *options,
-                                struct replica_contents **ret_contents)
-{
-    struct files *files = calloc(1, sizeof *files);
-    struct replica_disk *disk;
-    int rv = files == NULL ? REPLICA_E_NOMEM : replica_disk_posix_open(path, &disk);
-    if (rv != 0) {
-        free(files);
-        return rv;
-    }
-    rv = store_init(&files->store, disk, options);
-    files->ops = store_ops;
-    files->ops.is_derived = draft_derived_exists;
-    files->ops.derived_base = draft_derived_base;
-    files->ops.derived_page = draft_derived_page;
-    files->ops.destroy = destroy;
-    files->store.base.ops = &files->ops;
-    files->directory = replica_disk_posix_root(disk);
-    files->draft = files->quarantine = files->data = files->temporary = -1;
-    pthread_mutex_init(&files->drafts_lock, NULL);
-    pthread_mutex_init(&files->slabs_lock, NULL);
-    if (rv == 0)
-        rv = open_directories(files);
-    if (rv == 0)
-        rv = store_recover(&files->store);
-    if (rv == 0)
-        rv = draft_small_load_all(files);
-    if (rv != 0)
-        destroy(&files->store.base);
-    else
-        *ret_contents = &files->store.base;
-    return rv;
+    struct files *files = (struct files *)contents;
+    assert(contents->ops == &files->ops);
+    return files;
 }
 
 /* Directories that somebody has removed */

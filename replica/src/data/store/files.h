@@ -46,7 +46,6 @@ static inline bool files_is_held(pthread_mutex_t *lock)
     return false;
 }
 
-void draft_files_name(uint64_t number, char ret_name[FILES_NAME_MAX]); /* draft/NAME */
 int files_errno(void);
 /* Creates a file in tmp/ for reading and writing. The caller removes the path, which is relative to files->directory. */
 int files_make_temporary(struct files *files, char ret_path[STORE_PATH_MAX], int *ret_fd);

@@ -2,7 +2,6 @@
 #include "replica/contents_files_write.h"
 #include "replica/disk.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +13,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define WRITERS 61 /* Files that are written at once rarely share one. */
+#define LARGE_WRITE_MIN (1u << 20) /* Smaller writes gain nothing from replica_file_write. */
+#define WRITERS         61         /* Files that are written at once rarely share one. */
 
 struct posix_disk {
     struct replica_disk base;
@@ -69,7 +69,7 @@ static int read_file(struct replica_disk *disk, int file, void *data, size_t n, 
 static int write_file(struct replica_disk *disk, int file, const void *data, size_t n, uint64_t offset)
 {
     struct stat status;
-    if (n < REPLICA_CHUNK_SIZE || fstat(file, &status) != 0 || (uint64_t)status.st_size < offset + n)
+    if (n < LARGE_WRITE_MIN || fstat(file, &status) != 0 || (uint64_t)status.st_size < offset + n)
         return replica_file_write_all(file, data, n, offset);
     return replica_file_write(&((struct posix_disk *)disk)->writers[status.st_ino % WRITERS], file, data, n,
                               offset);

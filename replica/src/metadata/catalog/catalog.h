@@ -19,10 +19,6 @@
 int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,
                            char ret_path[CATALOG_PATH_SIZE]);
 
-struct replica_volume;
-/* The live entries at applied_seq. Errors: CORRUPT, IO, NOMEM. */
-int catalog_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n);
-
 enum catalog_change {
     CATALOG_CHANGE_ADDITION, /* of an object or a location */
     CATALOG_CHANGE_MARK,

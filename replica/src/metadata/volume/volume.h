@@ -70,6 +70,8 @@ struct volume_bookkeeping {
     uint64_t last_commit_seq;
     uint8_t is_catalog[VOLUME_BOOKKEEPING_PLACES / 8]; /* a ring of bits, by apply_seq */
 };
+/* The live entries of the catalog and of purges at applied_seq. Errors: CORRUPT, IO, NOMEM. */
+int bookkeeping_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n);
 /* The delta has just been applied. */
 void volume_bookkeeping_note(struct replica_volume *volume, const struct replica_delta *delta);
 
@@ -82,13 +84,15 @@ struct volume_horizon {
     uint64_t voters_seq;
 };
 
-/* purge/purge.c */
+/* purge.c */
+#define PURGE_RECORDS ((struct replica_path){REPLICA_PURGE_RECORDS, sizeof REPLICA_PURGE_RECORDS - 1})
 struct volume_purge {
     struct replica_purge_state state;
     bool is_checked; /* state.is_due accounts for all records in the map. */
     uint64_t
         lowest_hlc; /* of the commits that were applied since the last pass began; 0: that pass is outdated */
 };
+void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log);
 int purge_load(struct replica_volume *volume, const struct replica_buffer *value);
 /* A commit has been applied, or an image adopted. */
 void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purge,

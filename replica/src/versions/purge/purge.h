@@ -7,7 +7,6 @@
 #include "replica/op_list.h"
 #include "replica/purge_pass.h"
 
-#define PURGE_RECORDS      ((struct replica_path){REPLICA_PURGE_RECORDS, sizeof REPLICA_PURGE_RECORDS - 1})
 #define PURGE_KEY_HEAD     (1 + REPLICA_ID_SIZE) /* a prefix, and the id of a volume or view */
 #define PURGE_STEP_RECORDS 500 /* Each costs a few hashes, so a step takes about a millisecond. */
 
@@ -69,9 +68,6 @@ struct purge_scan {
 /* Visits up to max records of a map, a layer or an overlay from *position on, or from the first one if that has another prefix.
  * Returns AGAIN, the first non-zero result of visit (that record comes again), or 0 with an empty position. */
 int purge_scan_some(const struct purge_scan *scan, struct map_key *position, size_t max);
-
-/* purge.c */
-void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log);
 
 /* The delta or proposal whose ops are being examined. */
 struct purge_ops {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-int catalog_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n)
+int bookkeeping_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n)
 {
     static const char *const DIRECTORIES[] = {CATALOG_OBJECTS, CATALOG_LOCATIONS, CATALOG_RETIRED,
                                               REPLICA_PURGE_RECORDS};
@@ -28,7 +28,7 @@ uint64_t replica_bookkeeping_inodes_without(const struct replica_volume *volume)
     const uint64_t inodes = volume->state.totals.inodes;
     size_t reads = 0;
     uint64_t n;
-    return !volume->state.map_lost && catalog_count_entries(volume, &reads, &n) == 0 && n <= inodes
+    return !volume->state.map_lost && bookkeeping_count_entries(volume, &reads, &n) == 0 && n <= inodes
                ? inodes - n
                : inodes;
 }

@@ -1,6 +1,7 @@
 /* A replica's durable state of purges, and what makes a pass due. */
-#include "versions/purge/purge.h"
+#include "metadata/volume/volume.h"
 
+#include "replica/error.h"
 #include "replica/mutant.h"
 
 #define STATE_ITEMS 10

@@ -30,6 +30,7 @@ struct replica_archive {
     uint64_t end_seq;    /* Later places were not examined. */
 };
 /* One item. Errors: MALFORMED. */
+void replica_archive_code(struct replica_codec *c, struct replica_archive *archive);
 void replica_archive_pack(struct replica_buffer *out, const struct replica_archive *archive);
 int replica_archive_read(struct replica_pack_reader *reader, struct replica_archive *ret_archive);
 

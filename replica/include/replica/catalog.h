@@ -104,6 +104,7 @@ int replica_catalog_edit_forget_retired(struct replica_op_list *list, const stru
 int replica_catalog_edit_mark(struct replica_op_list *list);
 
 /* A location as one item of a message. Errors: MALFORMED, also for an extent that is not sound. */
+void replica_catalog_code_location(struct replica_codec *c, struct replica_location *location);
 void replica_catalog_edit_pack_location(struct replica_buffer *out, const struct replica_location *location);
 int replica_catalog_read_location(struct replica_pack_reader *reader, struct replica_location *ret_location);
 

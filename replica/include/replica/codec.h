@@ -73,6 +73,8 @@ bool replica_codec_require(struct replica_codec *c, bool is_valid);
 
 /* A record is an array of fields. `end` skips the fields of a newer version, and `end_exact` refuses them. */
 void replica_codec_begin(struct replica_codec *c);
+void replica_codec_begin_up_to(struct replica_codec *c,
+                               size_t fields_max); /* instead of REPLICA_CODEC_FIELDS_MAX */
 void replica_codec_end(struct replica_codec *c);
 void replica_codec_end_exact(struct replica_codec *c);
 
@@ -105,6 +107,8 @@ void replica_codec_bool(struct replica_codec *c, bool *value);
 /* At most max bytes. Decoded bytes are borrowed from the input. */
 void replica_codec_bin(struct replica_codec *c, const uint8_t **data, size_t *n, size_t max);
 void replica_codec_str(struct replica_codec *c, const char **text, size_t *n, size_t max);
+/* A binary of *n bytes in an array of `capacity` bytes. */
+void replica_codec_bin_copy(struct replica_codec *c, void *data, size_t *n, size_t capacity);
 /* A binary of exactly n bytes. */
 void replica_codec_bytes(struct replica_codec *c, void *data, size_t n);
 /* A C string in an array of `capacity` bytes. Decoding refuses a NUL inside the string. */

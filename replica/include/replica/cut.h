@@ -66,6 +66,7 @@ void replica_cut_init_time(struct replica_cut *cut, enum replica_cut_goal goal, 
 int replica_cut_step(const struct replica_volume *volume, const struct replica_kv_batch *pending,
                      struct replica_cut *cut, struct replica_buffer *part, size_t *reads);
 
+void replica_cut_code(struct replica_codec *c, struct replica_cut *cut);
 void replica_cut_pack(struct replica_buffer *out, const struct replica_cut *cut);
 /* Errors: MALFORMED. */
 int replica_cut_read(struct replica_pack_reader *reader, struct replica_cut *ret_cut);

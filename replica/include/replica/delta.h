@@ -59,6 +59,7 @@ struct replica_op {
     struct replica_entry entry;
 };
 
+void replica_op_code(struct replica_codec *c, struct replica_op *op);
 void replica_op_pack(struct replica_buffer *out, const struct replica_op *op);
 /* Whether a volume may have it: its path is canonical, its entry of a kind that can be there, and names no
  * draft, which would be a file of whoever reads it. */

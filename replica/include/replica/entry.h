@@ -2,7 +2,7 @@
 #ifndef REPLICA_ENTRY_H
 #define REPLICA_ENTRY_H
 
-#include "replica/pack.h"
+#include "replica/codec.h"
 
 #define REPLICA_INLINE_MAX     256  /* bytes small enough to live in the entry */
 #define REPLICA_SYMLINK_MAX    4096 /* as Linux */
@@ -51,6 +51,10 @@ struct replica_entry {
         *xattrs; /* encoded, borrowed: a MessagePack array of name, value, name, value …; NULL: none */
     size_t xattrs_size;
 };
+
+/* Decoding checks the entry. `code_optional` represents an entry of kind 0 as nil. */
+void replica_entry_code(struct replica_codec *c, struct replica_entry *entry);
+void replica_entry_code_optional(struct replica_codec *c, struct replica_entry *entry);
 
 /* Appends the encoding (docs/storage-format.md). entry must be valid (replica_entry_check). */
 void replica_entry_pack(struct replica_buffer *out, const struct replica_entry *entry);

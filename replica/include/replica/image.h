@@ -31,6 +31,7 @@ struct replica_image {
     uint64_t floor; /* removals up to this hlc may have been forgotten */
 };
 void replica_image_give_description(const struct replica_volume *volume, struct replica_image *ret_image);
+void replica_image_code(struct replica_codec *c, struct replica_image *image);
 void replica_image_pack(struct replica_buffer *out, const struct replica_image *image);
 int replica_image_read(struct replica_pack_reader *reader,
                        struct replica_image *ret_image); /* Errors: MALFORMED */

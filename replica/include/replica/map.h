@@ -72,8 +72,7 @@ struct replica_totals {
     uint8_t state_hash
         [REPLICA_HASH_SIZE]; /* sum mod 2^256 of the hashes of the live winners (target, entry, stamp) */
 };
-void replica_totals_pack(struct replica_buffer *out, const struct replica_totals *totals);
-int replica_totals_read(struct replica_pack_reader *reader, struct replica_totals *ret_totals);
+void replica_totals_code(struct replica_codec *c, struct replica_totals *totals);
 
 /* Applies one op of a delta at apply_seq (> 0). Repeating it (a restart that applies again from an older
  * point) changes nothing, totals aside: those belong to the head that the caller restores. pending: the map

@@ -12,7 +12,7 @@
 #ifndef REPLICA_PROOF_H
 #define REPLICA_PROOF_H
 
-#include "replica/pack.h"
+#include "replica/codec.h"
 
 #define REPLICA_SECRET_SIZE 32
 #define REPLICA_PROOF_SIZE  16
@@ -33,6 +33,7 @@ void replica_proof_begin(struct replica_buffer *statement, const struct replica_
 void replica_proof_make(struct replica_buffer *statement, struct replica_proof *ret_proof);
 bool replica_proof_check(struct replica_buffer *statement, const struct replica_proof *proof);
 
+void replica_proof_code(struct replica_codec *c, struct replica_proof *proof);
 void replica_proof_pack(struct replica_buffer *out, const struct replica_proof *proof); /* bin 16 */
 int replica_proof_read(struct replica_pack_reader *reader, struct replica_proof *ret_proof);
 

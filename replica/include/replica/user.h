@@ -2,7 +2,7 @@
 #ifndef REPLICA_USER_H
 #define REPLICA_USER_H
 
-#include "replica/pack.h"
+#include "replica/codec.h"
 
 #define REPLICA_USER_NAME_MAX 32 /* as in useradd(8) */
 
@@ -18,5 +18,6 @@ struct replica_user replica_user_make(uint32_t uid, const char *name, size_t nam
 void replica_user_pack(struct replica_buffer *out, const struct replica_user *user);
 /* Reads one item. An invalid one is an unknown user, because older nodes skip it and all nodes must accept the same records. */
 struct replica_user replica_user_read(struct replica_pack_reader *reader);
+void replica_user_code(struct replica_codec *c, struct replica_user *user);
 
 #endif

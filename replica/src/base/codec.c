@@ -43,6 +43,11 @@ void replica_codec_begin(struct replica_codec *c)
     open_array(c, 0, REPLICA_CODEC_FIELDS_MAX);
 }
 
+void replica_codec_begin_up_to(struct replica_codec *c, size_t fields_max)
+{
+    open_array(c, 0, fields_max);
+}
+
 /* Replaces the header of an empty array, which replica_codec_begin wrote, now that the fields are counted. */
 static void rewrite_header(struct replica_buffer *out, const struct replica_codec_level *level)
 {
@@ -170,6 +175,14 @@ void replica_codec_constant(struct replica_codec *c, uint64_t value)
     uint64_t found = value;
     replica_codec_uint(c, &found, UINT64_MAX);
     replica_codec_require(c, found == value);
+}
+
+void replica_codec_bin_copy(struct replica_codec *c, void *data, size_t *n, size_t capacity)
+{
+    const uint8_t *found = data;
+    replica_codec_bin(c, &found, n, capacity);
+    if (replica_codec_is_decoding(c) && *n > 0)
+        memcpy(data, found, *n);
 }
 
 void replica_codec_bytes(struct replica_codec *c, void *data, size_t n)

@@ -40,3 +40,11 @@ struct replica_user replica_user_read(struct replica_pack_reader *reader)
         return (struct replica_user){.is_known = false};
     return replica_user_make((uint32_t)uid, name, name_size);
 }
+
+void replica_user_code(struct replica_codec *c, struct replica_user *user)
+{
+    if (replica_codec_count(c, 1))
+        *user = replica_user_read(c->reader);
+    else
+        replica_user_pack(c->out, user);
+}

@@ -9,8 +9,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define DELTA_ITEMS 12 /* a dot is two items; without the proof */
-
 #define TAG_ITEMS 3
 
 static void pack_tag_change(struct replica_buffer *out, const struct replica_tag_change *tag)
@@ -28,76 +26,26 @@ static void pack_tag_change(struct replica_buffer *out, const struct replica_tag
         replica_pack_bool(out, true);
 }
 
-void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
+static void code_ops(struct replica_codec *c, struct replica_delta *delta)
 {
-    static const struct replica_proof NO_PROOF; /* A delta without its dot must equal its proposal. */
-    const bool has_user = delta->user.is_known, has_tag = has_user || delta->tag.action != REPLICA_TAG_NONE,
-               has_message = has_tag || delta->message_size > 0,
-               has_proof = has_message || delta->dot.seq > 0;
-    assert(delta->carried_n <= REPLICA_CARRIED_MAX);
-    assert(delta->message_size <= REPLICA_MESSAGE_MAX);
-
-    replica_pack_array(out, (size_t)(DELTA_ITEMS + has_proof + has_message + has_tag + has_user));
-    replica_pack_id(out, &delta->volume);
-    replica_pack_id(out, &delta->commit);
-    replica_vector_pack(out, &delta->deps);
-    replica_pack_id(out, &delta->node);
-    replica_pack_uint(out, delta->time_ms);
-    replica_pack_uint(out, delta->op_count);
-    replica_pack_uint(out, delta->byte_count);
-    if (delta->ops != NULL)
-        replica_pack_bin(out, delta->ops, delta->ops_size);
-    else {
-        replica_pack_array(out, 1);
-        replica_pack_content_id(out, &delta->ops_content);
-    }
-    replica_pack_array(out, delta->carried_n * 2);
-    for (size_t i = 0; i < delta->carried_n; i++) {
-        replica_pack_content_id(out, &delta->carried[i].id);
-        replica_pack_bin(out, delta->carried[i].data, (size_t)delta->carried[i].id.length);
-    }
-    replica_pack_uint(out, delta->stamp_hlc);
-    replica_pack_dot(out, &delta->dot);
-    if (has_proof)
-        replica_proof_pack(out, delta->dot.seq > 0 ? &delta->proof : &NO_PROOF);
-    if (has_message)
-        replica_pack_str(out, delta->message, delta->message_size);
-    if (has_tag)
-        pack_tag_change(out, &delta->tag);
-    if (has_user)
-        replica_user_pack(out, &delta->user);
-}
-
-static void read_ops(struct replica_pack_reader *reader, struct replica_delta *delta)
-{
-    size_t n;
-    if (replica_pack_peek(reader) == REPLICA_PACK_BIN) {
-        replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &delta->ops, &delta->ops_size);
+    if (replica_codec_is_decoding(c) ? replica_pack_peek(c->reader) == REPLICA_PACK_BIN
+                                     : delta->ops != NULL) {
+        replica_codec_bin(c, &delta->ops, &delta->ops_size, REPLICA_DELTA_SIZE_MAX);
         return;
     }
-    replica_pack_read_array(reader, 1, &n);
-    if (n != 1)
-        reader->failed = true;
-    replica_pack_read_content_id(reader, &delta->ops_content);
-    if (delta->ops_content.length == 0 || delta->ops_content.length > REPLICA_OPS_SIZE_MAX)
-        reader->failed = true;
+    replica_codec_begin(c);
+    replica_codec_content_id(c, &delta->ops_content);
+    replica_codec_require(c,
+                          delta->ops_content.length > 0 && delta->ops_content.length <= REPLICA_OPS_SIZE_MAX);
+    replica_codec_end_exact(c);
 }
 
-static void read_carried(struct replica_pack_reader *reader, struct replica_delta *delta)
+static void code_carried(struct replica_codec *c, struct replica_carried *carried)
 {
-    size_t n;
-
-    replica_pack_read_array(reader, 2 * REPLICA_CARRIED_MAX, &n);
-    if (n % 2 != 0)
-        reader->failed = true;
-    for (size_t i = 0; i < n / 2 && !reader->failed; i++) {
-        size_t size;
-        replica_pack_read_content_id(reader, &delta->carried[i].id);
-        replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &delta->carried[i].data, &size);
-        if (size != delta->carried[i].id.length || size == 0)
-            reader->failed = true;
-        delta->carried_n = i + 1;
-    }
+    replica_codec_content_id(c, &carried->id);
+    size_t size = (size_t)carried->id.length;
+    replica_codec_bin(c, &carried->data, &size, REPLICA_DELTA_SIZE_MAX);
+    replica_codec_require(c, size == carried->id.length && size > 0);
 }
 
 /* An invalid message is ignored. Older nodes skip this item, and all nodes must accept the same records. */
@@ -137,41 +85,64 @@ static void read_tag_change(struct replica_pack_reader *reader, struct replica_t
     memcpy(ret_tag->name, name.text, name.size);
 }
 
+/* The fields that later releases have appended. */
+static void code_additions(struct replica_codec *c, struct replica_delta *delta)
+{
+    struct replica_proof no_proof = {0}; /* A delta without its dot must equal its proposal. */
+    const bool has_user = delta->user.is_known, has_tag = has_user || delta->tag.action != REPLICA_TAG_NONE,
+               has_message = has_tag || delta->message_size > 0;
+    if (replica_codec_has_more(c, has_message || delta->dot.seq > 0))
+        replica_proof_code(c, replica_codec_is_decoding(c) || delta->dot.seq > 0 ? &delta->proof : &no_proof);
+    if (replica_codec_has_more(c, has_message)) {
+        if (replica_codec_count(c, 1))
+            read_message(c->reader, delta);
+        else
+            replica_pack_str(c->out, delta->message, delta->message_size);
+    }
+    if (replica_codec_has_more(c, has_tag)) {
+        if (replica_codec_count(c, 1))
+            read_tag_change(c->reader, &delta->tag);
+        else
+            pack_tag_change(c->out, &delta->tag);
+    }
+    if (replica_codec_has_more(c, has_user))
+        replica_user_code(c, &delta->user);
+}
+
+static void code_delta(struct replica_codec *c, struct replica_delta *delta)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &delta->volume);
+    replica_codec_id(c, &delta->commit);
+    replica_codec_require(c, !replica_id_is_zero(&delta->commit));
+    replica_codec_vector(c, &delta->deps);
+    replica_codec_id(c, &delta->node);
+    replica_codec_uint(c, &delta->time_ms, UINT64_MAX);
+    replica_codec_uint(c, &delta->op_count, UINT64_MAX);
+    replica_codec_uint(c, &delta->byte_count, UINT64_MAX);
+    code_ops(c, delta);
+    REPLICA_CODEC_EACH_OF (c, i, &delta->carried_n, REPLICA_CARRIED_MAX, 2)
+        code_carried(c, &delta->carried[i]);
+    replica_codec_uint(c, &delta->stamp_hlc, UINT64_MAX);
+    replica_codec_dot(c, &delta->dot);
+    code_additions(c, delta);
+    replica_codec_end(c);
+}
+
+void replica_delta_pack(struct replica_buffer *out, const struct replica_delta *delta)
+{
+    assert(delta->carried_n <= REPLICA_CARRIED_MAX);
+    assert(delta->message_size <= REPLICA_MESSAGE_MAX);
+    REPLICA_ENCODE(out, code_delta, delta);
+}
+
 int replica_delta_decode(const void *data, size_t n, struct replica_delta *ret_delta)
 {
-    struct replica_pack_reader reader;
-    size_t items;
     if (n > REPLICA_DELTA_SIZE_MAX)
         return REPLICA_E_TOOBIG;
     memset(ret_delta, 0, offsetof(struct replica_delta, carried));
-    replica_pack_reader_init(&reader, data, n);
-    replica_pack_read_array(&reader, 64, &items);
-    replica_pack_read_id(&reader, &ret_delta->volume);
-    replica_pack_read_id(&reader, &ret_delta->commit);
-    replica_vector_read(&reader, &ret_delta->deps);
-    replica_pack_read_id(&reader, &ret_delta->node);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_delta->time_ms);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_delta->op_count);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_delta->byte_count);
-    read_ops(&reader, ret_delta);
-    read_carried(&reader, ret_delta);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_delta->stamp_hlc);
-    replica_pack_read_dot(&reader, &ret_delta->dot);
     memset(&ret_delta->proof, 0, sizeof ret_delta->proof);
-    if (items > DELTA_ITEMS)
-        replica_proof_read(&reader, &ret_delta->proof);
-    if (items > DELTA_ITEMS + 1)
-        read_message(&reader, ret_delta);
-    if (items > DELTA_ITEMS + 2)
-        read_tag_change(&reader, &ret_delta->tag);
-    if (items > DELTA_ITEMS + 3)
-        ret_delta->user = replica_user_read(&reader);
-    for (size_t i = DELTA_ITEMS + 4; i < items && !reader.failed; i++)
-        replica_pack_skip(&reader);
-    if (items < DELTA_ITEMS || replica_pack_reader_finish(&reader) != 0 ||
-        replica_id_is_zero(&ret_delta->commit))
-        return REPLICA_E_MALFORMED;
-    return 0;
+    return REPLICA_DECODE(data, n, code_delta, ret_delta);
 }
 
 struct replica_stamp replica_delta_stamp(const struct replica_delta *delta)

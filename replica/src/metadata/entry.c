@@ -8,134 +8,77 @@
 #include <assert.h>
 #include <string.h>
 
-static size_t body_items(enum replica_kind kind)
+/* The type of the item tells the kind of the blob. */
+static void code_blob(struct replica_codec *c, struct replica_blob *blob)
 {
-    switch (kind) {
-    case REPLICA_KIND_FILE:
-    case REPLICA_KIND_CHARACTER_DEVICE:
-    case REPLICA_KIND_BLOCK_DEVICE:
-        return 2;
-    case REPLICA_KIND_SYMLINK:
-    case REPLICA_KIND_LINK:
-        return 1;
-    default:
-        return 0;
+    if (replica_codec_is_decoding(c)) {
+        const enum replica_pack_type type = replica_pack_peek(c->reader);
+        blob->kind = type == REPLICA_PACK_BIN     ? REPLICA_BLOB_INLINE
+                     : type == REPLICA_PACK_ARRAY ? REPLICA_BLOB_CONTENT
+                                                  : REPLICA_BLOB_DRAFT;
+    }
+    if (blob->kind == REPLICA_BLOB_INLINE) {
+        replica_codec_bin(c, &blob->data, &blob->size, REPLICA_INLINE_MAX);
+    } else if (blob->kind == REPLICA_BLOB_CONTENT) {
+        replica_codec_begin(c);
+        replica_codec_content_id(c, &blob->content);
+        replica_codec_end_exact(c);
+    } else {
+        replica_codec_uint(c, &blob->draft, UINT64_MAX);
     }
 }
 
-static void pack_file(struct replica_buffer *out, const struct replica_entry *entry)
+static void code_body(struct replica_codec *c, struct replica_entry *entry)
 {
-    replica_pack_uint(out, entry->size);
-    if (entry->blob.kind == REPLICA_BLOB_INLINE)
-        replica_pack_bin(out, entry->blob.data, entry->blob.size);
-    else if (entry->blob.kind == REPLICA_BLOB_CONTENT) {
-        replica_pack_array(out, 1);
-        replica_pack_content_id(out, &entry->blob.content);
-    } else
-        replica_pack_uint(out, entry->blob.draft);
+    if (entry->kind == REPLICA_KIND_FILE) {
+        replica_codec_uint(c, &entry->size, REPLICA_CONTENT_SIZE_MAX);
+        code_blob(c, &entry->blob);
+    } else if (entry->kind == REPLICA_KIND_SYMLINK) {
+        replica_codec_str(c, &entry->target, &entry->target_size, REPLICA_SYMLINK_MAX);
+    } else if (entry->kind == REPLICA_KIND_LINK) {
+        replica_codec_id(c, &entry->object);
+    } else if (entry->kind == REPLICA_KIND_CHARACTER_DEVICE || entry->kind == REPLICA_KIND_BLOCK_DEVICE) {
+        replica_codec_uint(c, &entry->major, UINT32_MAX);
+        replica_codec_uint(c, &entry->minor, UINT32_MAX);
+    }
+}
+
+void replica_entry_code(struct replica_codec *c, struct replica_entry *entry)
+{
+    if (replica_codec_is_decoding(c))
+        *entry = (struct replica_entry){0};
+    else
+        assert(entry->kind != 0);
+    replica_codec_begin(c);
+    replica_codec_uint(c, &entry->kind, REPLICA_KIND_LINK);
+    replica_codec_uint(c, &entry->mode, 07777);
+    replica_codec_uint(c, &entry->uid, UINT32_MAX);
+    replica_codec_uint(c, &entry->gid, UINT32_MAX);
+    replica_codec_int(c, &entry->mtime_ns);
+    replica_codec_bin(c, &entry->xattrs, &entry->xattrs_size, REPLICA_XATTRS_SIZE_MAX);
+    code_body(c, entry);
+    replica_codec_end(c);
+    if (replica_codec_is_decoding(c) && replica_codec_require(c, replica_entry_check(entry) == 0) &&
+        entry->xattrs_size == 0)
+        entry->xattrs = NULL;
+}
+
+void replica_entry_code_optional(struct replica_codec *c, struct replica_entry *entry)
+{
+    if (replica_codec_has_value(c, !replica_codec_is_decoding(c) && entry->kind != 0))
+        replica_entry_code(c, entry);
+    else if (replica_codec_is_decoding(c))
+        *entry = (struct replica_entry){0};
 }
 
 void replica_entry_pack(struct replica_buffer *out, const struct replica_entry *entry)
 {
-    assert(entry->kind != 0);
-    replica_pack_array(out, 6 + body_items(entry->kind));
-    replica_pack_uint(out, entry->kind);
-    replica_pack_uint(out, entry->mode);
-    replica_pack_uint(out, entry->uid);
-    replica_pack_uint(out, entry->gid);
-    replica_pack_int(out, entry->mtime_ns);
-    replica_pack_bin(out, entry->xattrs, entry->xattrs_size);
-    if (entry->kind == REPLICA_KIND_FILE)
-        pack_file(out, entry);
-    else if (entry->kind == REPLICA_KIND_SYMLINK)
-        replica_pack_str(out, entry->target, entry->target_size);
-    else if (entry->kind == REPLICA_KIND_LINK)
-        replica_pack_id(out, &entry->object);
-    else if (body_items(entry->kind) == 2) {
-        replica_pack_uint(out, entry->major);
-        replica_pack_uint(out, entry->minor);
-    }
-}
-
-static int read_file(struct replica_pack_reader *reader, struct replica_entry *entry)
-{
-    size_t n;
-    replica_pack_read_uint(reader, REPLICA_CONTENT_SIZE_MAX, &entry->size);
-    switch (replica_pack_peek(reader)) {
-    case REPLICA_PACK_BIN:
-        entry->blob.kind = REPLICA_BLOB_INLINE;
-        return replica_pack_read_bin(reader, REPLICA_INLINE_MAX, &entry->blob.data, &entry->blob.size);
-    case REPLICA_PACK_ARRAY:
-        entry->blob.kind = REPLICA_BLOB_CONTENT;
-        replica_pack_read_array(reader, 1, &n);
-        if (n != 1)
-            reader->failed = true;
-        return replica_pack_read_content_id(reader, &entry->blob.content);
-    default:
-        entry->blob.kind = REPLICA_BLOB_DRAFT;
-        return replica_pack_read_uint(reader, UINT64_MAX, &entry->blob.draft);
-    }
-}
-
-static void read_body(struct replica_pack_reader *reader, struct replica_entry *entry)
-{
-    uint64_t major, minor;
-    switch (entry->kind) {
-    case REPLICA_KIND_FILE:
-        read_file(reader, entry);
-        break;
-    case REPLICA_KIND_SYMLINK:
-        replica_pack_read_str(reader, REPLICA_SYMLINK_MAX, &entry->target, &entry->target_size);
-        break;
-    case REPLICA_KIND_LINK:
-        replica_pack_read_id(reader, &entry->object);
-        break;
-    case REPLICA_KIND_CHARACTER_DEVICE:
-    case REPLICA_KIND_BLOCK_DEVICE:
-        replica_pack_read_uint(reader, UINT32_MAX, &major);
-        replica_pack_read_uint(reader, UINT32_MAX, &minor);
-        entry->major = (uint32_t)major;
-        entry->minor = (uint32_t)minor;
-        break;
-    default:
-        break;
-    }
+    REPLICA_ENCODE(out, replica_entry_code, entry);
 }
 
 int replica_entry_read(struct replica_pack_reader *reader, struct replica_entry *ret_entry)
 {
-    struct replica_entry entry = {.kind = 0};
-    uint64_t kind, mode, uid, gid;
-    size_t n, used;
-    replica_pack_read_array(reader, 64, &n);
-    replica_pack_read_uint(reader, REPLICA_KIND_LINK, &kind);
-    replica_pack_read_uint(reader, 07777, &mode);
-    replica_pack_read_uint(reader, UINT32_MAX, &uid);
-    replica_pack_read_uint(reader, UINT32_MAX, &gid);
-    replica_pack_read_int(reader, &entry.mtime_ns);
-    replica_pack_read_bin(reader, REPLICA_XATTRS_SIZE_MAX, &entry.xattrs, &entry.xattrs_size);
-    if (reader->failed || kind < REPLICA_KIND_FILE) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    entry.kind = (enum replica_kind)kind;
-    entry.mode = (uint32_t)mode;
-    entry.uid = (uint32_t)uid;
-    entry.gid = (uint32_t)gid;
-    if (entry.xattrs_size == 0)
-        entry.xattrs = NULL;
-    used = 6 + body_items(entry.kind);
-    if (n < used)
-        reader->failed = true;
-    read_body(reader, &entry);
-    for (size_t i = used; i < n && !reader->failed; i++)
-        replica_pack_skip(reader);
-    if (reader->failed || replica_entry_check(&entry) != 0) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    *ret_entry = entry;
-    return 0;
+    return REPLICA_READ(reader, replica_entry_code, ret_entry);
 }
 
 static int count_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)

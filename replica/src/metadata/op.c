@@ -7,34 +7,34 @@
 
 #include <string.h>
 
-#define OP_ITEMS 5
+#define OP_FIELDS_MAX 32 /* All releases must refuse the same ops. */
+
+void replica_op_code(struct replica_codec *c, struct replica_op *op)
+{
+    if (replica_codec_is_decoding(c))
+        *op = (struct replica_op){0};
+    replica_codec_begin_up_to(c, OP_FIELDS_MAX);
+    replica_codec_uint(c, &op->target, REPLICA_TARGET_OBJECT);
+    if (op->target == REPLICA_TARGET_OBJECT)
+        replica_codec_id(c, &op->object);
+    else
+        replica_codec_str(c, &op->path.text, &op->path.size, REPLICA_PATH_MAX);
+    replica_codec_stamp(c, &op->base);
+    if (replica_codec_has_value(c, !op->tombstone))
+        replica_entry_code(c, &op->entry);
+    else if (replica_codec_is_decoding(c))
+        op->tombstone = true;
+    if (replica_codec_has_value(c, op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY) &&
+        replica_codec_require(c, op->tombstone))
+        replica_entry_code(c, &op->entry);
+    replica_codec_end(c);
+    if (replica_codec_is_decoding(c))
+        replica_codec_require(c, replica_op_is_sound(op));
+}
 
 void replica_op_pack(struct replica_buffer *out, const struct replica_op *op)
 {
-    replica_pack_array(out, OP_ITEMS);
-    replica_pack_uint(out, op->target);
-    if (op->target == REPLICA_TARGET_OBJECT)
-        replica_pack_id(out, &op->object);
-    else
-        replica_pack_str(out, op->path.text, op->path.size);
-    replica_pack_stamp(out, &op->base);
-    if (op->tombstone) {
-        replica_pack_nil(out);
-        if (op->entry.kind == REPLICA_KIND_DIRECTORY)
-            replica_entry_pack(out, &op->entry);
-        else
-            replica_pack_nil(out);
-    } else {
-        replica_entry_pack(out, &op->entry);
-        replica_pack_nil(out);
-    }
-}
-
-static int read_optional_entry(struct replica_pack_reader *reader, bool *ret_present,
-                               struct replica_entry *ret_entry)
-{
-    *ret_present = replica_pack_peek(reader) != REPLICA_PACK_NIL;
-    return *ret_present ? replica_entry_read(reader, ret_entry) : replica_pack_skip(reader);
+    REPLICA_ENCODE(out, replica_op_code, op);
 }
 
 bool replica_op_is_sound(const struct replica_op *op)
@@ -52,33 +52,10 @@ bool replica_op_is_sound(const struct replica_op *op)
 int replica_op_read(struct replica_pack_reader *reader, struct replica_op *ret_op)
 {
     struct replica_op op;
-    struct replica_entry entry, last;
-    bool live, has_last;
-    uint64_t target;
-    size_t n;
-    memset(&op, 0, sizeof op);
-    memset(&entry, 0, sizeof entry);
-    memset(&last, 0, sizeof last);
-    replica_pack_read_array(reader, 32, &n);
-    replica_pack_read_uint(reader, REPLICA_TARGET_OBJECT, &target);
-    op.target = (enum replica_target)target;
-    if (op.target == REPLICA_TARGET_OBJECT)
-        replica_pack_read_id(reader, &op.object);
-    else
-        replica_pack_read_str(reader, REPLICA_PATH_MAX, &op.path.text, &op.path.size);
-    replica_pack_read_stamp(reader, &op.base);
-    read_optional_entry(reader, &live, &entry);
-    read_optional_entry(reader, &has_last, &last);
-    for (size_t i = OP_ITEMS; i < n && !reader->failed; i++)
-        replica_pack_skip(reader);
-    op.tombstone = !live;
-    op.entry = live ? entry : last;
-    if (n < OP_ITEMS || (live && has_last) || !replica_op_is_sound(&op))
-        reader->failed = true;
-    if (reader->failed)
-        return REPLICA_E_MALFORMED;
-    *ret_op = op;
-    return 0;
+    const int rv = REPLICA_READ(reader, replica_op_code, &op);
+    if (rv == 0)
+        *ret_op = op;
+    return rv;
 }
 
 int replica_op_compare(const struct replica_op *a, const struct replica_op *b)

@@ -37,21 +37,17 @@ bool replica_proof_check(struct replica_buffer *statement, const struct replica_
     return REPLICA_MUTANT(BELIEVE_ANY_MEMORY) || (!failed && differs == 0);
 }
 
+void replica_proof_code(struct replica_codec *c, struct replica_proof *proof)
+{
+    replica_codec_bytes(c, proof->bytes, sizeof proof->bytes);
+}
+
 void replica_proof_pack(struct replica_buffer *out, const struct replica_proof *proof)
 {
-    replica_pack_bin(out, proof->bytes, sizeof proof->bytes);
+    REPLICA_ENCODE(out, replica_proof_code, proof);
 }
 
 int replica_proof_read(struct replica_pack_reader *reader, struct replica_proof *ret_proof)
 {
-    const uint8_t *bytes;
-    size_t n;
-    memset(ret_proof, 0, sizeof *ret_proof);
-    if (replica_pack_read_bin(reader, sizeof ret_proof->bytes, &bytes, &n) != 0 ||
-        n != sizeof ret_proof->bytes) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    memcpy(ret_proof->bytes, bytes, n);
-    return 0;
+    return REPLICA_READ(reader, replica_proof_code, ret_proof);
 }

@@ -7,71 +7,67 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define VIEW_ITEMS          (12 + 2 * VIEW_COMMIT_ITEMS + 4)
-#define VIEW_ITEMS_FORMAT_2 (VIEW_ITEMS - 2)        /* a store of format 2 says nothing of parts */
-#define VIEW_ITEMS_LINKED   (VIEW_ITEMS + 1)        /* with a requested sub-path that led through links */
-#define VIEW_ITEMS_VERSION  (VIEW_ITEMS_LINKED + 3) /* of a tag, a commit or a time */
-#define PARTS_UNKNOWN       UINT64_MAX              /* until all of such a view is loaded */
+#define PARTS_UNKNOWN UINT64_MAX /* until all of such a view is loaded */
 
-static void pack_version(struct replica_buffer *out, const struct replica_view_version *version)
+static void code_sub_path(struct replica_codec *c, char text[REPLICA_PATH_MAX], size_t *n)
 {
-    replica_pack_uint(out, version->kind);
-    replica_pack_cstr(out, version->text);
-    replica_pack_stamp(out, &version->stamp);
+    const char *found = text;
+    replica_codec_str(c, &found, n, REPLICA_PATH_MAX);
+    if (replica_codec_is_decoding(c) && replica_codec_require(c, replica_path_is_canonical(found, *n)))
+        memcpy(text, found, *n);
 }
 
-static void read_version(struct replica_pack_reader *reader, struct replica_view_options *options)
+/* The fields that a store of format 2 lacks. */
+static void code_later_fields(struct replica_codec *c, struct replica_view *view)
 {
-    struct replica_view_version *version = &options->version;
-    struct replica_path text;
-    uint64_t kind;
-    replica_pack_read_uint(reader, REPLICA_VIEW_TIME, &kind);
-    replica_pack_read_str(reader, REPLICA_TAG_NAME_MAX, &text.text, &text.size);
-    replica_pack_read_stamp(reader, &version->stamp);
-    if (reader->failed)
-        return;
-    version->kind = (enum replica_view_version_kind)kind;
-    memcpy(version->text, text.text, text.size);
+    struct replica_view_version *version = &view->info.options.version;
+    const bool is_version = version->kind != REPLICA_VIEW_LATEST;
+    replica_codec_bool(c, &view->info.parted);
+    replica_codec_uint(c, &view->parts_low, UINT64_MAX);
+    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version))
+        code_sub_path(c, view->requested_sub, &view->requested_sub_n);
+    if (replica_codec_has_more(c, is_version)) {
+        replica_codec_uint(c, &version->kind, REPLICA_VIEW_TIME);
+        replica_codec_text(c, version->text, sizeof version->text);
+        replica_codec_stamp(c, &version->stamp);
+    }
+}
+
+static void code_view(struct replica_codec *c, struct replica_view *view)
+{
+    struct replica_view_options *options = &view->info.options;
+    size_t *own_n =
+        replica_codec_is_decoding(c) ? &view->own_n : &(size_t){0}; /* Only format 2 has them here. */
+    assert(options->sub.text == view->sub);
+    replica_codec_begin(c);
+    replica_codec_id(c, &options->volume);
+    code_sub_path(c, view->sub, &options->sub.size);
+    replica_codec_uint(c, &options->flags, UINT32_MAX);
+    replica_codec_uint(c, &options->uid, UINT32_MAX);
+    replica_codec_uint(c, &options->snapshot, UINT64_MAX);
+    replica_codec_vector(c, &options->vector);
+    replica_codec_text(c, options->label, sizeof options->label);
+    replica_codec_uint(c, &view->generation, UINT64_MAX);
+    replica_codec_uint(c, &view->dirty_low, UINT64_MAX);
+    replica_codec_uint(c, &view->floor, UINT64_MAX);
+    replica_codec_bool(c, &view->sweeping);
+    replica_codec_uint(c, &view->info.commit, REPLICA_COMMIT_JOINED);
+    view_own_code(c, &view->frozen);
+    view_own_code(c, &view->last);
+    REPLICA_CODEC_EACH_OF (c, i, own_n, VIEW_OWN_MAX, VIEW_COMMIT_ITEMS)
+        view_own_code(c, &view->own[i]);
+    replica_codec_uint(c, &view->stage, UINT64_MAX);
+    if (replica_codec_has_more(c, true))
+        code_later_fields(c, view);
+    replica_codec_end_exact(c);
 }
 
 void view_save(const struct replica_view *view, struct replica_kv_batch *log)
 {
-    const struct replica_view_options *options = &view->info.options;
-    const bool is_version = options->version.kind != REPLICA_VIEW_LATEST;
     uint8_t key[1 + REPLICA_ID_SIZE] = {'w'};
-    struct replica_buffer value;
     assert(view->now == NULL);
-    memcpy(key + 1, options->id.bytes, REPLICA_ID_SIZE);
-    replica_buffer_init(&value);
-    replica_pack_array(&value, is_version                  ? VIEW_ITEMS_VERSION
-                               : view->requested_sub_n > 0 ? VIEW_ITEMS_LINKED
-                                                           : VIEW_ITEMS);
-    replica_pack_id(&value, &options->volume);
-    replica_pack_str(&value, options->sub.text, options->sub.size);
-    replica_pack_uint(&value, options->flags);
-    replica_pack_uint(&value, options->uid);
-    replica_pack_uint(&value, options->snapshot);
-    replica_vector_pack(&value, &options->vector);
-    replica_pack_cstr(&value, options->label);
-    replica_pack_uint(&value, view->generation);
-    replica_pack_uint(&value, view->dirty_low);
-    replica_pack_uint(&value, view->floor);
-    replica_pack_bool(&value, view->sweeping);
-    replica_pack_uint(&value, view->info.commit);
-    view_own_pack(&value, &view->frozen);
-    view_own_pack(&value, &view->last);
-    replica_pack_array(&value, 0); /* where format 2 had the own commits */
-    replica_pack_uint(&value, view->stage);
-    replica_pack_bool(&value, view->info.parted);
-    replica_pack_uint(&value, view->parts_low);
-    if (view->requested_sub_n > 0 || is_version)
-        replica_pack_str(&value, view->requested_sub, view->requested_sub_n);
-    if (is_version)
-        pack_version(&value, &options->version);
-    replica_kv_batch_put(log, key, sizeof key, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    memcpy(key + 1, view->info.options.id.bytes, REPLICA_ID_SIZE);
+    REPLICA_RECORD_PUT(log, key, sizeof key, code_view, view);
 }
 
 void view_refresh_own(struct replica_view *view)
@@ -91,57 +87,12 @@ static void attach_layer(struct replica_view *view)
 
 int view_read(struct replica_view *view, const uint8_t *data, size_t n)
 {
-    struct replica_view_options *options = &view->info.options;
-    struct replica_pack_reader reader;
-    const char *sub, *label, *requested = "";
-    uint64_t flags, uid, commit;
-    size_t items, own, sub_n, label_n, requested_n = 0;
-    replica_pack_reader_init(&reader, data, n);
-    replica_pack_read_array(&reader, 128, &items);
-    replica_pack_read_id(&reader, &options->volume);
-    replica_pack_read_str(&reader, REPLICA_PATH_MAX, &sub, &sub_n);
-    replica_pack_read_uint(&reader, UINT32_MAX, &flags);
-    replica_pack_read_uint(&reader, UINT32_MAX, &uid);
-    replica_pack_read_uint(&reader, UINT64_MAX, &options->snapshot);
-    replica_vector_read(&reader, &options->vector);
-    replica_pack_read_str(&reader, REPLICA_VIEW_LABEL_MAX, &label, &label_n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &view->generation);
-    replica_pack_read_uint(&reader, UINT64_MAX, &view->dirty_low);
-    replica_pack_read_uint(&reader, UINT64_MAX, &view->floor);
-    replica_pack_read_bool(&reader, &view->sweeping);
-    replica_pack_read_uint(&reader, REPLICA_COMMIT_JOINED, &commit);
-    view_own_read(&reader, &view->frozen);
-    view_own_read(&reader, &view->last);
-    replica_pack_read_array(&reader, VIEW_OWN_MAX * VIEW_COMMIT_ITEMS, &own);
-    if (reader.failed ||
-        (items != VIEW_ITEMS && items != VIEW_ITEMS_LINKED && items != VIEW_ITEMS_VERSION &&
-         items != VIEW_ITEMS_FORMAT_2) ||
-        own % VIEW_COMMIT_ITEMS != 0)
-        return REPLICA_E_CORRUPT;
-    for (view->own_n = 0; view->own_n < own / VIEW_COMMIT_ITEMS; view->own_n++)
-        view_own_read(&reader, &view->own[view->own_n]);
-    replica_pack_read_uint(&reader, UINT64_MAX, &view->stage);
+    view->info.options.sub.text = view->sub;
     view->parts_low = PARTS_UNKNOWN;
-    if (items >= VIEW_ITEMS) {
-        replica_pack_read_bool(&reader, &view->info.parted);
-        replica_pack_read_uint(&reader, UINT64_MAX, &view->parts_low);
-    }
-    if (items >= VIEW_ITEMS_LINKED)
-        replica_pack_read_str(&reader, REPLICA_PATH_MAX, &requested, &requested_n);
-    if (items >= VIEW_ITEMS_VERSION)
-        read_version(&reader, options);
-    if (replica_pack_reader_finish(&reader) != 0 || !replica_path_is_canonical(sub, sub_n) ||
-        !replica_path_is_canonical(requested, requested_n))
+    view->requested_sub_n = 0;
+    if (REPLICA_DECODE(data, n, code_view, view) != 0)
         return REPLICA_E_CORRUPT;
-    memcpy(view->requested_sub, requested, requested_n);
-    view->requested_sub_n = requested_n;
-    memcpy(view->sub, sub, sub_n);
-    options->sub = (struct replica_path){view->sub, sub_n};
-    memcpy(options->label, label, label_n);
     view->info.generation = view->generation;
-    options->flags = (uint32_t)flags;
-    options->uid = (uint32_t)uid;
-    view->info.commit = (enum replica_commit_state)commit;
     attach_layer(view);
     view_refresh_own(view);
     return 0;

@@ -162,7 +162,7 @@ bool view_record_is_uncommitted(const struct replica_view *view, uint64_t genera
 void view_record_init(struct view_record *record);
 void view_record_close(struct view_record *record);
 int view_record_decode(const uint8_t *data, size_t n, struct view_record *record);
-void view_record_pack(struct replica_buffer *out, const struct view_record *record);
+void view_record_code(struct replica_codec *c, struct view_record *record);
 
 /* What records name a whole path by. */
 static inline struct replica_target_name view_name_of(struct replica_path full)
@@ -403,8 +403,7 @@ int view_part_find_high(const struct replica_view *view, uint64_t *ret_high);
 /* The view's own commits since its snapshot. view_own.c */
 
 #define VIEW_COMMIT_ITEMS 7
-void view_own_pack(struct replica_buffer *out, const struct view_commit *commit);
-void view_own_read(struct replica_pack_reader *reader, struct view_commit *ret_commit);
+void view_own_code(struct replica_codec *c, struct view_commit *commit);
 /* Adds the newest, or makes that one longer: `high` rises. */
 void view_own_add(struct replica_view *view, const struct view_commit *commit, struct replica_kv_batch *log);
 void view_own_extend(struct replica_view *view, uint64_t high, struct replica_kv_batch *log);

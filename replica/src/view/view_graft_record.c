@@ -8,8 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define GRAFT_ITEMS 7
-#define GRAFT_PATHS 4 /* the last of them: from, to, low, high */
+#define GRAFT_PATHS 4 /* from, to, low, high */
 
 static void graft_key(const struct replica_view *view, uint64_t generation, struct map_key *ret_key)
 {
@@ -50,25 +49,25 @@ static struct view_graft *new_graft(const struct replica_path paths[GRAFT_PATHS]
     return graft;
 }
 
+static void code_graft(struct replica_codec *c, struct view_graft *graft)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &graft->before, UINT64_MAX);
+    replica_codec_uint(c, &graft->snapshot, UINT64_MAX);
+    replica_codec_uint(c, &graft->floor, UINT64_MAX);
+    replica_codec_str(c, &graft->from.text, &graft->from.size, REPLICA_PATH_MAX);
+    replica_codec_str(c, &graft->to.text, &graft->to.size, REPLICA_PATH_MAX);
+    replica_codec_str(c, &graft->low.text, &graft->low.size, REPLICA_PATH_MAX);
+    replica_codec_str(c, &graft->high.text, &graft->high.size, REPLICA_PATH_MAX);
+    replica_codec_end_exact(c);
+}
+
 static void write_graft(const struct replica_view *view, const struct view_graft *graft,
                         struct replica_kv_batch *log)
 {
-    struct replica_buffer value;
     struct map_key key;
     graft_key(view, graft->generation, &key);
-    replica_buffer_init(&value);
-    replica_pack_array(&value, GRAFT_ITEMS);
-    replica_pack_uint(&value, graft->before);
-    replica_pack_uint(&value, graft->snapshot);
-    replica_pack_uint(&value, graft->floor);
-    replica_pack_str(&value, graft->from.text, graft->from.size);
-    replica_pack_str(&value, graft->to.text, graft->to.size);
-    replica_pack_str(&value, graft->low.text, graft->low.size);
-    replica_pack_str(&value, graft->high.text, graft->high.size);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_graft, graft);
 }
 
 bool view_graft_record_has_place(const struct replica_view *view, size_t n)
@@ -150,27 +149,17 @@ int view_graft_record_part(struct replica_view *view, struct view_graft *graft, 
 
 static int read_graft(const uint8_t *data, size_t n, struct view_graft **ret_graft)
 {
-    struct replica_pack_reader reader;
-    struct replica_path paths[GRAFT_PATHS];
-    struct view_graft *graft;
-    uint64_t numbers[GRAFT_ITEMS - GRAFT_PATHS];
-    size_t items;
-    replica_pack_reader_init(&reader, data, n);
-    replica_pack_read_array(&reader, 32, &items);
-    for (size_t i = 0; i < GRAFT_ITEMS - GRAFT_PATHS; i++)
-        replica_pack_read_uint(&reader, UINT64_MAX, &numbers[i]);
-    for (size_t i = 0; i < GRAFT_PATHS; i++)
-        replica_pack_read_str(&reader, REPLICA_PATH_MAX, &paths[i].text, &paths[i].size);
-    if (items != GRAFT_ITEMS || replica_pack_reader_finish(&reader) != 0 || paths[0].size == 0 ||
-        !replica_path_is_canonical(paths[0].text, paths[0].size) ||
-        !replica_path_is_canonical(paths[1].text, paths[1].size))
+    struct view_graft read, *graft;
+    if (REPLICA_DECODE(data, n, code_graft, &read) != 0 || read.from.size == 0 ||
+        !replica_path_is_canonical(read.from.text, read.from.size) ||
+        !replica_path_is_canonical(read.to.text, read.to.size))
         return REPLICA_E_CORRUPT;
-    graft = new_graft(paths);
+    graft = new_graft((struct replica_path[]){read.from, read.to, read.low, read.high});
     if (graft == NULL)
         return REPLICA_E_NOMEM;
-    graft->before = numbers[0];
-    graft->snapshot = numbers[1];
-    graft->floor = numbers[2];
+    graft->before = read.before;
+    graft->snapshot = read.snapshot;
+    graft->floor = read.floor;
     *ret_graft = graft;
     return 0;
 }

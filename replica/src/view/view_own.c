@@ -9,24 +9,21 @@
 
 #define KEY_SIZE (1 + REPLICA_ID_SIZE + 8)
 
-void view_own_pack(struct replica_buffer *out, const struct view_commit *commit)
+void view_own_code(struct replica_codec *c, struct view_commit *commit)
 {
-    replica_pack_uint(out, commit->low);
-    replica_pack_uint(out, commit->high);
-    replica_pack_id(out, &commit->commit);
-    replica_pack_stamp(out, &commit->stamp);
-    replica_pack_dot(out, &commit->dot);
-    replica_pack_uint(out, commit->time_ms);
+    replica_codec_uint(c, &commit->low, UINT64_MAX);
+    replica_codec_uint(c, &commit->high, UINT64_MAX);
+    replica_codec_id(c, &commit->commit);
+    replica_codec_stamp(c, &commit->stamp);
+    replica_codec_dot(c, &commit->dot);
+    replica_codec_uint(c, &commit->time_ms, UINT64_MAX);
 }
 
-void view_own_read(struct replica_pack_reader *reader, struct view_commit *ret_commit)
+static void code_own_record(struct replica_codec *c, struct view_commit *commit)
 {
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_commit->low);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_commit->high);
-    replica_pack_read_id(reader, &ret_commit->commit);
-    replica_pack_read_stamp(reader, &ret_commit->stamp);
-    replica_pack_read_dot(reader, &ret_commit->dot);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_commit->time_ms);
+    replica_codec_begin(c);
+    view_own_code(c, commit);
+    replica_codec_end_exact(c);
 }
 
 /* The commit that a generation is part of is the first at or behind that generation's key. */
@@ -41,16 +38,9 @@ static void own_key(const struct replica_view *view, uint64_t generation, struct
 static void write_own(const struct replica_view *view, const struct view_commit *commit,
                       struct replica_kv_batch *log)
 {
-    struct replica_buffer value;
     struct map_key key;
     own_key(view, commit->low, &key);
-    replica_buffer_init(&value);
-    replica_pack_array(&value, VIEW_COMMIT_ITEMS);
-    view_own_pack(&value, commit);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_own_record, commit);
 }
 
 void view_own_add(struct replica_view *view, const struct view_commit *commit, struct replica_kv_batch *log)
@@ -73,14 +63,10 @@ void view_own_extend(struct replica_view *view, uint64_t high, struct replica_kv
 
 static int decode(struct replica_kv_cursor *cursor, struct view_commit *ret_commit)
 {
-    struct replica_pack_reader reader;
     const uint8_t *value;
-    size_t n, items;
+    size_t n;
     replica_kv_cursor_value(cursor, &value, &n);
-    replica_pack_reader_init(&reader, value, n);
-    replica_pack_read_array(&reader, 32, &items);
-    view_own_read(&reader, ret_commit);
-    return items != VIEW_COMMIT_ITEMS || replica_pack_reader_finish(&reader) != 0 ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(value, n, code_own_record, ret_commit);
 }
 
 static int read_newest(struct replica_view *view)

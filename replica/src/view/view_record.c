@@ -20,39 +20,23 @@ void view_record_close(struct view_record *record)
 
 int view_record_decode(const uint8_t *data, size_t n, struct view_record *record)
 {
-    struct replica_pack_reader reader;
-    size_t items;
     replica_buffer_clear(&record->bytes);
     if (replica_buffer_append(&record->bytes, data, n) != 0)
         return REPLICA_E_NOMEM;
-    memset(&record->entry, 0, sizeof record->entry);
-    replica_pack_reader_init(&reader, record->bytes.data, n);
-    replica_pack_read_array(&reader, 16, &items);
-    replica_pack_read_bool(&reader, &record->tombstone);
-    replica_pack_read_uint(&reader, UINT64_MAX, &record->base_generation);
-    replica_pack_read_stamp(&reader, &record->base);
-    if (replica_pack_peek(&reader) == REPLICA_PACK_NIL)
-        replica_pack_skip(&reader);
-    else
-        replica_entry_read(&reader, &record->entry);
     record->kept = record->derived = false;
-    if (items > 4)
-        replica_pack_read_bool(&reader, &record->kept);
-    return items < 4 || replica_pack_reader_finish(&reader) != 0 ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(record->bytes.data, n, view_record_code, record);
 }
 
-void view_record_pack(struct replica_buffer *out, const struct view_record *record)
+void view_record_code(struct replica_codec *c, struct view_record *record)
 {
-    replica_pack_array(out, record->kept ? 5 : 4);
-    replica_pack_bool(out, record->tombstone);
-    replica_pack_uint(out, record->base_generation);
-    replica_pack_stamp(out, &record->base);
-    if (record->entry.kind != 0)
-        replica_entry_pack(out, &record->entry);
-    else
-        replica_pack_nil(out);
-    if (record->kept)
-        replica_pack_bool(out, true);
+    replica_codec_begin(c);
+    replica_codec_bool(c, &record->tombstone);
+    replica_codec_uint(c, &record->base_generation, UINT64_MAX);
+    replica_codec_stamp(c, &record->base);
+    replica_entry_code_optional(c, &record->entry);
+    if (replica_codec_has_more(c, record->kept))
+        replica_codec_bool(c, &record->kept);
+    replica_codec_end_exact(c);
 }
 
 int view_full_path(const struct replica_view *view, struct replica_path path,
@@ -336,7 +320,6 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
     struct view_record record, beneath;
-    struct replica_buffer value;
     struct map_key overlay, key;
     int rv, found;
     assert(view->now == NULL); /* the past is for reading */
@@ -357,16 +340,10 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     view_record_close(&beneath);
     if (rv != 0)
         return rv;
-    replica_buffer_init(&value);
-    view_record_pack(&value, &record);
     key = overlay;
     map_key_append_inverted(&key, generation);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
+    *ret_size = REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record) + 2 * key.size;
     view_index(view, &overlay, generation, &record.entry, true, log);
-    if (value.failed)
-        log->failed = true;
-    *ret_size = value.size + 2 * key.size;
-    replica_buffer_close(&value);
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
 

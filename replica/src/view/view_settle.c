@@ -91,7 +91,6 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
                          const struct replica_blob *blob, uint64_t size, const int64_t *mtime_ns,
                          struct replica_kv_batch *log)
 {
-    struct replica_buffer packed;
     struct view_record record;
     struct map_key overlay, key;
     int rv;
@@ -99,7 +98,6 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
     map_key_append(&overlay, target, n);
     key = overlay;
     map_key_append_inverted(&key, generation);
-    replica_buffer_init(&packed);
     view_record_init(&record);
     rv = view_record_indexed(view, &overlay, generation, &record);
     if (rv == 0) {
@@ -108,11 +106,9 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
         record.entry.size = size;
         if (mtime_ns != NULL)
             record.entry.mtime_ns = *mtime_ns;
-        view_record_pack(&packed, &record);
-        replica_kv_batch_put(log, key.bytes, key.size, packed.data, packed.size);
+        REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record);
         view_index(view, &overlay, generation, &record.entry, true, log);
     }
-    replica_buffer_close(&packed);
     view_record_close(&record);
     return rv;
 }

@@ -45,25 +45,31 @@ void replica_catalog_object_key(const struct replica_id *object, char ret_key[RE
 
 /* Values */
 
+void replica_catalog_code_location(struct replica_codec *c, struct replica_location *location)
+{
+    if (replica_codec_is_decoding(c))
+        *location = (struct replica_location){0};
+    replica_codec_begin(c);
+    extent_code(c, &location->extent);
+    replica_codec_id(c, &location->object);
+    replica_codec_uint(c, &location->extent.offset, UINT32_MAX);
+    replica_codec_id(c, &location->claimant);
+    replica_codec_require(c, replica_extent_is_sound(&location->extent));
+    replica_codec_end_exact(c);
+}
+
+void catalog_code_object(struct replica_codec *c, struct replica_object *object)
+{
+    replica_codec_begin_up_to(c, SIZE_MAX);
+    replica_codec_uint(c, &object->size, REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX);
+    replica_codec_uint(c, &object->index_size, REPLICA_OBJECT_INDEX_MAX);
+    replica_codec_require(c, object->index_size <= object->size);
+    replica_codec_end(c);
+}
+
 int replica_catalog_read_location(struct replica_pack_reader *reader, struct replica_location *ret_location)
 {
-    struct replica_location location = {.is_retired = false};
-    uint64_t first = 0, count = 0;
-    size_t n = 0;
-    replica_pack_read_array(reader, CATALOG_LOCATION_ITEMS, &n);
-    replica_pack_read_content_id(reader, &location.extent.content);
-    replica_pack_read_uint(reader, UINT32_MAX, &first);
-    replica_pack_read_uint(reader, UINT32_MAX, &count);
-    replica_pack_read_bool(reader, &location.extent.is_hole);
-    replica_pack_read_id(reader, &location.object);
-    replica_pack_read_uint(reader, UINT32_MAX, &location.extent.offset);
-    replica_pack_read_id(reader, &location.claimant);
-    location.extent.first = (uint32_t)first;
-    location.extent.count = (uint32_t)count;
-    if (reader->failed || n != CATALOG_LOCATION_ITEMS || !replica_extent_is_sound(&location.extent))
-        return REPLICA_E_MALFORMED;
-    *ret_location = location;
-    return 0;
+    return REPLICA_READ(reader, replica_catalog_code_location, ret_location);
 }
 
 /* The reader is empty unless the entry is a small file. */
@@ -79,11 +85,7 @@ static struct replica_pack_reader value_of(const struct replica_version *version
 static bool read_object(const struct replica_version *version, struct replica_object *object)
 {
     struct replica_pack_reader reader = value_of(version);
-    size_t n;
-    replica_pack_read_array(&reader, SIZE_MAX, &n);
-    replica_pack_read_uint(&reader, REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX, &object->size);
-    replica_pack_read_uint(&reader, REPLICA_OBJECT_INDEX_MAX, &object->index_size);
-    return !reader.failed && object->index_size <= object->size;
+    return REPLICA_READ(&reader, catalog_code_object, object) == 0;
 }
 
 static bool read_name(struct replica_path name, struct replica_id *ret_id)

@@ -9,11 +9,14 @@
 #define CATALOG_RETIRED   REPLICA_CATALOG_HOME "/retired"
 #define CATALOG_MARK      REPLICA_CATALOG_HOME "/mark"
 
-#define CATALOG_ROOT_BYTES     12 /* of a content's root in the name of a location; the value has the whole id */
-#define CATALOG_LOCATION_ITEMS 7
-#define CATALOG_OBJECT_ITEMS   2
+#define CATALOG_ROOT_BYTES 12 /* of a content's root in the name of a location; the value has the whole id */
 
 #define CATALOG_PATH_SIZE 128
+
+/* The four fields that a location shares with an item of an object's index. */
+void extent_code(struct replica_codec *c, struct replica_extent *extent);
+/* The value of an object's entry. The id is in its name. */
+void catalog_code_object(struct replica_codec *c, struct replica_object *object);
 
 /* Packs the location into the empty buffer `value`, and derives its path. Errors: NOMEM. */
 int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,

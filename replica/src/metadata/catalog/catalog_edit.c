@@ -38,9 +38,7 @@ int replica_catalog_edit_add_object(struct replica_op_list *list, const struct r
     struct replica_buffer value;
     int rv;
     replica_buffer_init(&value);
-    replica_pack_array(&value, CATALOG_OBJECT_ITEMS);
-    replica_pack_uint(&value, object->size);
-    replica_pack_uint(&value, object->index_size);
+    REPLICA_ENCODE(&value, catalog_code_object, object);
     rv = add_op_by_id(list, CATALOG_OBJECTS, &object->id, &value);
     replica_buffer_close(&value);
     return rv;
@@ -53,14 +51,7 @@ int replica_catalog_edit_remove_object(struct replica_op_list *list, const struc
 
 void replica_catalog_edit_pack_location(struct replica_buffer *out, const struct replica_location *location)
 {
-    replica_pack_array(out, CATALOG_LOCATION_ITEMS);
-    replica_pack_content_id(out, &location->extent.content);
-    replica_pack_uint(out, location->extent.first);
-    replica_pack_uint(out, location->extent.count);
-    replica_pack_bool(out, location->extent.is_hole);
-    replica_pack_id(out, &location->object);
-    replica_pack_uint(out, location->extent.offset);
-    replica_pack_id(out, &location->claimant);
+    REPLICA_ENCODE(out, replica_catalog_code_location, location);
 }
 
 int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,

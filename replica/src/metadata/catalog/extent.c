@@ -1,5 +1,6 @@
 #include "replica/extent.h"
 
+#include "metadata/catalog/catalog.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/pack.h"
@@ -7,10 +8,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define MAGIC        "remora object"
-#define VERSION      1
-#define INDEX_ITEMS  3
-#define EXTENT_ITEMS 4
+#define MAGIC       "remora object"
+#define VERSION     1
+#define INDEX_ITEMS 3
 
 static uint32_t root_slots(uint64_t length)
 {
@@ -105,6 +105,21 @@ static uint64_t set_offsets(struct replica_extent *extents, size_t n, uint64_t i
     return offset;
 }
 
+void extent_code(struct replica_codec *c, struct replica_extent *extent)
+{
+    replica_codec_content_id(c, &extent->content);
+    replica_codec_uint(c, &extent->first, UINT32_MAX);
+    replica_codec_uint(c, &extent->count, UINT32_MAX);
+    replica_codec_bool(c, &extent->is_hole);
+}
+
+static void code_index_item(struct replica_codec *c, struct replica_extent *extent)
+{
+    replica_codec_begin(c);
+    extent_code(c, extent);
+    replica_codec_end_exact(c);
+}
+
 uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, struct replica_buffer *out)
 {
     assert(out->size == 0);
@@ -113,28 +128,9 @@ uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, str
     replica_pack_cstr(out, MAGIC);
     replica_pack_uint(out, VERSION);
     replica_pack_array(out, n);
-    for (size_t i = 0; i < n; i++) {
-        replica_pack_array(out, EXTENT_ITEMS);
-        replica_pack_content_id(out, &extents[i].content);
-        replica_pack_uint(out, extents[i].first);
-        replica_pack_uint(out, extents[i].count);
-        replica_pack_bool(out, extents[i].is_hole);
-    }
+    for (size_t i = 0; i < n; i++)
+        REPLICA_ENCODE(out, code_index_item, &extents[i]);
     return set_offsets(extents, n, out->size);
-}
-
-static bool read_extent(struct replica_pack_reader *reader, struct replica_extent *ret_extent)
-{
-    uint64_t first = 0, count = 0;
-    size_t n = 0;
-    replica_pack_read_array(reader, EXTENT_ITEMS, &n);
-    replica_pack_read_content_id(reader, &ret_extent->content);
-    replica_pack_read_uint(reader, UINT32_MAX, &first);
-    replica_pack_read_uint(reader, UINT32_MAX, &count);
-    replica_pack_read_bool(reader, &ret_extent->is_hole);
-    ret_extent->first = (uint32_t)first;
-    ret_extent->count = (uint32_t)count;
-    return !reader->failed && n == EXTENT_ITEMS && replica_extent_is_sound(ret_extent);
 }
 
 int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_extent **ret_extents,
@@ -159,7 +155,8 @@ int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_e
     extents = calloc(n, sizeof *extents);
     if (extents == NULL)
         return REPLICA_E_NOMEM;
-    while (read < n && read_extent(&reader, &extents[read]))
+    while (read < n && REPLICA_READ(&reader, code_index_item, &extents[read]) == 0 &&
+           replica_extent_is_sound(&extents[read]))
         read++;
     if (read < n || set_offsets(extents, n, reader.offset) - reader.offset > REPLICA_OBJECT_DATA_MAX) {
         free(extents);

@@ -5,82 +5,46 @@
 
 #include <string.h>
 
-#define CUT_ITEMS     17 /* Without the user, which older versions lack. */
-#define CUT_ITEMS_MAX 64 /* Of a newer version. */
+void replica_cut_code(struct replica_codec *c, struct replica_cut *cut)
+{
+    if (replica_codec_is_decoding(c))
+        *cut = (struct replica_cut){0};
+    replica_codec_begin(c);
+    replica_codec_uint(c, &cut->goal, REPLICA_CUT_CHANGES);
+    replica_codec_uint(c, &cut->phase, REPLICA_CUT_DONE);
+    replica_codec_stamp(c, &cut->stamp);
+    replica_codec_uint(c, &cut->digits, 2 * (uint64_t)REPLICA_ID_SIZE);
+    replica_codec_uint(c, &cut->walked_seq, MAP_NOW);
+    replica_codec_uint(c, &cut->end_seq, MAP_NOW);
+    replica_codec_uint(c, &cut->prefix_seq, cut->end_seq);
+    replica_codec_uint(c, &cut->last_seq, cut->end_seq);
+    replica_codec_uint(c, &cut->newest_seq, cut->end_seq);
+    replica_codec_stamp(c, &cut->newest.stamp);
+    replica_codec_id(c, &cut->newest.node);
+    replica_codec_uint(c, &cut->newest.time_ms, UINT64_MAX);
+    replica_codec_uint(c, &cut->newest.op_count, UINT64_MAX);
+    replica_codec_uint(c, &cut->newest.byte_count, UINT64_MAX);
+    replica_codec_text(c, cut->newest.message.text, sizeof cut->newest.message.text);
+    replica_codec_bin_copy(c, cut->position, &cut->position_n, sizeof cut->position);
+    REPLICA_CODEC_EACH (c, i, &cut->candidates_n, REPLICA_CUT_CANDIDATES_MAX)
+        replica_codec_id(c, &cut->candidates[i]);
+    if (replica_codec_has_more(c, true))
+        replica_user_code(c, &cut->newest.message.user);
+    replica_codec_end(c);
+}
 
 void replica_cut_pack(struct replica_buffer *out, const struct replica_cut *cut)
 {
-    replica_pack_array(out, CUT_ITEMS + 1);
-    replica_pack_uint(out, cut->goal);
-    replica_pack_uint(out, cut->phase);
-    replica_pack_stamp(out, &cut->stamp);
-    replica_pack_uint(out, cut->digits);
-    replica_pack_uint(out, cut->walked_seq);
-    replica_pack_uint(out, cut->end_seq);
-    replica_pack_uint(out, cut->prefix_seq);
-    replica_pack_uint(out, cut->last_seq);
-    replica_pack_uint(out, cut->newest_seq);
-    replica_pack_stamp(out, &cut->newest.stamp);
-    replica_pack_id(out, &cut->newest.node);
-    replica_pack_uint(out, cut->newest.time_ms);
-    replica_pack_uint(out, cut->newest.op_count);
-    replica_pack_uint(out, cut->newest.byte_count);
-    replica_pack_cstr(out, cut->newest.message.text);
-    replica_pack_bin(out, cut->position, cut->position_n);
-    replica_pack_array(out, cut->candidates_n);
-    for (size_t i = 0; i < cut->candidates_n; i++)
-        replica_pack_id(out, &cut->candidates[i]);
-    replica_user_pack(out, &cut->newest.message.user);
-}
-
-static void read_commit(struct replica_pack_reader *reader, struct replica_cut_commit *commit)
-{
-    const char *text;
-    size_t n;
-    replica_pack_read_stamp(reader, &commit->stamp);
-    replica_pack_read_id(reader, &commit->node);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->time_ms);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->op_count);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->byte_count);
-    if (replica_pack_read_str(reader, REPLICA_MESSAGE_MAX, &text, &n) == 0)
-        memcpy(commit->message.text, text, n);
+    REPLICA_ENCODE(out, replica_cut_code, cut);
 }
 
 int replica_cut_read(struct replica_pack_reader *reader, struct replica_cut *ret_cut)
 {
-    struct replica_cut cut = {.digits = 0};
-    uint64_t goal, phase, digits;
-    const uint8_t *position;
-    size_t items;
-    replica_pack_read_array(reader, CUT_ITEMS_MAX, &items);
-    replica_pack_read_uint(reader, REPLICA_CUT_CHANGES, &goal);
-    replica_pack_read_uint(reader, REPLICA_CUT_DONE, &phase);
-    replica_pack_read_stamp(reader, &cut.stamp);
-    replica_pack_read_uint(reader, 2 * (uint64_t)REPLICA_ID_SIZE, &digits);
-    replica_pack_read_uint(reader, MAP_NOW, &cut.walked_seq);
-    replica_pack_read_uint(reader, MAP_NOW, &cut.end_seq);
-    replica_pack_read_uint(reader, cut.end_seq, &cut.prefix_seq);
-    replica_pack_read_uint(reader, cut.end_seq, &cut.last_seq);
-    replica_pack_read_uint(reader, cut.end_seq, &cut.newest_seq);
-    read_commit(reader, &cut.newest);
-    if (replica_pack_read_bin(reader, sizeof cut.position, &position, &cut.position_n) == 0)
-        memcpy(cut.position, position, cut.position_n);
-    replica_pack_read_array(reader, REPLICA_CUT_CANDIDATES_MAX, &cut.candidates_n);
-    for (size_t i = 0; i < cut.candidates_n; i++)
-        replica_pack_read_id(reader, &cut.candidates[i]);
-    if (items > CUT_ITEMS)
-        cut.newest.message.user = replica_user_read(reader);
-    for (size_t i = CUT_ITEMS + 1; i < items; i++)
-        replica_pack_skip(reader);
-    if (reader->failed || items < CUT_ITEMS) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    cut.goal = (enum replica_cut_goal)goal;
-    cut.phase = (enum replica_cut_phase)phase;
-    cut.digits = (uint32_t)digits;
-    *ret_cut = cut;
-    return 0;
+    struct replica_cut cut;
+    const int rv = REPLICA_READ(reader, replica_cut_code, &cut);
+    if (rv == 0)
+        *ret_cut = cut;
+    return rv;
 }
 
 void cut_part_add(struct replica_buffer *part, const struct replica_target_name *name,

@@ -122,45 +122,40 @@ void replica_version_close(struct replica_version *version)
     replica_version_init(version);
 }
 
+static void code_version(struct replica_codec *c, struct replica_version *version)
+{
+    replica_codec_begin(c);
+    replica_codec_bool(c, &version->tombstone);
+    replica_codec_stamp(c, &version->stamp);
+    replica_codec_stamp(c, &version->base);
+    replica_codec_id(c, &version->node);
+    replica_codec_uint(c, &version->time_ms, UINT64_MAX);
+    replica_entry_code_optional(c, &version->entry);
+    replica_codec_end_exact(c);
+}
+
 void map_version_pack(struct replica_buffer *out, const struct replica_apply *apply,
                       const struct replica_op *op)
 {
+    const struct replica_version version = {.tombstone = op->tombstone,
+                                            .stamp = apply->stamp,
+                                            .base = op->base,
+                                            .node = apply->node,
+                                            .time_ms = apply->time_ms,
+                                            .entry = op->entry};
     assert(op->tombstone || op->entry.kind != 0);
-    replica_pack_array(out, 6);
-    replica_pack_bool(out, op->tombstone);
-    replica_pack_stamp(out, &apply->stamp);
-    replica_pack_stamp(out, &op->base);
-    replica_pack_id(out, &apply->node);
-    replica_pack_uint(out, apply->time_ms);
-    if (op->entry.kind != 0)
-        replica_entry_pack(out, &op->entry);
-    else
-        replica_pack_nil(out);
+    REPLICA_ENCODE(out, code_version, &version);
 }
 
 int map_version_decode(const uint8_t *data, size_t n, struct replica_version *version)
 {
-    struct replica_pack_reader reader;
-    size_t items;
     replica_buffer_clear(&version->bytes);
     if (replica_buffer_append(&version->bytes, data, n) != 0)
         return REPLICA_E_NOMEM;
     version->lost = false;
     memset(&version->object, 0, sizeof version->object);
-    memset(&version->entry, 0, sizeof version->entry);
     version->links = 1;
-    replica_pack_reader_init(&reader, version->bytes.data, n);
-    replica_pack_read_array(&reader, 32, &items);
-    replica_pack_read_bool(&reader, &version->tombstone);
-    replica_pack_read_stamp(&reader, &version->stamp);
-    replica_pack_read_stamp(&reader, &version->base);
-    replica_pack_read_id(&reader, &version->node);
-    replica_pack_read_uint(&reader, UINT64_MAX, &version->time_ms);
-    if (replica_pack_peek(&reader) == REPLICA_PACK_NIL)
-        replica_pack_skip(&reader);
-    else
-        replica_entry_read(&reader, &version->entry);
-    return items < 6 || replica_pack_reader_finish(&reader) != 0 ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(version->bytes.data, n, code_version, version);
 }
 
 int map_get_at(const struct replica_map *map, struct replica_kv_cursor *cursor,

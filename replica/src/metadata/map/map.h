@@ -13,6 +13,8 @@
 #define REPLICA_SRC_MAP_H
 
 #include "replica/map.h"
+#include "replica/record.h"
+#include "replica/scan.h"
 
 #define MAP_TARGET_MAX (1 + REPLICA_PATH_MAX + 1 + REPLICA_NAME_MAX + 1)
 

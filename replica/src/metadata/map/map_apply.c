@@ -10,33 +10,15 @@
 #include <assert.h>
 #include <string.h>
 
-void replica_totals_pack(struct replica_buffer *out, const struct replica_totals *totals)
+void replica_totals_code(struct replica_codec *c, struct replica_totals *totals)
 {
-    replica_pack_array(out, 5);
-    replica_pack_uint(out, totals->inodes);
-    replica_pack_uint(out, totals->files);
-    replica_pack_uint(out, totals->bytes);
-    replica_pack_uint(out, totals->history_bytes);
-    replica_pack_bin(out, totals->state_hash, sizeof totals->state_hash);
-}
-
-int replica_totals_read(struct replica_pack_reader *reader, struct replica_totals *ret_totals)
-{
-    const uint8_t *hash;
-    size_t n, size;
-    memset(ret_totals, 0, sizeof *ret_totals);
-    replica_pack_read_array(reader, 5, &n);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_totals->inodes);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_totals->files);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_totals->bytes);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_totals->history_bytes);
-    replica_pack_read_bin(reader, REPLICA_HASH_SIZE, &hash, &size);
-    if (reader->failed || n != 5 || size != REPLICA_HASH_SIZE) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    memcpy(ret_totals->state_hash, hash, size);
-    return 0;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &totals->inodes, UINT64_MAX);
+    replica_codec_uint(c, &totals->files, UINT64_MAX);
+    replica_codec_uint(c, &totals->bytes, UINT64_MAX);
+    replica_codec_uint(c, &totals->history_bytes, UINT64_MAX);
+    replica_codec_bytes(c, totals->state_hash, sizeof totals->state_hash);
+    replica_codec_end_exact(c);
 }
 
 /* What one live winner adds to the state hash: addition mod 2^256 makes the sum independent of order. */
@@ -150,10 +132,7 @@ static void put_version(const struct replica_map *map, const struct replica_appl
     map_key_append_inverted(&key, apply->apply_seq);
     replica_buffer_init(&value);
     map_version_pack(&value, apply, op);
-    replica_kv_batch_put(pending, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        pending->failed = true;
-    replica_buffer_close(&value);
+    replica_record_put(pending, key.bytes, key.size, &value);
 }
 
 /* Children */

@@ -4,8 +4,6 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 
-#define STATE_ITEMS 10
-
 bool replica_purge_has_path(struct replica_path path)
 {
     return replica_path_is_below(path, PURGE_RECORDS);
@@ -21,46 +19,31 @@ const struct replica_purge_state *replica_purge_state(const struct replica_volum
     return &volume->purge.state;
 }
 
+static void code_purge_state(struct replica_codec *c, struct replica_purge_state *state)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &state->records_n, UINT64_MAX);
+    replica_codec_id(c, &state->digest);
+    replica_codec_uint(c, &state->hlc, UINT64_MAX);
+    replica_codec_uint(c, &state->loaded_seq, UINT64_MAX);
+    replica_codec_uint(c, &state->settled_seq, UINT64_MAX);
+    replica_codec_uint(c, &state->erased_seq, UINT64_MAX);
+    replica_codec_bool(c, &state->is_due);
+    replica_codec_bool(c, &state->needs_wipe);
+    replica_codec_uint(c, &state->copies_n, UINT64_MAX);
+    replica_codec_content_id(c, &state->copy);
+    replica_codec_end_exact(c);
+}
+
 void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
-    const struct replica_purge_state *state = &volume->purge.state;
     const struct replica_log_key key = replica_log_key_purge(&volume->state.id);
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, STATE_ITEMS);
-    replica_pack_uint(&value, state->records_n);
-    replica_pack_id(&value, &state->digest);
-    replica_pack_uint(&value, state->hlc);
-    replica_pack_uint(&value, state->loaded_seq);
-    replica_pack_uint(&value, state->settled_seq);
-    replica_pack_uint(&value, state->erased_seq);
-    replica_pack_bool(&value, state->is_due);
-    replica_pack_bool(&value, state->needs_wipe);
-    replica_pack_uint(&value, state->copies_n);
-    replica_pack_content_id(&value, &state->copy);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    log->failed = log->failed || value.failed;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_purge_state, &volume->purge.state);
 }
 
 int purge_load(struct replica_volume *volume, const struct replica_buffer *value)
 {
-    struct replica_purge_state *state = &volume->purge.state;
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, value->data, value->size);
-    replica_pack_read_array(&reader, STATE_ITEMS, &n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->records_n);
-    replica_pack_read_id(&reader, &state->digest);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->hlc);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->loaded_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->settled_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->erased_seq);
-    replica_pack_read_bool(&reader, &state->is_due);
-    replica_pack_read_bool(&reader, &state->needs_wipe);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->copies_n);
-    replica_pack_read_content_id(&reader, &state->copy);
-    return replica_pack_reader_finish(&reader) != 0 || n != STATE_ITEMS ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(value->data, value->size, code_purge_state, &volume->purge.state);
 }
 
 void replica_purge_repeat(struct replica_volume *volume, struct replica_kv_batch *log)

@@ -12,51 +12,44 @@
 
 #define HEAD_VERSION 1
 
+struct head {
+    uint64_t version;
+    struct replica_volume *volume;
+};
+
+static void code_head(struct replica_codec *c, struct head *head)
+{
+    struct replica_volume_state *state = &head->volume->state;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &head->version, UINT32_MAX);
+    replica_codec_vector(c, &state->stored);
+    replica_codec_vector(c, &head->volume->durable);
+    replica_codec_vector(c, &state->committed);
+    replica_codec_vector(c, &state->ordered);
+    replica_codec_uint(c, &state->ordered_seq, UINT64_MAX);
+    replica_codec_uint(c, &state->hlc_high, UINT64_MAX);
+    replica_codec_vector(c, &state->base);
+    replica_codec_uint(c, &state->base_seq, UINT64_MAX);
+    replica_codec_uint(c, &state->log_bytes, UINT64_MAX);
+    replica_codec_end_exact(c);
+}
+
 void replica_volume_write_head(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
-    const struct replica_volume_state *state = &volume->state;
-    struct replica_log_key key = replica_log_key_head(&state->id);
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 10);
-    replica_pack_uint(&value, HEAD_VERSION);
-    replica_vector_pack(&value, &state->stored);
-    replica_vector_pack(&value, &volume->durable);
-    replica_vector_pack(&value, &state->committed);
-    replica_vector_pack(&value, &state->ordered);
-    replica_pack_uint(&value, state->ordered_seq);
-    replica_pack_uint(&value, state->hlc_high);
-    replica_vector_pack(&value, &state->base);
-    replica_pack_uint(&value, state->base_seq);
-    replica_pack_uint(&value, state->log_bytes);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    const struct replica_log_key key = replica_log_key_head(&volume->state.id);
+    const struct head head = {HEAD_VERSION, (struct replica_volume *)volume};
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_head, &head);
 }
 
 static int read_head(struct replica_volume *volume, const struct replica_buffer *value)
 {
     struct replica_volume_state *state = &volume->state;
-    struct replica_pack_reader reader;
-    size_t n;
-    uint64_t version;
-    replica_pack_reader_init(&reader, value->data, value->size);
-    replica_pack_read_array(&reader, 64, &n);
-    replica_pack_read_uint(&reader, UINT32_MAX, &version);
-    if (!reader.failed && version > HEAD_VERSION)
+    struct head head = {.volume = volume};
+    const int rv = REPLICA_RECORD_DECODE(value->data, value->size, code_head, &head);
+    if (head.version > HEAD_VERSION)
         return REPLICA_E_VERSION;
-    replica_vector_read(&reader, &state->stored);
-    replica_vector_read(&reader, &volume->durable);
-    replica_vector_read(&reader, &state->committed);
-    replica_vector_read(&reader, &state->ordered);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->ordered_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->hlc_high);
-    replica_vector_read(&reader, &state->base);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->base_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->log_bytes);
-    if (replica_pack_reader_finish(&reader) != 0 || n != 10)
-        return REPLICA_E_CORRUPT;
+    if (rv != 0)
+        return rv;
     state->held = volume->durable;
     volume->cleaning = state->base_seq > 0; /* a cut before the restart may not have been finished */
     if (volume->cleaning)

@@ -1,5 +1,6 @@
 /* Promises, floors and times: one record of the log, written when one of them changes. */
 #include "metadata/volume/volume.h"
+#include "replica/array.h"
 #include "replica/error.h"
 #include "replica/history.h"
 
@@ -8,52 +9,34 @@
 
 #define BELIEVED_AFTER 4 /* spans between two times, an hour: a clock that is behind for longer is right */
 
+static void code_history(struct replica_codec *c, struct replica_volume *volume)
+{
+    struct replica_volume_state *state = &volume->state;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &state->promised, UINT64_MAX);
+    replica_codec_uint(c, &state->floor, UINT64_MAX);
+    replica_codec_vector(c, &state->floor_vector);
+    replica_codec_uint(c, &state->swept_floor, UINT64_MAX);
+    replica_codec_uint(c, &state->swept_seq, UINT64_MAX);
+    replica_codec_uint(c, &volume->swept_contents_seq, UINT64_MAX);
+    replica_codec_bool(c, replica_codec_is_decoding(c) ? &volume->sweep_unfinished : &volume->sweeping);
+    REPLICA_CODEC_EACH_OF (c, i, &volume->times_n, REPLICA_TIMES_MAX, 2) {
+        replica_codec_uint(c, &volume->times[i].seq, UINT64_MAX);
+        replica_codec_uint(c, &volume->times[i].wall_ms, UINT64_MAX);
+    }
+    replica_codec_end_exact(c);
+}
+
 void volume_history_write(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
-    const struct replica_volume_state *state = &volume->state;
-    struct replica_log_key key = replica_log_key_history(&state->id);
-    struct replica_buffer value;
+    const struct replica_log_key key = replica_log_key_history(&volume->state.id);
     assert(volume->times_n <= REPLICA_TIMES_MAX);
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 8);
-    replica_pack_uint(&value, state->promised);
-    replica_pack_uint(&value, state->floor);
-    replica_vector_pack(&value, &state->floor_vector);
-    replica_pack_uint(&value, state->swept_floor);
-    replica_pack_uint(&value, state->swept_seq);
-    replica_pack_uint(&value, volume->swept_contents_seq);
-    replica_pack_bool(&value, volume->sweeping);
-    replica_pack_array(&value, volume->times_n * 2);
-    for (size_t i = 0; i < volume->times_n; i++) {
-        replica_pack_uint(&value, volume->times[i].seq);
-        replica_pack_uint(&value, volume->times[i].wall_ms);
-    }
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_history, volume);
 }
 
 int volume_history_read(struct replica_volume *volume, const struct replica_buffer *value)
 {
-    struct replica_volume_state *state = &volume->state;
-    struct replica_pack_reader reader;
-    size_t n, times;
-    replica_pack_reader_init(&reader, value->data, value->size);
-    replica_pack_read_array(&reader, 64, &n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->promised);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->floor);
-    replica_vector_read(&reader, &state->floor_vector);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->swept_floor);
-    replica_pack_read_uint(&reader, UINT64_MAX, &state->swept_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &volume->swept_contents_seq);
-    replica_pack_read_bool(&reader, &volume->sweep_unfinished);
-    replica_pack_read_array(&reader, REPLICA_TIMES_MAX * 2, &times);
-    for (volume->times_n = 0; !reader.failed && volume->times_n < times / 2; volume->times_n++) {
-        replica_pack_read_uint(&reader, UINT64_MAX, &volume->times[volume->times_n].seq);
-        replica_pack_read_uint(&reader, UINT64_MAX, &volume->times[volume->times_n].wall_ms);
-    }
-    return replica_pack_reader_finish(&reader) != 0 || n != 8 ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(value->data, value->size, code_history, volume);
 }
 
 void replica_volume_history_promise(struct replica_volume *volume, uint64_t hlc, struct replica_kv_batch *log)
@@ -95,9 +78,7 @@ static void drop_time(struct replica_volume *volume, uint64_t wall_ms)
             least_gap = gap;
         }
     }
-    memmove(&volume->times[least], &volume->times[least + 1],
-            (volume->times_n - least - 1) * sizeof volume->times[0]);
-    volume->times_n--;
+    replica_array_remove(volume->times, &volume->times_n, sizeof *volume->times, least);
 }
 
 /* Forgets times that were noted while the clock was ahead, as they would hold up all later ones. It waits

@@ -13,33 +13,25 @@ static uint64_t higher(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static void code_horizon(struct replica_codec *c, struct volume_horizon *horizon)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &horizon->expired_hlc, UINT64_MAX);
+    replica_codec_uint(c, &horizon->freed_hlc, UINT64_MAX);
+    replica_codec_uint(c, &horizon->freed_seq, UINT64_MAX);
+    replica_codec_uint(c, &horizon->skipped_hlc, UINT64_MAX);
+    replica_codec_end_exact(c);
+}
+
 void volume_horizon_write(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
     const struct replica_log_key key = replica_log_key_horizon(&volume->state.id);
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, 4);
-    replica_pack_uint(&value, volume->horizon.expired_hlc);
-    replica_pack_uint(&value, volume->horizon.freed_hlc);
-    replica_pack_uint(&value, volume->horizon.freed_seq);
-    replica_pack_uint(&value, volume->horizon.skipped_hlc);
-    replica_kv_batch_put(log, key.bytes, key.size, value.data, value.size);
-    if (value.failed)
-        log->failed = true;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_horizon, &volume->horizon);
 }
 
 int volume_horizon_read(struct replica_volume *volume, const struct replica_buffer *value)
 {
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, value->data, value->size);
-    replica_pack_read_array(&reader, 4, &n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &volume->horizon.expired_hlc);
-    replica_pack_read_uint(&reader, UINT64_MAX, &volume->horizon.freed_hlc);
-    replica_pack_read_uint(&reader, UINT64_MAX, &volume->horizon.freed_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &volume->horizon.skipped_hlc);
-    return replica_pack_reader_finish(&reader) != 0 || n != 4 ? REPLICA_E_CORRUPT : 0;
+    return REPLICA_RECORD_DECODE(value->data, value->size, code_horizon, &volume->horizon);
 }
 
 /* What this store has deleted, or `other` if that reaches further. */

@@ -8,56 +8,44 @@
 #define VERSION 1
 #define PLAIN   0 /* How the items after the header are encoded. Other values are reserved for encryption. */
 
-#define HEADER_ITEMS      3
-#define DESCRIPTION_ITEMS 10
+#define HEADER_ITEMS 3
 /* Far enough from the end of an hlc's range that stamps can go on rising. */
 #define HLC_MAX (UINT64_MAX >> 1)
 
 static const size_t FIELDS[] = {[ARCHIVE_START] = 2, [ARCHIVE_PLACE] = 10, [ARCHIVE_WINNER] = 4,
                                 [ARCHIVE_LOSER] = 4, [ARCHIVE_OPS] = 2,    [ARCHIVE_COMMIT] = 10};
 
-static void read_stamp(struct replica_pack_reader *reader, struct replica_stamp *ret_stamp)
+static void code_stamp(struct replica_codec *c, struct replica_stamp *stamp)
 {
-    if (replica_pack_read_stamp(reader, ret_stamp) == 0 && ret_stamp->hlc > HLC_MAX)
-        reader->failed = true;
+    replica_codec_stamp(c, stamp);
+    replica_codec_require(c, stamp->hlc <= HLC_MAX);
+}
+
+void replica_archive_code(struct replica_codec *c, struct replica_archive *archive)
+{
+    replica_codec_begin(c);
+    code_stamp(c, &archive->stamp);
+    code_stamp(c, &archive->oldest);
+    replica_codec_uint(c, &archive->parts_n, UINT32_MAX);
+    replica_codec_uint(c, &archive->snapshot_first, archive->parts_n);
+    replica_codec_uint(c, &archive->snapshot_n, archive->parts_n - archive->snapshot_first);
+    replica_codec_id(c, &archive->volume);
+    replica_codec_id(c, &archive->store);
+    replica_codec_uint(c, &archive->oldest_seq, MAP_NOW);
+    replica_codec_uint(c, &archive->prefix_seq, MAP_NOW);
+    replica_codec_uint(c, &archive->end_seq, MAP_NOW);
+    replica_codec_require(c, archive->prefix_seq <= archive->end_seq);
+    replica_codec_end_exact(c);
 }
 
 void replica_archive_pack(struct replica_buffer *out, const struct replica_archive *archive)
 {
-    replica_pack_array(out, DESCRIPTION_ITEMS);
-    replica_pack_stamp(out, &archive->stamp);
-    replica_pack_stamp(out, &archive->oldest);
-    replica_pack_uint(out, archive->parts_n);
-    replica_pack_uint(out, archive->snapshot_first);
-    replica_pack_uint(out, archive->snapshot_n);
-    replica_pack_id(out, &archive->volume);
-    replica_pack_id(out, &archive->store);
-    replica_pack_uint(out, archive->oldest_seq);
-    replica_pack_uint(out, archive->prefix_seq);
-    replica_pack_uint(out, archive->end_seq);
+    REPLICA_ENCODE(out, replica_archive_code, archive);
 }
 
 int replica_archive_read(struct replica_pack_reader *reader, struct replica_archive *ret_archive)
 {
-    struct replica_archive archive;
-    size_t n;
-    replica_pack_read_array(reader, DESCRIPTION_ITEMS, &n);
-    read_stamp(reader, &archive.stamp);
-    read_stamp(reader, &archive.oldest);
-    replica_pack_read_uint(reader, UINT32_MAX, &archive.parts_n);
-    replica_pack_read_uint(reader, archive.parts_n, &archive.snapshot_first);
-    replica_pack_read_uint(reader, archive.parts_n - archive.snapshot_first, &archive.snapshot_n);
-    replica_pack_read_id(reader, &archive.volume);
-    replica_pack_read_id(reader, &archive.store);
-    replica_pack_read_uint(reader, MAP_NOW, &archive.oldest_seq);
-    replica_pack_read_uint(reader, MAP_NOW, &archive.prefix_seq);
-    replica_pack_read_uint(reader, MAP_NOW, &archive.end_seq);
-    if (reader->failed || n != DESCRIPTION_ITEMS || archive.prefix_seq > archive.end_seq) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    *ret_archive = archive;
-    return 0;
+    return REPLICA_READ(reader, replica_archive_code, ret_archive);
 }
 
 /* Writing parts */
@@ -82,21 +70,35 @@ void archive_pack_start(struct replica_buffer *out, const struct replica_stamp *
     replica_pack_stamp(out, stamp);
 }
 
+/* The fields between the kind and the user. */
+static void code_commit(struct replica_codec *c, struct replica_delta *commit)
+{
+    struct replica_stamp stamp =
+        replica_codec_is_decoding(c) ? (struct replica_stamp){0} : replica_delta_stamp(commit);
+    char *name = commit->tag.name;
+    code_stamp(c, &stamp);
+    replica_codec_require(c, stamp.hlc > 0 && !replica_id_is_zero(&stamp.commit));
+    if (replica_codec_is_decoding(c))
+        *commit = (struct replica_delta){
+            .commit = stamp.commit, .stamp_hlc = stamp.hlc, .ops = (const uint8_t *)""};
+    replica_codec_id(c, &commit->node);
+    replica_codec_uint(c, &commit->time_ms, UINT64_MAX);
+    replica_codec_uint(c, &commit->op_count, UINT64_MAX);
+    replica_codec_uint(c, &commit->byte_count, UINT64_MAX);
+    replica_codec_str(c, &commit->message, &commit->message_size, REPLICA_MESSAGE_MAX);
+    replica_codec_uint(c, &commit->tag.action, REPLICA_TAG_CATALOG);
+    replica_codec_text(c, name, sizeof commit->tag.name);
+    replica_codec_require(c, name[0] == '\0' ||
+                                 replica_tag_name_is_valid((struct replica_path){name, strlen(name)}));
+    replica_codec_stamp(c, &commit->tag.base);
+}
+
 void archive_pack_commit(struct replica_buffer *out, enum archive_kind kind,
                          const struct replica_delta *commit)
 {
-    const struct replica_stamp stamp = replica_delta_stamp(commit);
     replica_pack_array(out, FIELDS[kind] + commit->user.is_known);
     replica_pack_uint(out, kind);
-    replica_pack_stamp(out, &stamp);
-    replica_pack_id(out, &commit->node);
-    replica_pack_uint(out, commit->time_ms);
-    replica_pack_uint(out, commit->op_count);
-    replica_pack_uint(out, commit->byte_count);
-    replica_pack_str(out, commit->message_size > 0 ? commit->message : "", commit->message_size);
-    replica_pack_uint(out, commit->tag.action);
-    replica_pack_cstr(out, commit->tag.name);
-    replica_pack_stamp(out, &commit->tag.base);
+    REPLICA_ENCODE(out, code_commit, commit);
     if (commit->user.is_known)
         replica_user_pack(out, &commit->user);
 }
@@ -135,32 +137,6 @@ int archive_read_header(struct replica_pack_reader *reader)
     return encoding == PLAIN ? 0 : REPLICA_E_VERSION;
 }
 
-static void read_commit(struct replica_pack_reader *reader, struct replica_delta *commit)
-{
-    struct replica_stamp stamp;
-    struct replica_path name;
-    uint64_t action;
-    *commit = (struct replica_delta){.ops = (const uint8_t *)""};
-    read_stamp(reader, &stamp);
-    replica_pack_read_id(reader, &commit->node);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->time_ms);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->op_count);
-    replica_pack_read_uint(reader, UINT64_MAX, &commit->byte_count);
-    replica_pack_read_str(reader, REPLICA_MESSAGE_MAX, &commit->message, &commit->message_size);
-    replica_pack_read_uint(reader, REPLICA_TAG_CATALOG, &action);
-    replica_pack_read_str(reader, REPLICA_TAG_NAME_MAX, &name.text, &name.size);
-    replica_pack_read_stamp(reader, &commit->tag.base);
-    if (reader->failed || stamp.hlc == 0 || replica_id_is_zero(&stamp.commit) ||
-        (name.size > 0 && !replica_tag_name_is_valid(name))) {
-        reader->failed = true;
-        return;
-    }
-    commit->stamp_hlc = stamp.hlc;
-    commit->commit = stamp.commit;
-    commit->tag.action = (enum replica_tag_action)action;
-    memcpy(commit->tag.name, name.text, name.size);
-}
-
 static int read_version(struct replica_pack_reader *reader, struct archive_item *item)
 {
     const struct replica_version *version = &item->version.version;
@@ -183,12 +159,10 @@ int archive_read_item(struct replica_pack_reader *reader, struct archive_item *r
     ret_item->kind = (enum archive_kind)kind;
     switch (ret_item->kind) {
     case ARCHIVE_START:
-        read_stamp(reader, &ret_item->start);
-        break;
+        return REPLICA_READ(reader, code_stamp, &ret_item->start);
     case ARCHIVE_PLACE:
     case ARCHIVE_COMMIT:
-        read_commit(reader, &ret_item->commit);
-        if (has_user)
+        if (REPLICA_READ(reader, code_commit, &ret_item->commit) == 0 && has_user)
             ret_item->commit.user = replica_user_read(reader);
         break;
     case ARCHIVE_WINNER:

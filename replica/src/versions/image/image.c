@@ -32,35 +32,39 @@ struct taking {
     size_t left; /* targets in this step */
 };
 
+void replica_image_code(struct replica_codec *c, struct replica_image *image)
+{
+    if (replica_codec_is_decoding(c))
+        *image = (struct replica_image){0};
+    replica_codec_begin_up_to(c, 16);
+    replica_codec_uint(c, &image->apply_seq, UINT64_MAX);
+    replica_codec_require(c, image->apply_seq > 0);
+    replica_codec_vector(c, &image->applied);
+    replica_totals_code(c, &image->totals);
+    replica_codec_uint(c, &image->hlc_high, UINT64_MAX);
+    replica_codec_uint(c, &image->last_commit_ms, UINT64_MAX);
+    replica_codec_uint(c, &image->floor, UINT64_MAX);
+    replica_codec_end(c);
+}
+
+void image_code_item(struct replica_codec *c, struct image_item *item)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &item->kind, UINT8_MAX);
+    replica_codec_require(c, item->kind == POSITION_MAP || item->kind == POSITION_COMMITS);
+    replica_codec_bin(c, &item->suffix, &item->suffix_n, REPLICA_IMAGE_POSITION_MAX);
+    replica_codec_bin(c, &item->value, &item->value_n, REPLICA_KV_VALUE_MAX);
+    replica_codec_end_exact(c);
+}
+
 void replica_image_pack(struct replica_buffer *out, const struct replica_image *image)
 {
-    replica_pack_array(out, 6);
-    replica_pack_uint(out, image->apply_seq);
-    replica_vector_pack(out, &image->applied);
-    replica_totals_pack(out, &image->totals);
-    replica_pack_uint(out, image->hlc_high);
-    replica_pack_uint(out, image->last_commit_ms);
-    replica_pack_uint(out, image->floor);
+    REPLICA_ENCODE(out, replica_image_code, image);
 }
 
 int replica_image_read(struct replica_pack_reader *reader, struct replica_image *ret_image)
 {
-    size_t n;
-    memset(ret_image, 0, sizeof *ret_image);
-    replica_pack_read_array(reader, 16, &n);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_image->apply_seq);
-    replica_vector_read(reader, &ret_image->applied);
-    replica_totals_read(reader, &ret_image->totals);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_image->hlc_high);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_image->last_commit_ms);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_image->floor);
-    for (size_t i = 6; i < n && !reader->failed; i++)
-        replica_pack_skip(reader);
-    if (reader->failed || n < 6 || ret_image->apply_seq == 0) {
-        reader->failed = true;
-        return REPLICA_E_MALFORMED;
-    }
-    return 0;
+    return REPLICA_READ(reader, replica_image_code, ret_image);
 }
 
 bool replica_image_can_begin(const struct replica_volume *volume, const struct replica_image *image)
@@ -333,20 +337,15 @@ static int take_items(struct taking *taking, struct replica_pack_reader *reader)
 {
     struct replica_image_progress *progress = taking->progress;
     while (progress->items > 0) {
-        const uint8_t *suffix, *value;
-        size_t fields, suffix_n, value_n;
-        uint64_t kind;
+        struct image_item item;
         int rv;
         if (taking->left == 0)
             return REPLICA_E_AGAIN;
-        replica_pack_read_array(reader, 3, &fields);
-        replica_pack_read_uint(reader, UINT8_MAX, &kind);
-        replica_pack_read_bin(reader, REPLICA_IMAGE_POSITION_MAX, &suffix, &suffix_n);
-        replica_pack_read_bin(reader, REPLICA_KV_VALUE_MAX, &value, &value_n);
-        if (reader->failed || fields != 3 || (kind != POSITION_MAP && kind != POSITION_COMMITS))
+        if (REPLICA_READ(reader, image_code_item, &item) != 0)
             return REPLICA_E_MALFORMED;
-        rv = kind == POSITION_MAP ? take_version(taking, suffix, suffix_n, value, value_n)
-                                  : take_commit(taking, suffix, suffix_n, value, value_n);
+        rv = item.kind == POSITION_MAP
+                 ? take_version(taking, item.suffix, item.suffix_n, item.value, item.value_n)
+                 : take_commit(taking, item.suffix, item.suffix_n, item.value, item.value_n);
         if (rv != 0)
             return rv;
         taking->left--;

@@ -19,4 +19,12 @@ int rewind_keep_content(struct replica_volume *volume, const struct replica_id *
 /* Clears the vectors of the former history, right before the image's vector is joined with them. */
 void rewind_adopt(struct replica_volume *volume, struct replica_kv_batch *log);
 
+/* An item of a part: a record of the map, or of a commit id. The bytes are borrowed. */
+struct image_item {
+    uint8_t kind; /* POSITION_MAP or POSITION_COMMITS */
+    const uint8_t *suffix, *value;
+    size_t suffix_n, value_n;
+};
+void image_code_item(struct replica_codec *c, struct image_item *item);
+
 #endif

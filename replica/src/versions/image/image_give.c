@@ -47,14 +47,10 @@ static int part_go_on(struct part *part, enum position_kind kind, const uint8_t 
 
 static void part_add(struct part *part, const struct replica_kv_cursor *cursor)
 {
-    const uint8_t *value;
-    size_t n;
+    struct image_item item = {.kind = part->next[0], .suffix = part->next + 1, .suffix_n = part->next_n - 1};
     assert(part->next_n > 0); /* the next part goes on behind what is added */
-    replica_kv_cursor_value(cursor, &value, &n);
-    replica_pack_array(&part->items, 3);
-    replica_pack_uint(&part->items, part->next[0]);
-    replica_pack_bin(&part->items, part->next + 1, part->next_n - 1);
-    replica_pack_bin(&part->items, value, n);
+    replica_kv_cursor_value(cursor, &item.value, &item.value_n);
+    REPLICA_ENCODE(&part->items, image_code_item, &item);
     part->count++;
 }
 

@@ -28,9 +28,7 @@ static void put_tombstone(const struct purge_item *item, struct replica_kv_batch
     struct replica_buffer value;
     replica_buffer_init(&value);
     map_version_pack(&value, &apply, &(struct replica_op){.base = version->base, .tombstone = true});
-    replica_kv_batch_put(batch, item->key, item->key_n, value.data, value.size);
-    batch->failed = batch->failed || value.failed;
-    replica_buffer_close(&value);
+    replica_record_put(batch, item->key, item->key_n, &value);
 }
 
 /* Stamps are compared, because a rewind can put a version into the map twice, with one reference. */

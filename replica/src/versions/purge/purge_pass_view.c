@@ -27,16 +27,11 @@ static void erase_record(struct overlay_scan *scan, const struct purge_item *ite
 {
     const struct view_record tombstone = {
         .tombstone = true, .base_generation = scan->record.base_generation, .base = scan->record.base};
-    struct replica_buffer value;
     struct map_key overlay;
     view_record_key(scan->view, &item->name, &overlay);
     view_index(scan->view, &overlay, item->number, &scan->record.entry, false, scan->log);
     view_index(scan->view, &overlay, item->number, &tombstone.entry, true, scan->log);
-    replica_buffer_init(&value);
-    view_record_pack(&value, &tombstone);
-    replica_kv_batch_put(scan->log, item->key, item->key_n, value.data, value.size);
-    scan->log->failed = scan->log->failed || value.failed;
-    replica_buffer_close(&value);
+    REPLICA_RECORD_PUT(scan->log, item->key, item->key_n, view_record_code, &tombstone);
 }
 
 static int scan_overlay(struct overlay_scan *overlay,

@@ -6,11 +6,12 @@
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "client/field.h"
 #include "client/incoming.h"
 #include "remora/remora.h"
 #include "replica/buffer.h"
 #include "replica/error.h"
-#include "replica/pack.h"
+#include "replica/list.h"
 
 #define CLIENT_FDS_MAX    INCOMING_FDS_MAX
 #define CLIENT_DATA_MAX   (1u << 20) /* bytes that travel in a message */
@@ -32,7 +33,7 @@ void client_ahead_close_answer(struct client_answer *answer);
 
 /* A request that was sent before its call, which takes the answer if method and params are the same. */
 struct client_ahead {
-    struct client_ahead *next;
+    struct replica_link link;
     uint64_t msgid;
     const char *method;
     struct replica_buffer params;
@@ -56,18 +57,18 @@ struct remora {
     char symbol[32];
     /* The last call was sent, and its answer never came: it may have had its effect. */
     bool unanswered;
-    uint32_t arrived;           /* remora_group_arrived */
-    struct client_ahead *ahead; /* in order of sending */
+    uint32_t arrived;          /* remora_group_arrived */
+    struct replica_list ahead; /* in order of sending */
     /* Those of them that wait to be sent together with the next call. */
     struct replica_buffer unsent;
 };
 
 /* client_ahead.c */
-/* Leaves with the next call. One that is not called for is no loss: its answer is dropped. params is taken. */
-void client_ahead_send(struct remora *remora, const char *method, struct replica_buffer *params);
-/* A request that has left already. params is taken. Errors: NOMEM. */
+/* Leaves with the next call. One that is not called for is no loss: its answer is dropped. */
+void client_ahead_send(struct remora *remora, const char *method, const struct field *params);
+/* A request that has left already. Errors: NOMEM. */
 int client_ahead_expect(struct remora *remora, const char *method, uint64_t msgid,
-                        struct replica_buffer *params);
+                        const struct field *params);
 /* The one with this method and these params, out of the list and the caller's to free by client_ahead_free;
  * or NULL. */
 struct client_ahead *client_ahead_take(struct remora *remora, const char *method, const void *params,
@@ -78,8 +79,8 @@ void client_ahead_drop(struct remora *remora); /* all of them */
 
 /* client_call.c: the first half of a call, of which remora_call with the same method and no params is the
  * second. */
-int client_call_begin(struct remora *remora, const char *method, const struct replica_buffer *params,
-                      const int *fds, size_t fds_n);
+int client_call_begin(struct remora *remora, const char *method, const struct field *params, const int *fds,
+                      size_t fds_n);
 /* [0, msgid, method, [params]] behind what request holds, under a new msgid. */
 void client_call_pack(struct remora *remora, const char *method, const void *params, size_t params_n,
                       struct replica_buffer *request);
@@ -91,14 +92,16 @@ int client_fail_symbol(struct remora *remora, const char *symbol, const char *te
 /* Closes the connection: what comes next on it cannot be told apart any more. */
 void client_lose(struct remora *remora);
 
-/* A call whose params is `params` (taken: closed), without descriptors in the answer. ret_result: initialised
- * here, the caller's to close; reader at its map. */
+/* A call without descriptors. The caller closes ret_result, also after a failure; NULL drops the result. */
 struct client_result {
     void *bytes;
     size_t n;
 };
-int client_result_of_call(struct remora *remora, const char *method, struct replica_buffer *params,
+int client_result_of_call(struct remora *remora, const char *method, const struct field *params,
                           struct client_result *ret_result);
+/* The same with one descriptor in each direction; -1 means none. ret_fd may be NULL. */
+int client_result_of_call_with(struct remora *remora, const char *method, const struct field *params, int fd,
+                               struct client_result *ret_result, int *ret_fd);
 void client_result_close(struct client_result *result);
 /* The value of key in a result; false: there is none, or it is nil. */
 bool client_result_find(const struct client_result *result, const char *key,
@@ -109,13 +112,13 @@ int client_result_malformed(struct remora *remora,
 int client_result_read_strings(struct replica_pack_reader *reader, char ***ret_items, size_t *ret_n);
 void client_result_free_strings(char ***items, size_t *n);
 
-void client_pack_key(struct replica_buffer *out, const char *key);
-/* A map of 1 + more keys, begun with "view". */
-void client_pack_view(struct replica_buffer *out, const struct remora_view *view, size_t more);
-void client_pack_path(struct replica_buffer *out, const char *key, const char *path);
+/* The parameters that name a view. */
+#define CLIENT_VIEW(view)                                                                                    \
+    field_group(                                                                                             \
+        FIELDS(field_id("view", (view)->id), field_if((view)->at[0] != '\0', field_text("at", (view)->at))))
 
-/* client_message.c: packs the key "message" and its value, if remora->message is set. */
-void client_message_pack(const struct remora *remora, struct replica_buffer *params);
+/* client_message.c: the parameter for remora->message, if that is set. */
+struct field client_message_field(const struct remora *remora);
 
 /* client_view.c: decodes the result of view.commit. Errors: MALFORMED. */
 int client_view_read_commit(struct remora *remora, const struct client_result *result,
@@ -123,6 +126,7 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
 
 /* client_entry.c: one item each. fd_index: what the entry's descriptor is called in the message. */
 void client_entry_pack(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index);
+struct field client_entry_xattrs(const struct remora_entry *entry); /* the key "xattrs" */
 /* Leaves ret_entry freed on failure. Errors: MALFORMED, NOMEM. */
 int client_entry_read(struct replica_pack_reader *reader, struct remora_entry *ret_entry);
 

@@ -26,48 +26,52 @@ void client_ahead_free(struct client_ahead *ahead)
 
 void client_ahead_drop(struct remora *remora)
 {
-    while (remora->ahead != NULL) {
-        struct client_ahead *ahead = remora->ahead;
-        remora->ahead = ahead->next;
-        client_ahead_free(ahead);
-    }
+    while (remora->ahead.n > 0)
+        client_ahead_free(REPLICA_ITEM(replica_list_pop(&remora->ahead), struct client_ahead, link));
     replica_buffer_close(&remora->unsent);
 }
 
-int client_ahead_expect(struct remora *remora, const char *method, uint64_t msgid,
-                        struct replica_buffer *params)
+/* Returns NULL if there is no memory. */
+static struct client_ahead *add_ahead(struct remora *remora, const char *method, const struct field *params)
 {
-    struct client_ahead *ahead = calloc(1, sizeof *ahead), **end = &remora->ahead;
-    if (ahead == NULL) {
-        replica_buffer_close(params);
-        return client_fail(remora, REPLICA_E_NOMEM, "out of memory");
+    struct client_ahead *ahead = calloc(1, sizeof *ahead);
+    if (ahead != NULL && params != NULL)
+        field_pack(&ahead->params, params);
+    if (ahead == NULL || ahead->params.failed) {
+        client_ahead_free(ahead);
+        return NULL;
     }
-    *ahead = (struct client_ahead){.msgid = msgid, .method = method, .params = *params};
-    while (*end != NULL)
-        end = &(*end)->next;
-    *end = ahead;
+    ahead->method = method;
+    replica_list_append(&remora->ahead, &ahead->link);
+    return ahead;
+}
+
+int client_ahead_expect(struct remora *remora, const char *method, uint64_t msgid, const struct field *params)
+{
+    struct client_ahead *ahead = add_ahead(remora, method, params);
+    if (ahead == NULL)
+        return client_fail(remora, REPLICA_E_NOMEM, "out of memory");
+    ahead->msgid = msgid;
     return 0;
 }
 
-void client_ahead_send(struct remora *remora, const char *method, struct replica_buffer *params)
+void client_ahead_send(struct remora *remora, const char *method, const struct field *params)
 {
-    if (params->failed || remora->fd < 0) {
-        replica_buffer_close(params);
+    struct client_ahead *ahead = remora->fd >= 0 ? add_ahead(remora, method, params) : NULL;
+    if (ahead == NULL) /* The call itself sends the request. */
         return;
-    }
-    client_call_pack(remora, method, params->data, params->size, &remora->unsent);
-    (void)client_ahead_expect(remora, method, remora->msgid, params); /* else the call sends it again */
+    client_call_pack(remora, method, ahead->params.data, ahead->params.size, &remora->unsent);
+    ahead->msgid = remora->msgid;
 }
 
 struct client_ahead *client_ahead_take(struct remora *remora, const char *method, const void *params,
                                        size_t params_n)
 {
-    for (struct client_ahead **at = &remora->ahead; *at != NULL; at = &(*at)->next) {
-        struct client_ahead *ahead = *at;
+    REPLICA_LIST_EACH (struct client_ahead, ahead, &remora->ahead, link) {
         if (ahead->params.size != params_n || strcmp(ahead->method, method) != 0 ||
             (params_n > 0 && memcmp(ahead->params.data, params, params_n) != 0))
             continue;
-        *at = ahead->next;
+        replica_list_remove(&remora->ahead, &ahead->link);
         return ahead;
     }
     return NULL;
@@ -75,8 +79,8 @@ struct client_ahead *client_ahead_take(struct remora *remora, const char *method
 
 struct client_ahead *client_ahead_find(struct remora *remora, uint64_t msgid)
 {
-    struct client_ahead *ahead = remora->ahead;
-    while (ahead != NULL && ahead->msgid != msgid)
-        ahead = ahead->next;
-    return ahead;
+    REPLICA_LIST_EACH (struct client_ahead, ahead, &remora->ahead, link)
+        if (ahead->msgid == msgid)
+            return ahead;
+    return NULL;
 }

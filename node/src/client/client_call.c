@@ -439,21 +439,23 @@ static int check_call(struct remora *remora, const char *method, size_t fds_n)
     return 0;
 }
 
-int client_call_begin(struct remora *remora, const char *method, const struct replica_buffer *params,
-                      const int *fds, size_t fds_n)
+int client_call_begin(struct remora *remora, const char *method, const struct field *params, const int *fds,
+                      size_t fds_n)
 {
     struct exchange exchange = {.remora = remora, .method = method};
-    struct replica_buffer none;
-    int code = params->failed ? client_fail(remora, REPLICA_E_NOMEM, "out of memory")
-                              : check_call(remora, method, fds_n);
+    struct replica_buffer packed = {0};
+    int code;
+    field_pack(&packed, params);
+    code = packed.failed ? client_fail(remora, REPLICA_E_NOMEM, "out of memory")
+                         : check_call(remora, method, fds_n);
     push_deadline(&exchange);
     if (code == 0)
         code = send_unsent(&exchange);
     if (code == 0)
-        code = send_request(&exchange, params->data, params->size, fds, fds_n);
+        code = send_request(&exchange, packed.data, packed.size, fds, fds_n);
     client_ahead_close_answer(&exchange.answer);
-    replica_buffer_init(&none);
-    return code != 0 ? code : client_ahead_expect(remora, method, exchange.msgid, &none);
+    replica_buffer_close(&packed);
+    return code != 0 ? code : client_ahead_expect(remora, method, exchange.msgid, NULL);
 }
 
 /* Methods that commit and have no function of their own in remora.h. */

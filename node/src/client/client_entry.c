@@ -30,50 +30,40 @@ void remora_entry_free(struct remora_entry *entry)
 
 /* To the node */
 
-static void pack_number(struct replica_buffer *out, const char *key, uint64_t value)
+static struct field bytes_field(const struct remora_entry *entry, size_t fd_index)
 {
-    client_pack_key(out, key);
-    replica_pack_uint(out, value);
+    if (entry->data != NULL)
+        return field_bytes("data", entry->data, (size_t)entry->size);
+    return entry->fd >= 0 && entry->size > 0 ? field_uint("fd", fd_index) : field_uint("size", 0);
 }
 
-static void pack_bytes(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index)
+static void pack_xattrs(struct replica_buffer *out, const struct field *field)
 {
-    if (entry->data != NULL) {
-        client_pack_key(out, "data");
-        replica_pack_bin(out, entry->data, (size_t)entry->size);
-    } else if (entry->fd >= 0 && entry->size > 0) {
-        pack_number(out, "fd", fd_index);
-    } else {
-        pack_number(out, "size", 0);
-    }
-}
-
-void client_entry_pack(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index)
-{
-    bool device = entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK;
-    replica_pack_map(out, 7u + (entry->kind == REMORA_FILE) + (entry->target != NULL) + 2u * device);
-    client_pack_path(out, "path", entry->path);
-    client_pack_path(out, "kind",
-                     entry->kind < KINDS_N && KINDS[entry->kind] != NULL ? KINDS[entry->kind] : "");
-    pack_number(out, "mode", entry->mode);
-    pack_number(out, "uid", entry->uid);
-    pack_number(out, "gid", entry->gid);
-    client_pack_key(out, "mtime_ns");
-    replica_pack_int(out, entry->mtime_ns);
-    client_pack_key(out, "xattrs");
+    const struct remora_entry *entry = field->data;
     replica_pack_map(out, entry->xattrs_n);
     for (size_t i = 0; i < entry->xattrs_n; i++) {
         replica_pack_cstr(out, entry->xattrs[i].name);
         replica_pack_bin(out, entry->xattrs[i].value, entry->xattrs[i].size);
     }
-    if (entry->kind == REMORA_FILE)
-        pack_bytes(out, entry, fd_index);
-    if (entry->target != NULL)
-        client_pack_path(out, "target", entry->target);
-    if (device) {
-        pack_number(out, "major", entry->major);
-        pack_number(out, "minor", entry->minor);
-    }
+}
+
+struct field client_entry_xattrs(const struct remora_entry *entry)
+{
+    return (struct field){.key = "xattrs", .pack = pack_xattrs, .data = entry};
+}
+
+void client_entry_pack(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index)
+{
+    const bool device = entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK;
+    const char *kind = entry->kind < KINDS_N && KINDS[entry->kind] != NULL ? KINDS[entry->kind] : "";
+    field_pack(out, FIELDS(field_text("path", entry->path), field_text("kind", kind),
+                           field_uint("mode", entry->mode), field_uint("uid", entry->uid),
+                           field_uint("gid", entry->gid), field_int("mtime_ns", entry->mtime_ns),
+                           client_entry_xattrs(entry),
+                           field_if(entry->kind == REMORA_FILE, bytes_field(entry, fd_index)),
+                           field_text("target", entry->target),
+                           field_if(device, field_uint("major", entry->major)),
+                           field_if(device, field_uint("minor", entry->minor))));
 }
 
 /* From the node. Missing keys leave zero, as an older node may not know them. */

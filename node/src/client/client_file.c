@@ -9,43 +9,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-static int call_only(struct remora *remora, const char *method, struct replica_buffer *params)
-{
-    struct client_result result;
-    int code = client_result_of_call(remora, method, params, &result);
-    client_result_close(&result);
-    return code;
-}
-
-/* {view, path} and more keys to come */
-static void begin_path(struct replica_buffer *params, const struct remora_view *view, const char *path,
-                       size_t more)
-{
-    replica_buffer_init(params);
-    client_pack_view(params, view, 1 + more);
-    client_pack_path(params, "path", path);
-}
-
-static void begin_two(struct replica_buffer *params, const struct remora_view *view, const char *from,
-                      const char *to, size_t more)
-{
-    replica_buffer_init(params);
-    client_pack_view(params, view, 2 + more);
-    client_pack_path(params, "from", from);
-    client_pack_path(params, "to", to);
-}
-
-static void pack_flag(struct replica_buffer *params, const char *key, bool value)
-{
-    client_pack_key(params, key);
-    replica_pack_bool(params, value);
-}
-
-static void pack_number(struct replica_buffer *params, const char *key, uint64_t value)
-{
-    client_pack_key(params, key);
-    replica_pack_uint(params, value);
-}
+/* Parameters that several methods have. */
+#define PATH(view, path)        CLIENT_VIEW(view), field_text("path", path)
+#define FROM_TO(view, from, to) CLIENT_VIEW(view), field_text("from", from), field_text("to", to)
 
 /* Looking */
 
@@ -53,13 +19,9 @@ static int call_stat(struct remora *remora, const struct remora_view *view, cons
                      struct remora_entry *ret_entry)
 {
     struct replica_pack_reader reader;
-    struct replica_buffer params;
     struct client_result result;
-    int code;
-    begin_path(&params, view, path, follow);
-    if (follow)
-        pack_flag(&params, "follow", true);
-    code = client_result_of_call(remora, "fs.stat", &params, &result);
+    int code = client_result_of_call(
+        remora, "fs.stat", FIELDS(PATH(view, path), field_if(follow, field_bool("follow", true))), &result);
     if (code == 0) {
         replica_pack_reader_init(&reader, result.bytes, result.n);
         if (client_entry_read(&reader, ret_entry) != 0)
@@ -119,14 +81,11 @@ static int read_entries(const struct client_result *result, struct remora_entry 
 int remora_list(struct remora *remora, const struct remora_view *view, const char *path, const char *after,
                 size_t limit, struct remora_entry **ret_entries, size_t *ret_n, bool *ret_more)
 {
-    struct replica_buffer params;
     struct client_result result;
-    int code;
-    begin_path(&params, view, path, after != NULL ? 2 : 1);
-    pack_number(&params, "limit", limit == 0 || limit > CLIENT_LIST_MAX ? CLIENT_LIST_MAX : limit);
-    if (after != NULL)
-        client_pack_path(&params, "after", after);
-    code = client_result_of_call(remora, "fs.list", &params, &result);
+    const size_t n = limit == 0 || limit > CLIENT_LIST_MAX ? CLIENT_LIST_MAX : limit;
+    int code = client_result_of_call(
+        remora, "fs.list", FIELDS(PATH(view, path), field_uint("limit", n), field_text("after", after)),
+        &result);
     if (code == 0 && read_entries(&result, ret_entries, ret_n, ret_more) != 0)
         code = client_result_malformed(remora, "fs.list");
     client_result_close(&result);
@@ -138,14 +97,9 @@ int remora_list(struct remora *remora, const struct remora_view *view, const cha
 int remora_put_begin(struct remora *remora, const struct remora_view *view,
                      const struct remora_entry *entries, size_t n, bool parents)
 {
-    struct replica_buffer params;
+    struct replica_buffer packed = {0};
     int fds[CLIENT_FDS_MAX], code = 0;
     size_t fds_n = 0;
-    replica_buffer_init(&params);
-    client_pack_view(&params, view, 2);
-    pack_flag(&params, "parents", parents);
-    client_pack_key(&params, "entries");
-    replica_pack_array(&params, n);
     for (size_t i = 0; i < n && code == 0; i++) {
         const struct remora_entry *entry = &entries[i];
         bool passes = entry->kind == REMORA_FILE && entry->data == NULL && entry->fd >= 0 && entry->size > 0;
@@ -158,13 +112,16 @@ int remora_put_begin(struct remora *remora, const struct remora_view *view,
                 client_fail(remora, REPLICA_E_TOOBIG,
                             "fs.put: %s: at most 1 MiB can be put as data; pass a descriptor", entry->path);
         else
-            client_entry_pack(&params, entry, fds_n);
+            client_entry_pack(&packed, entry, fds_n);
         if (code == 0 && passes)
             fds[fds_n++] = entry->fd;
     }
     if (code == 0)
-        code = client_call_begin(remora, "fs.put", &params, fds, fds_n);
-    replica_buffer_close(&params);
+        code = client_call_begin(
+            remora, "fs.put",
+            FIELDS(CLIENT_VIEW(view), field_bool("parents", parents), field_items("entries", &packed, n)),
+            fds, fds_n);
+    replica_buffer_close(&packed);
     return code;
 }
 
@@ -183,73 +140,53 @@ int remora_put(struct remora *remora, const struct remora_view *view, const stru
 int remora_mkdir(struct remora *remora, const struct remora_view *view, const char *path, uint32_t mode,
                  bool parents)
 {
-    struct replica_buffer params;
-    begin_path(&params, view, path, 2);
-    pack_number(&params, "mode", mode);
-    pack_flag(&params, "parents", parents);
-    return call_only(remora, "fs.mkdir", &params);
+    return client_result_of_call(
+        remora, "fs.mkdir",
+        FIELDS(PATH(view, path), field_uint("mode", mode), field_bool("parents", parents)), NULL);
 }
 
 int remora_remove(struct remora *remora, const struct remora_view *view, const char *path, bool recursive)
 {
-    struct replica_buffer params;
-    begin_path(&params, view, path, 1);
-    pack_flag(&params, "recursive", recursive);
-    return call_only(remora, "fs.remove", &params);
+    return client_result_of_call(remora, "fs.remove",
+                                 FIELDS(PATH(view, path), field_bool("recursive", recursive)), NULL);
 }
 
 int remora_rename(struct remora *remora, const struct remora_view *view, const char *from, const char *to)
 {
-    struct replica_buffer params;
-    begin_two(&params, view, from, to, 0);
-    return call_only(remora, "fs.rename", &params);
+    return client_result_of_call(remora, "fs.rename", FIELDS(FROM_TO(view, from, to)), NULL);
 }
 
 int remora_link(struct remora *remora, const struct remora_view *view, const char *from, const char *to)
 {
-    struct replica_buffer params;
-    begin_two(&params, view, from, to, 0);
-    return call_only(remora, "fs.link", &params);
+    return client_result_of_call(remora, "fs.link", FIELDS(FROM_TO(view, from, to)), NULL);
 }
 
 int remora_copy(struct remora *remora, const struct remora_view *view, const char *from, const char *to,
                 bool recursive)
 {
-    struct replica_buffer params;
-    begin_two(&params, view, from, to, 1);
-    pack_flag(&params, "recursive", recursive);
-    return call_only(remora, "fs.copy", &params);
+    return client_result_of_call(remora, "fs.copy",
+                                 FIELDS(FROM_TO(view, from, to), field_bool("recursive", recursive)), NULL);
 }
 
 /* Bytes */
 
 /* Of a call that may have to fetch bytes from other nodes. */
-static void begin_fetching(const struct remora *remora, struct replica_buffer *params,
-                           const struct remora_view *view, const char *path, size_t more)
-{
-    begin_path(params, view, path, more + remora->timeout_chosen);
-    if (remora->timeout_chosen)
-        pack_number(params, "timeout_ms", remora->timeout_ms);
-}
+#define FETCHING(remora, view, path)                                                                         \
+    PATH(view, path), field_if((remora)->timeout_chosen, field_uint("timeout_ms", (remora)->timeout_ms))
 
-static void begin_read(const struct remora *remora, struct replica_buffer *params,
-                       const struct remora_view *view, const char *path, uint64_t offset, size_t n)
-{
-    begin_fetching(remora, params, view, path, 2);
-    pack_number(params, "offset", offset);
-    pack_number(params, "length", n);
-}
+/* A request that is sent ahead must have exactly the parameters of its call. */
+#define READ_PARAMS(remora, view, path, offset, n)                                                           \
+    FIELDS(FETCHING(remora, view, path), field_uint("offset", offset), field_uint("length", n))
+#define OPEN_PARAMS(remora, view, path)                                                                      \
+    FIELDS(FETCHING(remora, view, path), field_if((remora)->linkable, field_bool("linkable", true)))
 
 static int read_piece(struct remora *remora, const struct remora_view *view, const char *path,
                       uint64_t offset, void *data, size_t n, size_t *ret_n)
 {
     struct replica_pack_reader value;
-    struct replica_buffer params;
     struct client_result result;
     const uint8_t *bytes;
-    int code;
-    begin_read(remora, &params, view, path, offset, n);
-    code = client_result_of_call(remora, "fs.read", &params, &result);
+    int code = client_result_of_call(remora, "fs.read", READ_PARAMS(remora, view, path, offset, n), &result);
     if (code == 0 && (!client_result_find(&result, "data", &value) ||
                       replica_pack_read_bin(&value, n, &bytes, ret_n) != 0))
         code = client_result_malformed(remora, "fs.read");
@@ -276,39 +213,23 @@ int remora_read(struct remora *remora, const struct remora_view *view, const cha
 
 void remora_read_ahead(struct remora *remora, const struct remora_view *view, const char *path, size_t n)
 {
-    struct replica_buffer params;
-    begin_read(remora, &params, view, path, 0, n);
-    client_ahead_send(remora, "fs.read", &params);
-}
-
-/* The caller appends the key "create". */
-static void pack_write(struct remora *remora, struct replica_buffer *params, const struct remora_view *view,
-                       const char *path, uint64_t offset, const void *data, size_t n)
-{
-    begin_fetching(remora, params, view, path, 3);
-    pack_number(params, "offset", offset);
-    client_pack_key(params, "data");
-    replica_pack_bin(params, n > 0 ? data : "", n);
+    client_ahead_send(remora, "fs.read", READ_PARAMS(remora, view, path, 0, n));
 }
 
 int remora_write_begin(struct remora *remora, const struct remora_view *view, const char *path,
                        uint64_t offset, const void *data, size_t n)
 {
-    struct replica_buffer params;
-    int code;
     if (n > CLIENT_DATA_MAX)
         return client_fail(remora, REPLICA_E_TOOBIG, "fs.write: %s: one request carries at most 1 MiB", path);
-    pack_write(remora, &params, view, path, offset, data, n);
-    pack_flag(&params, "create", false);
-    code = client_call_begin(remora, "fs.write", &params, NULL, 0);
-    replica_buffer_close(&params);
-    return code;
+    return client_call_begin(remora, "fs.write",
+                             FIELDS(FETCHING(remora, view, path), field_uint("offset", offset),
+                                    field_bytes("data", data, n), field_bool("create", false)),
+                             NULL, 0);
 }
 
 int remora_write_end(struct remora *remora)
 {
-    struct replica_buffer none = {0};
-    return call_only(remora, "fs.write", &none);
+    return remora_call(remora, "fs.write", NULL, 0, NULL, 0, NULL, NULL, NULL, NULL);
 }
 
 int remora_write(struct remora *remora, const struct remora_view *view, const char *path, uint64_t offset,
@@ -316,13 +237,13 @@ int remora_write(struct remora *remora, const struct remora_view *view, const ch
 {
     size_t done = 0;
     do {
-        struct replica_buffer params;
         size_t piece = n - done < CLIENT_DATA_MAX ? n - done : CLIENT_DATA_MAX;
-        int code;
-        pack_write(remora, &params, view, path, offset + done,
-                   piece > 0 ? (const uint8_t *)data + done : NULL, piece);
-        pack_flag(&params, "create", create);
-        code = call_only(remora, "fs.write", &params);
+        const uint8_t *bytes = piece > 0 ? (const uint8_t *)data + done : NULL;
+        int code =
+            client_result_of_call(remora, "fs.write",
+                                  FIELDS(FETCHING(remora, view, path), field_uint("offset", offset + done),
+                                         field_bytes("data", bytes, piece), field_bool("create", create)),
+                                  NULL);
         if (code != 0)
             return code;
         done += piece;
@@ -370,36 +291,23 @@ void remora_set_linkable(struct remora *remora, bool linkable)
     remora->linkable = linkable;
 }
 
-static void begin_open(const struct remora *remora, struct replica_buffer *params,
-                       const struct remora_view *view, const char *path)
-{
-    begin_fetching(remora, params, view, path, remora->linkable);
-    if (remora->linkable)
-        pack_flag(params, "linkable", true);
-}
-
 int remora_open(struct remora *remora, const struct remora_view *view, const char *path, int *ret_fd,
                 uint64_t *ret_size, uint64_t *ret_checksum)
 {
     struct client_result result = {NULL, 0};
     struct replica_pack_reader value;
-    struct replica_buffer params;
     const uint8_t *data;
-    size_t n, fds_n = 1;
+    size_t n;
     uint64_t size = 0, checksum = 0;
     int fd, code;
-    begin_open(remora, &params, view, path);
-    code = params.failed ? client_fail(remora, REPLICA_E_NOMEM, "out of memory")
-                         : remora_call(remora, "fs.open", params.data, params.size, NULL, 0, &result.bytes,
-                                       &result.n, &fd, &fds_n);
-    replica_buffer_close(&params);
+    code = client_result_of_call_with(remora, "fs.open", OPEN_PARAMS(remora, view, path), -1, &result, &fd);
     if (code != 0)
         return code;
     if (client_result_find(&result, "size", &value))
         replica_pack_read_uint(&value, UINT64_MAX, &size);
     if (client_result_find(&result, "checksum", &value))
         replica_pack_read_uint(&value, UINT64_MAX, &checksum);
-    if (fds_n == 0) {
+    if (fd < 0) {
         if (client_result_find(&result, "data", &value) &&
             replica_pack_read_bin(&value, FRAME_SIZE_MAX, &data, &n) == 0)
             code = anonymous(remora, data, n, &fd);
@@ -418,20 +326,15 @@ int remora_open(struct remora *remora, const struct remora_view *view, const cha
 
 void remora_open_ahead(struct remora *remora, const struct remora_view *view, const char *path)
 {
-    struct replica_buffer params;
-    begin_open(remora, &params, view, path);
-    client_ahead_send(remora, "fs.open", &params);
+    client_ahead_send(remora, "fs.open", OPEN_PARAMS(remora, view, path));
 }
 
 int remora_verify(struct remora *remora, const struct remora_view *view, const char *path, bool *ret_damaged)
 {
     struct replica_pack_reader value;
-    struct replica_buffer params;
     struct client_result result;
     bool damaged = false;
-    int code;
-    begin_fetching(remora, &params, view, path, 0);
-    code = client_result_of_call(remora, "fs.verify", &params, &result);
+    int code = client_result_of_call(remora, "fs.verify", FIELDS(FETCHING(remora, view, path)), &result);
     if (code == 0 &&
         (!client_result_find(&result, "damaged", &value) || replica_pack_read_bool(&value, &damaged) != 0))
         code = client_result_malformed(remora, "fs.verify");

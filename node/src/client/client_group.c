@@ -4,28 +4,17 @@
 #define TIMEOUT_MS 600000 /* the node's default, which the client needs for its own deadline */
 #define LEAVE_MS   5000   /* for the node to confirm that a rank has left */
 
-static void pack_rank(struct replica_buffer *params, const struct remora_view *view,
-                      const struct remora_group *group, size_t more)
-{
-    replica_buffer_init(params);
-    client_pack_view(params, view, 2 + more);
-    client_pack_path(params, "group", group->name);
-    client_pack_key(params, "rank");
-    replica_pack_uint(params, group->rank);
-}
+#define RANK(view, group)                                                                                    \
+    CLIENT_VIEW(view), field_text("group", (group)->name), field_uint("rank", (group)->rank)
 
 /* The connection may stay open, so the node must be told that the rank no longer waits. */
 static int leave_group(struct remora *remora, const struct remora_view *view,
                        const struct remora_group *group, int code)
 {
     int (*progress)(void *context, uint64_t bytes, uint64_t total) = remora->progress;
-    struct replica_buffer params;
-    struct client_result result;
     remora->progress = NULL;
     remora->timeout_ms = LEAVE_MS;
-    pack_rank(&params, view, group, 0);
-    (void)client_result_of_call(remora, "view.group_leave", &params, &result);
-    client_result_close(&result);
+    (void)client_result_of_call(remora, "view.group_leave", FIELDS(RANK(view, group)), NULL);
     remora->progress = progress;
     if (code == REPLICA_E_CANCELLED)
         return client_fail(
@@ -43,21 +32,18 @@ int remora_group_commit(struct remora *remora, const struct remora_view *view,
 {
     const uint32_t usual_ms = remora->timeout_ms;
     const uint32_t timeout_ms = group->timeout_ms > 0 ? group->timeout_ms : TIMEOUT_MS;
-    struct replica_buffer params;
     struct client_result result;
     int code;
     if (group->name == NULL)
         return client_fail(remora, REPLICA_E_INVALID, "a group commit needs the name of its group");
-    pack_rank(&params, view, group, remora->message != NULL ? 3 : 2);
-    client_message_pack(remora, &params);
-    client_pack_key(&params, "size");
-    replica_pack_uint(&params, group->size);
-    client_pack_key(&params, "timeout_ms");
-    replica_pack_uint(&params, timeout_ms);
     /* After the timeout the node still needs time to end the attempt. */
     remora->timeout_ms = usual_ms == 0 || usual_ms > UINT32_MAX - timeout_ms ? 0 : usual_ms + timeout_ms;
     remora->arrived = 0;
-    code = client_result_of_call(remora, "view.group_commit", &params, &result);
+    code =
+        client_result_of_call(remora, "view.group_commit",
+                              FIELDS(RANK(view, group), client_message_field(remora),
+                                     field_uint("size", group->size), field_uint("timeout_ms", timeout_ms)),
+                              &result);
     if (code != 0 && remora->unanswered)
         code = leave_group(remora, view, group, code);
     remora->timeout_ms = usual_ms;

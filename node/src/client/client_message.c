@@ -12,12 +12,8 @@
 static int check_node(struct remora *remora)
 {
     struct replica_pack_reader features;
-    struct replica_buffer params;
     struct client_result result;
-    int code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    code = client_result_of_call(remora, "node.info", &params, &result);
+    int code = client_result_of_call(remora, "node.info", NULL, &result);
     if (code == 0 && !client_result_find(&result, "features", &features))
         code = client_fail(remora, REPLICA_E_REFUSED,
                            "the node runs a version of Remora that has no commit messages; upgrade it first");
@@ -51,8 +47,7 @@ void client_message_set_default(struct remora *remora, const char *text)
     }
 }
 
-void client_message_pack(const struct remora *remora, struct replica_buffer *params)
+struct field client_message_field(const struct remora *remora)
 {
-    if (remora->message != NULL)
-        client_pack_path(params, remora->is_default_message ? "default_message" : "message", remora->message);
+    return field_text(remora->is_default_message ? "default_message" : "message", remora->message);
 }

@@ -1,21 +1,34 @@
-/* What the verbs share: asking without descriptors, and taking results and params apart and together. */
+/* Calls with a list of fields, and their results. */
 #include "client/client.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-int client_result_of_call(struct remora *remora, const char *method, struct replica_buffer *params,
-                          struct client_result *ret_result)
+int client_result_of_call_with(struct remora *remora, const char *method, const struct field *params, int fd,
+                               struct client_result *ret_result, int *ret_fd)
 {
+    struct client_result result = {NULL, 0};
+    struct replica_buffer packed = {0};
+    size_t fds_n = 1;
     int code;
-    *ret_result = (struct client_result){NULL, 0};
-    if (params->failed)
+    if (ret_fd != NULL)
+        *ret_fd = -1;
+    field_pack(&packed, params);
+    if (packed.failed)
         code = client_fail(remora, REPLICA_E_NOMEM, "out of memory");
     else
-        code = remora_call(remora, method, params->data, params->size, NULL, 0, &ret_result->bytes,
-                           &ret_result->n, NULL, NULL);
-    replica_buffer_close(params);
+        code = remora_call(remora, method, packed.data, packed.size, &fd, fd >= 0,
+                           ret_result != NULL ? &result.bytes : NULL, &result.n, ret_fd, &fds_n);
+    replica_buffer_close(&packed);
+    if (ret_result != NULL)
+        *ret_result = result;
     return code;
+}
+
+int client_result_of_call(struct remora *remora, const char *method, const struct field *params,
+                          struct client_result *ret_result)
+{
+    return client_result_of_call_with(remora, method, params, -1, ret_result, NULL);
 }
 
 void client_result_close(struct client_result *result)
@@ -71,25 +84,4 @@ int client_result_read_strings(struct replica_pack_reader *reader, char ***ret_i
     *ret_items = items;
     *ret_n = n;
     return 0;
-}
-
-void client_pack_key(struct replica_buffer *out, const char *key)
-{
-    replica_pack_cstr(out, key);
-}
-
-void client_pack_view(struct replica_buffer *out, const struct remora_view *view, size_t more)
-{
-    bool at = view->at[0] != '\0';
-    replica_pack_map(out, 1 + at + more);
-    client_pack_key(out, "view");
-    replica_pack_bin(out, view->id, sizeof view->id);
-    if (at)
-        client_pack_path(out, "at", view->at);
-}
-
-void client_pack_path(struct replica_buffer *out, const char *key, const char *path)
-{
-    client_pack_key(out, key);
-    replica_pack_cstr(out, path);
 }

@@ -7,59 +7,27 @@
 /* How long to ask what became of a commit that the caller has given up. */
 #define GIVE_UP_MS 5000
 
-/* A call whose result does not matter. */
-static int call_only(struct remora *remora, const char *method, struct replica_buffer *params)
-{
-    struct client_result result;
-    int code = client_result_of_call(remora, method, params, &result);
-    client_result_close(&result);
-    return code;
-}
-
 int remora_volume_create(struct remora *remora, const char *name, int version, unsigned flags)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, version != 0 ? 4 : 3);
-    client_pack_path(&params, "name", name);
-    client_pack_key(&params, "if_missing");
-    replica_pack_bool(&params, flags & REMORA_IF_MISSING);
-    client_pack_key(&params, "timeout_ms");
-    replica_pack_uint(&params, remora->timeout_ms);
-    if (version != 0) {
-        client_pack_key(&params, "version");
-        replica_pack_int(&params, version);
-    }
-    return call_only(remora, "volume.create", &params);
-}
-
-static void pack_flag(struct replica_buffer *params, const char *key, bool value)
-{
-    client_pack_key(params, key);
-    replica_pack_bool(params, value);
+    return client_result_of_call(remora, "volume.create",
+                                 FIELDS(field_text("name", name),
+                                        field_bool("if_missing", flags & REMORA_IF_MISSING),
+                                        field_uint("timeout_ms", remora->timeout_ms),
+                                        field_if(version != 0, field_int("version", version))),
+                                 NULL);
 }
 
 int remora_view_open(struct remora *remora, const char *volume, const char *sub, const char *label,
                      unsigned flags, struct remora_view *ret_view)
 {
-    struct replica_buffer params;
     struct client_result result;
     struct replica_pack_reader value;
     struct replica_id id;
-    int code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 5u + (sub != NULL) + (label != NULL));
-    client_pack_path(&params, "volume", volume);
-    pack_flag(&params, "read_only", flags & REMORA_READ_ONLY);
-    pack_flag(&params, "auto", flags & REMORA_AUTO);
-    pack_flag(&params, "local", flags & REMORA_LOCAL);
-    client_pack_key(&params, "timeout_ms");
-    replica_pack_uint(&params, remora->timeout_ms);
-    if (sub != NULL)
-        client_pack_path(&params, "sub", sub);
-    if (label != NULL)
-        client_pack_path(&params, "label", label);
-    code = client_result_of_call(remora, "view.open", &params, &result);
+    const struct field *params = FIELDS(
+        field_text("volume", volume), field_bool("read_only", flags & REMORA_READ_ONLY),
+        field_bool("auto", flags & REMORA_AUTO), field_bool("local", flags & REMORA_LOCAL),
+        field_uint("timeout_ms", remora->timeout_ms), field_text("sub", sub), field_text("label", label));
+    int code = client_result_of_call(remora, "view.open", params, &result);
     if (code == 0 && (!client_result_find(&result, "view", &value) || replica_pack_read_id(&value, &id) != 0))
         code = client_result_malformed(remora, "view.open");
     if (code == 0) {
@@ -72,10 +40,7 @@ int remora_view_open(struct remora *remora, const char *volume, const char *sub,
 
 int remora_view_close(struct remora *remora, const struct remora_view *view)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    client_pack_view(&params, view, 0);
-    return call_only(remora, "view.close", &params);
+    return client_result_of_call(remora, "view.close", FIELDS(CLIENT_VIEW(view)), NULL);
 }
 
 /* Commit */
@@ -123,16 +88,6 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
     return 0;
 }
 
-static void pack_commit(const struct remora *remora, const struct remora_view *view,
-                        struct replica_buffer *params)
-{
-    replica_buffer_init(params);
-    client_pack_view(params, view, remora->message != NULL ? 2 : 1);
-    client_message_pack(remora, params);
-    client_pack_key(params, "timeout_ms");
-    replica_pack_uint(params, remora->timeout_ms);
-}
-
 /* The caller has given up, and wants to know what became of it. What certainly will not happen is CANCELLED;
  * what is being minted is decided in a moment. */
 static int give_up_commit(struct remora *remora, const struct remora_view *view,
@@ -140,24 +95,17 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
 {
     int (*progress)(void *context, uint64_t bytes, uint64_t total) = remora->progress;
     uint32_t timeout_ms = remora->timeout_ms;
-    struct replica_buffer asked, again, cancel;
     int code;
     remora->progress = NULL;
     remora->timeout_ms = GIVE_UP_MS;
-    pack_commit(remora, view, &asked);
-    pack_commit(remora, view, &again);
-    replica_buffer_init(&cancel);
-    client_pack_view(&cancel, view, 0);
-    code = client_ahead_expect(remora, "view.commit", remora->msgid, &asked); /* that answer may come first */
+    code = client_ahead_expect(remora, "view.commit", remora->msgid, NULL); /* that answer may come first */
     if (code == 0)
-        code = call_only(remora, "view.cancel", &cancel);
-    else
-        replica_buffer_close(&cancel);
+        code = client_result_of_call(remora, "view.cancel", FIELDS(CLIENT_VIEW(view)), NULL);
     if (code == REPLICA_E_BUSY || code == REPLICA_E_NOTFOUND) {
-        code = client_result_of_call(remora, "view.commit", &again, ret_result);
+        code = remora_call(remora, "view.commit", NULL, 0, NULL, 0, &ret_result->bytes, &ret_result->n, NULL,
+                           NULL);
     } else {
-        client_ahead_free(client_ahead_take(remora, "view.commit", again.data, again.size));
-        replica_buffer_close(&again);
+        client_ahead_free(client_ahead_take(remora, "view.commit", NULL, 0));
         /* An older node cannot undo it, and no node does while others wait for the same commit. */
         remora->unanswered = code != 0;
         if (code == 0)
@@ -170,11 +118,11 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
 
 int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit)
 {
-    struct replica_buffer params;
     struct client_result result;
-    int code;
-    pack_commit(remora, view, &params);
-    code = client_result_of_call(remora, "view.commit", &params, &result);
+    int code = client_result_of_call(
+        remora, "view.commit",
+        FIELDS(CLIENT_VIEW(view), client_message_field(remora), field_uint("timeout_ms", remora->timeout_ms)),
+        &result);
     if (code == REPLICA_E_CANCELLED && remora->unanswered)
         code = give_up_commit(remora, view, &result);
     if (code != 0 && remora->unanswered) /* nobody knows whether it has happened or will */
@@ -213,19 +161,13 @@ int remora_reload(struct remora *remora, const struct remora_view *view, enum re
                   const char *token, struct remora_reload *ret_reload)
 {
     struct replica_pack_reader value;
-    struct replica_buffer params;
     struct client_result result;
-    struct remora_reload reload;
-    int code;
-    memset(&reload, 0, sizeof reload);
-    replica_buffer_init(&params);
-    client_pack_view(&params, view, token != NULL ? 3 : 2);
-    client_pack_path(&params, "mode", mode_name(mode));
-    client_pack_key(&params, "timeout_ms");
-    replica_pack_uint(&params, remora->timeout_ms);
-    if (token != NULL)
-        client_pack_path(&params, "token", token);
-    code = client_result_of_call(remora, "view.reload", &params, &result);
+    struct remora_reload reload = {0};
+    int code = client_result_of_call(remora, "view.reload",
+                                     FIELDS(CLIENT_VIEW(view), field_text("mode", mode_name(mode)),
+                                            field_uint("timeout_ms", remora->timeout_ms),
+                                            field_text("token", token)),
+                                     &result);
     if (code == 0) {
         reload.before = read_number(&result, "before");
         reload.after = read_number(&result, "after");

@@ -55,17 +55,14 @@ static enum mirror_claim_state read_state(const struct client_result *result,
 static enum mirror_claim_state call_lease(struct mirror_session *session, const char *method,
                                           const struct terms *terms, struct mirror_failure *ret_failure)
 {
-    struct replica_buffer params = mirror_session_params(session, 4), note = {0};
+    struct replica_buffer note = {0};
     enum mirror_claim_state state = MIRROR_CLAIM_ERROR;
     struct client_result result;
     mirror_failure_pack(&terms->failure, &note);
-    client_pack_path(&params, "lease", terms->name.text);
-    client_pack_path(&params, "owner", terms->owner);
-    client_pack_key(&params, "ttl_ms");
-    replica_pack_uint(&params, terms->ttl_ms);
-    client_pack_key(&params, "note");
-    replica_pack_bin(&params, note.data, note.size);
-    if (mirror_session_check(session, mirror_session_call(session, method, &params, &result), ret_failure))
+    const struct field *params =
+        FIELDS(field_text("lease", terms->name.text), field_text("owner", terms->owner),
+               field_uint("ttl_ms", terms->ttl_ms), field_bytes("note", note.data, note.size));
+    if (mirror_session_check(session, mirror_session_call(session, method, params, &result), ret_failure))
         state = read_state(&result, ret_failure);
     client_result_close(&result);
     replica_buffer_close(&note);

@@ -22,14 +22,8 @@ static struct mirror_path piece_path(const struct mirror_pieces *pieces, const s
     return mirror_layout_path("%s/%s", mirror_layout_partial(pieces->file).text, piece->name);
 }
 
-static struct replica_buffer fetch_params(const struct mirror_pieces *pieces,
-                                          const struct mirror_piece *piece)
-{
-    struct replica_buffer params = {0};
-    client_pack_view(&params, &pieces->session->view, 1);
-    client_pack_path(&params, "path", piece_path(pieces, piece).text);
-    return params;
-}
+#define FETCH_PARAMS(pieces, piece)                                                                          \
+    FIELDS(CLIENT_VIEW(&(pieces)->session->view), field_text("path", piece_path(pieces, piece).text))
 
 static int add_piece(void *context, const struct remora_entry *entry)
 {
@@ -47,8 +41,7 @@ static int add_piece(void *context, const struct remora_entry *entry)
     strcpy(pieces->last, entry->path);
     pieces->end = piece.end;
     if (piece.end > pieces->at) {
-        struct replica_buffer params = fetch_params(pieces, &piece);
-        client_ahead_send(pieces->session->remora, "fs.fetch", &params);
+        client_ahead_send(pieces->session->remora, "fs.fetch", FETCH_PARAMS(pieces, &piece));
         pieces->ahead[pieces->ahead_n++] = piece;
     }
     return 0;
@@ -70,7 +63,8 @@ bool mirror_pieces_is_arriving(const struct mirror_pieces *pieces)
 
 static int finish_piece(struct mirror_pieces *pieces)
 {
-    struct replica_buffer params = fetch_params(pieces, &pieces->ahead[0]);
+    struct replica_buffer params = {0};
+    field_pack(&params, FETCH_PARAMS(pieces, &pieces->ahead[0]));
     client_ahead_free(client_ahead_take(pieces->session->remora, "fs.fetch", params.data, params.size));
     replica_buffer_close(&params);
     memmove(&pieces->ahead[0], &pieces->ahead[1], --pieces->ahead_n * sizeof pieces->ahead[0]);

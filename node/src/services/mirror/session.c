@@ -72,39 +72,28 @@ bool mirror_session_check(const struct mirror_session *session, int code, struct
                                                            : "the node does not accept connections");
 }
 
-struct replica_buffer mirror_session_params(const struct mirror_session *session, size_t more)
-{
-    struct replica_buffer params = {0};
-    replica_pack_map(&params, 1 + more);
-    client_pack_path(&params, "name", session->mirror->config->volume);
-    return params;
-}
-
-int mirror_session_call(struct mirror_session *session, const char *method, struct replica_buffer *params,
+int mirror_session_call(struct mirror_session *session, const char *method, const struct field *params,
                         struct client_result *ret_result)
 {
     const int rv = connect_once(session);
     *ret_result = (struct client_result){0};
-    if (rv == 0)
-        return client_result_of_call(session->remora, method, params, ret_result);
-    replica_buffer_close(params);
-    return rv;
+    if (rv != 0)
+        return rv;
+    return client_result_of_call(
+        session->remora, method,
+        FIELDS(field_text("name", session->mirror->config->volume), field_group(params)), ret_result);
 }
 
 int mirror_session_watch(struct mirror_session *session, struct replica_buffer *cursor)
 {
-    struct replica_buffer params = mirror_session_params(session, cursor->size > 0 ? 2 : 0);
     struct replica_pack_reader value;
     struct client_result result;
     const char *text;
     size_t n;
-    int rv;
-    if (cursor->size > 0) {
-        client_pack_path(&params, "cursor", http_format_text(cursor));
-        client_pack_key(&params, "wait_ms");
-        replica_pack_uint(&params, WATCH_WAIT_MS);
-    }
-    rv = mirror_session_call(session, "volume.watch", &params, &result);
+    const struct field *params = cursor->size > 0 ? FIELDS(field_text("cursor", http_format_text(cursor)),
+                                                           field_uint("wait_ms", WATCH_WAIT_MS))
+                                                  : NULL;
+    const int rv = mirror_session_call(session, "volume.watch", params, &result);
     replica_buffer_clear(cursor);
     if (rv == 0 && client_result_find(&result, "cursor", &value) &&
         replica_pack_read_str(&value, result.n, &text, &n) == 0)
@@ -116,16 +105,11 @@ int mirror_session_watch(struct mirror_session *session, struct replica_buffer *
 /* History would keep evicted files and the pieces of downloads, and a bucket would store them. */
 static int create_volume(struct mirror_session *session)
 {
-    struct replica_buffer params = mirror_session_params(session, 3);
     struct client_result result;
-    int rv;
-    client_pack_key(&params, "if_missing");
-    replica_pack_bool(&params, true);
-    client_pack_key(&params, "history_ms");
-    replica_pack_uint(&params, 0);
-    client_pack_key(&params, "bucket");
-    replica_pack_bool(&params, false);
-    rv = mirror_session_call(session, "volume.create", &params, &result);
+    const int rv = mirror_session_call(
+        session, "volume.create",
+        FIELDS(field_bool("if_missing", true), field_uint("history_ms", 0), field_bool("bucket", false)),
+        &result);
     client_result_close(&result);
     return rv;
 }

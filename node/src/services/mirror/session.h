@@ -39,10 +39,8 @@ void mirror_session_interrupt_all(struct mirror *mirror);
 /* Returns whether code is 0, and otherwise describes the session's last error. */
 bool mirror_session_check(const struct mirror_session *session, int code, struct mirror_failure *ret_failure);
 
-/* Starts the parameters of a method that takes the volume's name and `more` other keys. */
-struct replica_buffer mirror_session_params(const struct mirror_session *session, size_t more);
-/* params is taken. The caller closes ret_result, also after an error. */
-int mirror_session_call(struct mirror_session *session, const char *method, struct replica_buffer *params,
+/* Adds the volume's name to the parameters. The caller closes ret_result, also after an error. */
+int mirror_session_call(struct mirror_session *session, const char *method, const struct field *params,
                         struct client_result *ret_result);
 /* Waits for a commit after the cursor, which starts empty, and advances the cursor. */
 int mirror_session_watch(struct mirror_session *session, struct replica_buffer *cursor);

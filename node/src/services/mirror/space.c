@@ -47,12 +47,8 @@ static uint64_t info_number(const struct client_result *result, const char *key)
 static int measure_excess(struct mirror_session *session, uint64_t bytes, uint64_t *ret_excess)
 {
     const uint64_t limit = session->mirror->config->size;
-    struct replica_buffer params = mirror_session_params(session, 1);
     struct client_result result;
-    int rv;
-    client_pack_key(&params, "local");
-    replica_pack_bool(&params, true);
-    rv = mirror_session_call(session, "volume.info", &params, &result);
+    const int rv = mirror_session_call(session, "volume.info", FIELDS(field_bool("local", true)), &result);
     if (rv == 0) {
         bytes += info_number(&result, "size") + (info_number(&result, "inodes") + NEW_ENTRIES) * ENTRY_BYTES;
         *ret_excess = limit != 0 && bytes > limit ? bytes - limit : 0;

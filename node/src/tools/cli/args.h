@@ -19,7 +19,7 @@
 #define CLI_GIVEN_MAX   64
 #define CLI_MESSAGE_MAX 1024 /* of a complaint; long arguments are cut in it */
 
-enum cli_value {
+enum cli_option_kind {
     CLI_FLAG, /* takes none */
     CLI_TEXT,
     CLI_OPTIONAL, /* a flag that may have a text after "="; without one, its text is "" */
@@ -33,7 +33,7 @@ enum cli_value {
 struct cli_option {
     char letter; /* 0: none */
     const char *name;
-    enum cli_value kind;
+    enum cli_option_kind kind;
     const char *value; /* its name in help; NULL for a flag */
     const char *help;
 };

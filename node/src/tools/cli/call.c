@@ -1,4 +1,6 @@
-/* Any method of the node, and what is said when one fails. */
+#include "tools/cli/call.h"
+
+#include "client/client.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/patience.h"
 
@@ -65,4 +67,98 @@ int cli_call(struct cli *cli, const char *method, struct replica_buffer *params,
     cli_patience_end(cli);
     replica_buffer_close(params);
     return error == 0 ? 0 : cli_call_fail(cli, error, about);
+}
+
+int cli_call_bare(struct remora *remora, const char *method, const struct field *params, int fd,
+                  struct cli_value **answer)
+{
+    struct client_result result;
+    int error = client_result_of_call_with(remora, method, params, fd, &result, NULL);
+    if (answer != NULL) {
+        cli_value_destroy(answer);
+        if (error == 0 && (*answer = cli_value_new(result.bytes, result.n)) == NULL)
+            error = client_fail(remora, REPLICA_E_NOMEM, "out of memory");
+    }
+    client_result_close(&result);
+    return error;
+}
+
+int cli_call_try(struct cli *cli, const char *method, const struct field *params, struct cli_value **answer)
+{
+    int error;
+    if (answer != NULL)
+        cli_value_destroy(answer);
+    if (cli_interrupted())
+        return REPLICA_E_CANCELLED;
+    cli_patience_begin(cli);
+    error = cli_call_bare(cli->remora, method, params, -1, answer);
+    cli_patience_end(cli);
+    return error;
+}
+
+int cli_call_method(struct cli *cli, const char *method, const struct field *params,
+                    struct cli_value **answer)
+{
+    const int code = cli_connect(cli);
+    const int error = code == 0 ? cli_call_try(cli, method, params, answer) : 0;
+    return error == 0 ? code : cli_call_fail(cli, error, NULL);
+}
+
+int cli_call_print(struct cli *cli, const char *method, const struct field *params,
+                   void (*print)(const struct cli *cli, const struct cli_value *answer))
+{
+    struct cli_value *answer = NULL;
+    const int code = cli_call_method(cli, method, params, &answer);
+    cli_progress_hide(&cli->progress);
+    cli_print_answer(cli, answer);
+    if (code == 0 && !cli->json && print != NULL)
+        print(cli, answer);
+    cli_value_destroy(&answer);
+    return code;
+}
+
+/* Pages */
+
+/* Returns NULL if no page follows. */
+static const struct cli_value *find_cursor(const struct cli_pages *pages)
+{
+    const struct cli_value *cursor = NULL;
+    if (pages->list == NULL) {
+        cursor = cli_value_get(pages->page, pages->cursor);
+        return cursor != NULL && cursor->size > 0 ? cursor : NULL;
+    }
+    CLI_EACH (item, pages->page, pages->list)
+        cursor = cli_value_get(item, pages->cursor);
+    return cli_value_bool(pages->page, "more") ? cursor : NULL;
+}
+
+static bool is_same_cursor(const struct cli_value *a, const struct cli_value *b)
+{
+    return a != NULL && b != NULL && a->packed.size == b->packed.size &&
+           memcmp(a->packed.data, b->packed.data, a->packed.size) == 0;
+}
+
+bool cli_call_page(struct cli *cli, struct cli_pages *pages, const struct field *params)
+{
+    const struct cli_value *cursor = find_cursor(pages);
+    struct cli_value *previous = pages->page;
+    bool is_repeated;
+    if (pages->n > 0 && cursor == NULL)
+        return false;
+    pages->page = NULL;
+    pages->error = cli_call_try(
+        cli, pages->method, FIELDS(field_group(params), cli_value_field(pages->param, cursor)), &pages->page);
+    pages->n++;
+    /* An older node ignores the cursor, and always sends the first page. */
+    is_repeated = pages->list != NULL && is_same_cursor(cursor, find_cursor(pages));
+    if (is_repeated)
+        cli_print_warn_more(pages->page, pages->list);
+    cli_value_destroy(&previous);
+    return pages->error == 0 && !is_repeated;
+}
+
+int cli_call_pages_end(struct cli *cli, struct cli_pages *pages)
+{
+    cli_value_destroy(&pages->page);
+    return pages->error == 0 ? 0 : cli_call_fail(cli, pages->error, NULL);
 }

@@ -206,7 +206,8 @@ static int run(struct cli *cli)
 /* What was printed is part of what a verb does: lost, it is a failure. */
 static int flush_output(int code)
 {
-    bool lost = ferror(stdout) != 0; /* before, and for a reason that is no longer known */
+    /* An earlier write may have failed, for a reason that is no longer known. */
+    bool lost = ferror(stdout) != 0 || cli_print_has_failed();
     if (fflush(stdout) == 0 && !lost)
         return code;
     if (code != CLI_DONE) /* it has been said why */

@@ -10,7 +10,9 @@
 #include "replica/error.h"
 #include "replica/pack.h"
 #include "tools/cli/args.h"
+#include "tools/cli/call.h"
 #include "tools/cli/output/format.h"
+#include "tools/cli/output/print.h"
 #include "tools/cli/output/progress.h"
 #include "tools/cli/paths/path.h"
 
@@ -81,11 +83,6 @@ int cli_confirm(const struct cli *cli, const char *question, const char *name);
 /* The exit code that an error of the API stands for. */
 int cli_exit_of(int error);
 int cli_exit_of_errno(int error); /* of a local call */
-/* Says what the last call of remora.h complained of, and returns the exit code of `error`. about: the thing,
- * or NULL. */
-int cli_call_fail(struct cli *cli, int error, const char *about);
-/* Whether the node's message for the last failed call names a symbolic link as the cause. */
-bool cli_call_blames_link(const struct cli *cli);
 
 /* Interrupts: SIGINT and SIGTERM set a flag once a node is connected; before that they just end the process.
  */

@@ -354,7 +354,7 @@ static void test_given_up_commits(void **state)
     assert_string_equal(commit.token, "it is done");
     remora_commit_free(&commit);
     assert_int_equal(remora_commit(remora, &view, &commit), REMORA_E_INDETERMINATE);
-    assert_null(remora->ahead);
+    assert_int_equal(remora->ahead.n, 0);
     join(&script);
     assert_string_equal(script.method, "view.cancel");
     finish(&script, remora);

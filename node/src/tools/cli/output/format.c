@@ -7,7 +7,7 @@
 
 #define DAY_S 86400u
 
-void cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
+char *cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
 {
     static const char *const UNITS[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
     double value = (double)bytes;
@@ -20,6 +20,7 @@ void cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
         snprintf(ret_text, CLI_SIZE_TEXT, "%u B", (unsigned)bytes);
     else
         snprintf(ret_text, CLI_SIZE_TEXT, "%.1f %s", value, UNITS[unit]);
+    return ret_text;
 }
 
 void cli_format_size_short(uint64_t bytes, char ret_text[CLI_SIZE_TEXT])
@@ -51,13 +52,14 @@ void cli_format_duration(uint64_t seconds, char ret_text[CLI_DURATION_TEXT])
         snprintf(ret_text, CLI_DURATION_TEXT, "%u:%02u", m, s);
 }
 
-void cli_format_time(int64_t seconds, char ret_text[CLI_TIME_TEXT])
+char *cli_format_time(int64_t seconds, char ret_text[CLI_TIME_TEXT])
 {
     time_t time = (time_t)seconds;
     struct tm parts;
     if (localtime_r(&time, &parts) == NULL ||
         strftime(ret_text, CLI_TIME_TEXT, "%Y-%m-%d %H:%M:%S", &parts) == 0)
         snprintf(ret_text, CLI_TIME_TEXT, "%lld", (long long)seconds);
+    return ret_text;
 }
 
 void cli_format_mode(char kind, uint32_t mode, char ret_text[CLI_MODE_TEXT])

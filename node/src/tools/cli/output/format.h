@@ -13,13 +13,16 @@
 #define CLI_MODE_TEXT     11
 
 /* "0 B", "1023 B", "1.5 GiB". */
-void cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT]);
+char *cli_format_size(uint64_t bytes, char ret_text[CLI_SIZE_TEXT]);
 /* "0", "1023", "1.5G", "12G": rounded up, as `du -h` prints it and `sort -h` reads it. */
 void cli_format_size_short(uint64_t bytes, char ret_text[CLI_SIZE_TEXT]);
 /* "0:07", "12:34", "1:02:03"; "> 99 days" beyond. */
 void cli_format_duration(uint64_t seconds, char ret_text[CLI_DURATION_TEXT]);
 /* "2026-11-25 04:49:34" in local time. */
-void cli_format_time(int64_t seconds, char ret_text[CLI_TIME_TEXT]);
+char *cli_format_time(int64_t seconds, char ret_text[CLI_TIME_TEXT]);
+/* A size, and a time in milliseconds, as texts that last until the end of the enclosing block. */
+#define CLI_SIZE(bytes) cli_format_size(bytes, (char[CLI_SIZE_TEXT]){0})
+#define CLI_TIME(ms)    cli_format_time((int64_t)((ms) / 1000), (char[CLI_TIME_TEXT]){0})
 /* "drwxr-xr-x", as ls: kind is one of "-dlpscb". */
 void cli_format_mode(char kind, uint32_t mode, char ret_text[CLI_MODE_TEXT]);
 /* What was moved, as `volume info` counts: a file is everything that is no directory, once however many names

@@ -1,17 +1,11 @@
-/* ids: where each file with several names was met first, by the 16 bytes that its names share. An open hash
- * table. */
+/* ids: where each file with several names was met first, by the 16 bytes that its names share. */
 #ifndef CLI_IDS_H
 #define CLI_IDS_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "replica/table.h"
 
 struct cli_ids {
-    struct cli_id {
-        uint8_t id[16];
-        char *path; /* NULL: a free slot */
-    } * slots;
-    size_t n, capacity; /* a power of two */
+    struct replica_table table;
 };
 
 /* The path under which id was met first in *ret_first (borrowed; NULL: this is the first time, and path is

@@ -3,7 +3,6 @@
 #include "tools/cli/cli.h"
 #include "tools/cli/files/lost.h"
 #include "tools/cli/mount/mount.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
 
@@ -18,37 +17,18 @@ static bool is_nothing(const struct remora_commit *commit)
     return strspn(commit->commit, "0") == strlen(commit->commit);
 }
 
-static void print_paths(struct cli_json *json, const char *key, char *const *paths, size_t n)
+static void print_commit(const struct cli *cli, const struct remora_commit *commit,
+                         const struct cli_count *count)
 {
-    cli_json_key(json, key);
-    cli_json_begin(json, '[');
-    for (size_t i = 0; i < n; i++)
-        cli_json_text(json, paths[i], strlen(paths[i]));
-    cli_json_end(json, ']');
-}
-
-static void print_commit(const struct remora_commit *commit, const struct cli_count *count)
-{
-    struct cli_json json;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "token", commit->token);
-    cli_json_key(&json, "commit");
-    if (is_nothing(commit))
-        cli_json_null(&json);
-    else
-        cli_json_text(&json, commit->commit, strlen(commit->commit));
-    cli_json_pair_uint(&json, "paths", commit->paths);
-    cli_json_pair_uint(&json, "bytes", commit->bytes);
-    if (count != NULL) {
-        cli_json_pair_uint(&json, "files", count->files);
-        cli_json_pair_uint(&json, "directories", count->directories);
-        cli_json_pair_uint(&json, "excluded", count->excluded);
-    }
-    print_paths(&json, "lost", commit->lost, commit->lost_n);
-    print_paths(&json, "unseen", commit->unseen, commit->unseen_n);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    const struct field *counts = count == NULL ? NULL
+                                               : FIELDS(field_uint("files", count->files),
+                                                        field_uint("directories", count->directories),
+                                                        field_uint("excluded", count->excluded));
+    cli_print_json(cli, FIELDS(field_text("token", commit->token),
+                               field_or_nil(!is_nothing(commit), field_text("commit", commit->commit)),
+                               field_uint("paths", commit->paths), field_uint("bytes", commit->bytes),
+                               field_group(counts), field_texts("lost", commit->lost, commit->lost_n),
+                               field_texts("unseen", commit->unseen, commit->unseen_n)));
 }
 
 static void say_commit(const struct cli *cli, const char *what, const struct cli_count *count,
@@ -93,8 +73,7 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
 void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *count,
                      const struct remora_commit *commit)
 {
-    if (cli->json)
-        print_commit(commit, count);
+    print_commit(cli, commit, count);
     say_commit(cli, what, count, commit);
     if (is_nothing(commit) && cli_flag(cli, "message"))
         cli_warn("the message was not recorded, because there was nothing to commit%s",
@@ -120,7 +99,7 @@ static void tell_origin(struct cli *cli)
     if (cli->quiet || cli->json || cli->args.verb->run != cli_views_commit || cli_flag(cli, "label") ||
         cli_mount_is_path(cli->args.words[0]))
         return;
-    if (cli_view_find(cli->remora, &cli->view, &state) == 0 && state.label[0] != '\0' &&
+    if (cli_view_find(cli, &cli->view, &state) == 0 && state.label[0] != '\0' &&
         strncmp(state.label, MOUNT_LABEL, strlen(MOUNT_LABEL)) != 0)
         cli_say(cli, "it was written under the label %s, by `remora run` or another program", state.label);
 }

@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TEXT 256
 #define ANSWER_MS                                                                                            \
     1000 /* for the node to say what it waits for: if it takes longer, something is wrong with it */
 #define LOOK_MS 1000 /* at least, between two such questions, however often the progress callback is called */
@@ -55,22 +54,17 @@ static bool is_named(const struct cli_args *args, const char *volume)
 }
 
 /* Names the voters that are away, if they are so many that the others are no majority. */
-static bool lacks_majority(const struct replica_pack_reader *volume, const char *name, char *ret_text,
-                           size_t size)
+static bool lacks_majority(const struct cli_value *volume, const char *name, char *ret_text, size_t size)
 {
-    struct replica_pack_reader voters;
-    size_t n = cli_result_array(volume, "voters", &voters), away = 0;
+    size_t n = cli_value_count(volume, "voters"), away = 0;
     int used = snprintf(ret_text, size, "no majority of the voters of %s answers:", name);
-    for (size_t i = 0; i < n; i++) {
-        char voter[TEXT], state[TEXT];
-        cli_result_label(&voters, "name", voter, sizeof voter);
-        cli_result_label(&voters, "state", state, sizeof state);
-        replica_pack_skip(&voters);
+    CLI_EACH (voter, volume, "voters") {
+        const char *state = cli_value_label(voter, "state");
         if (strcmp(state, "alive") == 0)
             continue;
         if (used > 0 && (size_t)used < size)
-            used += snprintf(ret_text + used, size - (size_t)used, "%s %s is %s", away > 0 ? "," : "", voter,
-                             state);
+            used += snprintf(ret_text + used, size - (size_t)used, "%s %s is %s", away > 0 ? "," : "",
+                             cli_value_label(voter, "name"), state);
         away++;
     }
     return 2 * away >= n && away > 0;
@@ -84,36 +78,31 @@ static void find_volume(const struct cli *cli, struct remora *remora, char ret_v
     struct cli_view_state state;
     ret_volume[0] = '\0';
     if (!cli->view_open && memcmp(cli->view.id, NONE.id, sizeof NONE.id) != 0 &&
-        cli_view_find(remora, &cli->view, &state) == 0)
+        cli_view_find(&(struct cli){.remora = remora, .timeout_ms = ANSWER_MS}, &cli->view, &state) == 0)
         memcpy(ret_volume, state.volume, sizeof state.volume);
 }
 
 /* What a call waits for, by the node's own account; false: nothing that it knows of. about: the volume; "": those that
  * the verb's words name. */
-static bool find_lack(const struct cli *cli, const char *about, const struct cli_result *status,
+static bool find_lack(const struct cli *cli, const char *about, const struct cli_value *status,
                       char *ret_text, size_t size)
 {
-    struct replica_pack_reader map, volumes, leader;
     bool is_found = false;
-    cli_result_reader(status, &map);
-    for (size_t n = cli_result_array(&map, "volumes", &volumes); n > 0; n--) {
-        const struct replica_pack_reader volume = volumes;
-        char name[TEXT];
-        replica_pack_skip(&volumes);
-        cli_result_label(&volume, "name", name, sizeof name);
+    CLI_EACH (volume, status, "volumes") {
+        const char *name = cli_value_label(volume, "name");
         if (about[0] != '\0' ? strcmp(name, about) != 0 : !is_named(&cli->args, name))
             continue;
-        if (lacks_majority(&volume, name, ret_text, size))
+        if (lacks_majority(volume, name, ret_text, size))
             return true;
         is_found = true;
     }
     if (is_found) /* then the call does not wait for the cluster's log */
         return false;
-    cli_result_label(&map, "waiting", ret_text, size);
+    snprintf(ret_text, size, "%s", cli_value_label(status, "waiting"));
     if (ret_text[0] != '\0')
         return true;
     snprintf(ret_text, size, "the control log has no leader: a majority of its members does not answer");
-    return !cli_result_find(&map, "leader", &leader);
+    return !cli_value_has(status, "leader");
 }
 
 static int on_asking(void *context, uint64_t bytes, uint64_t total)
@@ -127,7 +116,7 @@ static int on_asking(void *context, uint64_t bytes, uint64_t total)
 /* Asks on a connection of its own, since the verb's is busy with the call that waits. */
 static bool ask(const struct cli *cli, char *ret_text, size_t size)
 {
-    struct cli_result status = {0};
+    struct cli_value *status = NULL;
     char volume[CLI_VIEW_TEXT];
     struct remora *remora;
     bool is_found;
@@ -135,15 +124,14 @@ static bool ask(const struct cli *cli, char *ret_text, size_t size)
         return false; /* the call that waits ends by itself if the node is gone */
     remora_set_timeout(remora, ANSWER_MS);
     remora_on_progress(remora, on_asking, NULL);
-    if (remora_call(remora, "cluster.status", NULL, 0, NULL, 0, &status.data, &status.size, NULL, NULL) ==
-        0) {
+    if (cli_call_bare(remora, "cluster.status", NULL, -1, &status) == 0) {
         find_volume(cli, remora, volume);
-        is_found = find_lack(cli, volume, &status, ret_text, size);
+        is_found = find_lack(cli, volume, status, ret_text, size);
     } else {
         snprintf(ret_text, size, "the node does not answer; see its log");
         is_found = !cli_interrupted();
     }
-    cli_result_close(&status);
+    cli_value_destroy(&status);
     remora_close(&remora);
     return is_found;
 }

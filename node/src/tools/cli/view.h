@@ -15,8 +15,8 @@ struct cli_view_query {
     bool sizes;         /* also how much was written in each, which takes the node longer */
 };
 /* Calls visit for each view that the node tells of (docs/api.md, "view.list"), however many answers that takes. */
-int cli_view_each(struct remora *remora, const struct cli_view_query *query,
-                  void (*visit)(void *context, const struct replica_pack_reader *view), void *context);
+int cli_view_each(struct cli *cli, const struct cli_view_query *query,
+                  void (*visit)(void *context, const struct cli_value *view), void *context);
 
 /* How the labels of the views of `remora import` begin. */
 #define CLI_VIEW_IMPORT_LABEL "import:"
@@ -29,6 +29,6 @@ struct cli_view_state {
     bool is_rescued;            /* The cluster has lost its volume, and `volume` names the rescued copy. */
 };
 /* Errors: also NOTFOUND: the node does not tell of that view. */
-int cli_view_find(struct remora *remora, const struct remora_view *view, struct cli_view_state *ret_state);
+int cli_view_find(struct cli *cli, const struct remora_view *view, struct cli_view_state *ret_state);
 
 #endif

@@ -1,9 +1,6 @@
 #include "tools/cli/audit/audit.h"
 
-#include "tools/cli/output/json.h"
-
 #include <errno.h>
-#include <inttypes.h>
 #include <unistd.h>
 
 int cli_audit_fail(const char *directory, int error)
@@ -15,76 +12,43 @@ int cli_audit_fail(const char *directory, int error)
                     error == EACCES ? "; run this command as root or as the node's user" : "");
 }
 
-static struct replica_id read_store(const struct replica_pack_reader *map)
-{
-    struct replica_pack_reader reader;
-    struct replica_id store = {{0}};
-    if (cli_result_find(map, "store", &reader))
-        replica_pack_read_id(&reader, &store);
-    return store;
-}
-
 /* The node must give up on a voter before this command gives up on the node. */
-static void begin_params(const struct cli *cli, struct replica_buffer *params, size_t more)
+static struct field voter_timeout(const struct cli *cli)
 {
-    replica_pack_map(params, 1 + more);
-    replica_pack_cstr(params, "timeout_ms");
-    replica_pack_uint(params, cli->timeout_ms / 2);
+    return field_uint("timeout_ms", cli->timeout_ms / 2);
 }
 
 static int get_info(struct cli *cli, bool flush, struct cli_audit_info *ret_info)
 {
-    struct replica_pack_reader map, voters;
-    struct replica_buffer params = {0};
-    struct cli_result result;
-    int code = cli_connect(cli);
-    if (code != 0)
-        return code;
-    begin_params(cli, &params, 1);
-    replica_pack_cstr(&params, "flush");
-    replica_pack_bool(&params, flush);
-    code = cli_call(cli, "audit.info", &params, NULL, &result);
-    cli_result_reader(&result, &map);
-    *ret_info = (struct cli_audit_info){.store = read_store(&map), .seq = cli_result_number(&map, "seq")};
-    cli_result_text(&map, "directory", ret_info->directory, sizeof ret_info->directory);
-    for (size_t n = cli_result_array(&map, "voters", &voters);
-         n > 0 && ret_info->voters_n < GOSSIP_VOTERS_MAX; n--) {
-        ret_info->voters[ret_info->voters_n++] = read_store(&voters);
-        replica_pack_skip(&voters);
-    }
-    cli_result_close(&result);
+    struct cli_value *info = NULL;
+    const int code =
+        cli_call_method(cli, "audit.info", FIELDS(voter_timeout(cli), field_bool("flush", flush)), &info);
+    *ret_info =
+        (struct cli_audit_info){.store = cli_value_id(info, "store"), .seq = cli_value_number(info, "seq")};
+    snprintf(ret_info->directory, sizeof ret_info->directory, "%s", cli_value_text(info, "directory"));
+    CLI_EACH (voter, info, "voters")
+        if (ret_info->voters_n < GOSSIP_VOTERS_MAX)
+            ret_info->voters[ret_info->voters_n++] = cli_value_id(voter, "store");
+    cli_value_destroy(&info);
     return code;
 }
 
 int cli_audit_ask(struct cli *cli, const char *method, const struct replica_id *voter,
-                  const struct replica_id *store, uint64_t after, struct cli_result *ret_result)
+                  const struct replica_id *store, uint64_t after, struct cli_value **answer)
 {
-    struct replica_buffer params = {0};
-    begin_params(cli, &params, 3);
-    replica_pack_cstr(&params, "voter");
-    replica_pack_id(&params, voter);
-    replica_pack_cstr(&params, "store");
-    replica_pack_id(&params, store);
-    replica_pack_cstr(&params, "after");
-    replica_pack_uint(&params, after);
-    return cli_call(cli, method, &params, NULL, ret_result);
+    return cli_call_method(cli, method,
+                           FIELDS(voter_timeout(cli), field_id("voter", voter->bytes),
+                                  field_id("store", store->bytes), field_uint("after", after)),
+                           answer);
 }
 
-static void print_node(const struct cli *cli, struct replica_pack_reader item)
+static void print_node(const struct cli *cli, const struct cli_value *node)
 {
-    const struct replica_id store = read_store(&item);
-    char name[NAME_MAX], id[33], time[CLI_TIME_TEXT];
-    struct cli_json json;
-    if (cli->json) {
-        cli_json_init(&json, stdout);
-        cli_json_item(&json, &item);
-        cli_json_close(&json);
-        return;
-    }
-    cli_result_label(&item, "node", name, sizeof name);
-    replica_id_format(&store, id);
-    cli_format_time((int64_t)(cli_result_number(&item, "time_ms") / 1000), time);
-    printf("%-16s  %s  %12" PRIu64 "  %s\n", name, id, cli_result_number(&item, "seq"), time);
+    if (cli->json)
+        cli_print_answer(cli, node);
+    else
+        printf("%-16s  %s  %12llu  %s\n", cli_value_label(node, "node"), cli_value_label(node, "store"),
+               cli_value_number(node, "seq"), CLI_TIME(cli_value_number(node, "time_ms")));
 }
 
 /* If a voter stops answering, the next one continues the list. */
@@ -94,17 +58,14 @@ static int list_nodes(struct cli *cli, const struct cli_audit_info *info)
     if (cli->terminal && !cli->json)
         printf("%-16s  %-32s  %12s  %s\n", "NODE", "STORE", "RECORDS", "LAST HEAD");
     for (size_t voter = 0; voter < info->voters_n;) {
-        struct replica_pack_reader map, items;
-        struct cli_result result;
-        const int code = cli_audit_ask(cli, "audit.nodes", &info->voters[voter], &after, 0, &result);
-        size_t n;
-        cli_result_reader(&result, &map);
-        n = cli_result_array(&map, "nodes", &items);
-        for (size_t i = 0; i < n; i++, replica_pack_skip(&items)) {
-            after = read_store(&items);
-            print_node(cli, items);
+        struct cli_value *page = NULL;
+        const int code = cli_audit_ask(cli, "audit.nodes", &info->voters[voter], &after, 0, &page);
+        const size_t n = cli_value_count(page, "nodes");
+        CLI_EACH (node, page, "nodes") {
+            after = cli_value_id(node, "store");
+            print_node(cli, node);
         }
-        cli_result_close(&result);
+        cli_value_destroy(&page);
         if (code == CLI_UNAVAILABLE)
             voter++;
         else if (n == 0)

@@ -19,7 +19,7 @@ int cli_verb_audit(struct cli *cli);
 
 /* Calls audit.heads or audit.nodes. The caller closes ret_result. */
 int cli_audit_ask(struct cli *cli, const char *method, const struct replica_id *voter,
-                  const struct replica_id *store, uint64_t after, struct cli_result *ret_result);
+                  const struct replica_id *store, uint64_t after, struct cli_value **answer);
 /* Reports an errno of the log's files, unless it is 0. */
 int cli_audit_fail(const char *directory, int error);
 

@@ -6,7 +6,6 @@
 #include "daemon/audit/heads.h"
 #include "daemon/audit/verify.h"
 #include "platform/process/loop.h"
-#include "tools/cli/output/json.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,7 +18,7 @@
 struct stream {
     struct replica_id voter, store;
     uint64_t after, end;
-    struct cli_result page;
+    struct cli_value *page;
     const uint8_t *heads;
     size_t size;
 };
@@ -33,31 +32,25 @@ struct check {
     size_t streams_n, stores_n, voters_n; /* voters_n: those that have answered */
     uint64_t highest_seq;
     struct replica_buffer problems; /* MessagePack strings, for --json */
+    size_t problems_n;
     bool is_last_segment;
     int code;
 };
 
 /* Heads */
 
-static int load_page(struct check *check, struct stream *stream, struct replica_pack_reader *ret_map)
+static int load_page(struct check *check, struct stream *stream)
 {
-    struct replica_pack_reader reader;
-    int code;
-    cli_result_close(&stream->page);
-    code = cli_audit_ask(check->cli, "audit.heads", &stream->voter, &stream->store, stream->after,
-                         &stream->page);
-    cli_result_reader(&stream->page, ret_map);
-    stream->size = 0;
-    if (cli_result_find(ret_map, "heads", &reader))
-        replica_pack_read_bin(&reader, SIZE_MAX, &stream->heads, &stream->size);
+    const int code = cli_audit_ask(check->cli, "audit.heads", &stream->voter, &stream->store, stream->after,
+                                   &stream->page);
+    stream->heads = cli_value_bytes(stream->page, "heads", &stream->size);
     return code;
 }
 
 static bool has_head(struct check *check, struct stream *stream)
 {
-    struct replica_pack_reader map;
     if (stream->size < AUDIT_HEAD_SIZE && stream->after < stream->end && check->code == 0)
-        check->code = load_page(check, stream, &map);
+        check->code = load_page(check, stream);
     if (stream->size < AUDIT_HEAD_SIZE || replica_u64_decode(stream->heads) <= stream->after)
         stream->end = 0;
     return stream->after < stream->end;
@@ -85,14 +78,13 @@ static bool next_head(void *context, struct audit_recorded_head *ret_head)
 static int open_stream(struct check *check, const struct replica_id *voter, const struct replica_id *store)
 {
     struct stream *stream = &check->streams[check->streams_n++];
-    struct replica_pack_reader map;
     uint64_t keep_days, expired_ms = 0;
     int code;
     *stream = (struct stream){.voter = *voter, .store = *store};
-    if ((code = load_page(check, stream, &map)) != 0)
+    if ((code = load_page(check, stream)) != 0)
         return code;
-    stream->end = cli_result_number(&map, "seq");
-    keep_days = cli_result_number(&map, "keep_days");
+    stream->end = cli_value_number(stream->page, "seq");
+    keep_days = cli_value_number(stream->page, "keep_days");
     if (keep_days > 0 && keep_days < node_wall_ms() / AUDIT_DAY_MS)
         expired_ms = node_wall_ms() + CLOCK_SKEW_MS - keep_days * AUDIT_DAY_MS;
     if (expired_ms < check->verifier.expired_ms)
@@ -147,6 +139,7 @@ static void on_problem(void *context, const char *text)
     struct check *check = context;
     if (check->verifier.problems > PROBLEMS_MAX)
         return;
+    check->problems_n++;
     if (check->cli->json)
         replica_pack_cstr(&check->problems, text);
     else
@@ -178,36 +171,17 @@ static int check_segments(struct check *check)
 
 /* The result */
 
-static void print_json(const struct check *check)
-{
-    struct replica_pack_reader problems;
-    struct cli_json json;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_bool(&json, "intact", check->verifier.problems == 0);
-    cli_json_pair_uint(&json, "first", check->verifier.first_seq);
-    cli_json_pair_uint(&json, "last", check->verifier.last.seq);
-    cli_json_pair_uint(&json, "anchored", check->verifier.anchored_seq);
-    cli_json_pair_uint(&json, "voters", check->voters_n);
-    cli_json_key(&json, "store");
-    cli_json_hex(&json, check->streams[0].store.bytes, REPLICA_ID_SIZE);
-    cli_json_key(&json, "problems");
-    cli_json_begin(&json, '[');
-    replica_pack_reader_init(&problems, check->problems.data, check->problems.size);
-    while (replica_pack_peek(&problems) == REPLICA_PACK_STR)
-        cli_json_item(&json, &problems);
-    cli_json_end(&json, ']');
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
-}
-
 static int conclude(struct check *check)
 {
     struct audit_verifier *verifier = &check->verifier;
     char store[33];
     audit_verify_end(verifier, check->highest_seq);
-    if (check->cli->json)
-        print_json(check);
+    cli_print_json(
+        check->cli,
+        FIELDS(field_bool("intact", verifier->problems == 0), field_uint("first", verifier->first_seq),
+               field_uint("last", verifier->last.seq), field_uint("anchored", verifier->anchored_seq),
+               field_uint("voters", check->voters_n), field_id("store", check->streams[0].store.bytes),
+               field_items("problems", &check->problems, check->problems_n)));
     fflush(stdout);
     if (verifier->problems > 0)
         return cli_fail(CLI_FAILED,
@@ -244,7 +218,7 @@ int cli_audit_check(struct cli *cli, const struct cli_audit_info *info)
     if (code == 0)
         code = conclude(&check);
     for (size_t i = 0; i < check.streams_n; i++)
-        cli_result_close(&check.streams[i].page);
+        cli_value_destroy(&check.streams[i].page);
     replica_buffer_close(&check.problems);
     return code;
 }

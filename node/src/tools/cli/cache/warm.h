@@ -5,12 +5,11 @@
 
 #include "tools/cli/cli.h"
 
-/* A method about VOL [PATH…], with an option of its own or NULL. The result is to be closed. 0 or an exit code. */
-int cli_warm_call(struct cli *cli, const char *method, const char *option, bool value,
-                  struct cli_result *ret_result);
-/* The object of --json is the answer itself. */
-void cli_warm_print_json(const struct cli_result *result);
+/* Calls a method about VOL [PATH…], and prints its answer with --json. `tell` gets the answer in either case. Returns 0 or an exit
+ * code. */
+int cli_warm_call(struct cli *cli, const char *method, const struct field *options,
+                  void (*tell)(const struct cli *cli, const struct cli_value *answer));
 /* volume.warm or volume.pin, from the connection to what is told in the end. 0 or an exit code. */
-int cli_warm_run(struct cli *cli, const char *method, bool pins);
+int cli_warm_run(struct cli *cli, const char *method);
 
 #endif

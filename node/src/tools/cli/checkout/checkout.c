@@ -3,7 +3,6 @@
 #include "tools/cli/get/get.h"
 #include "tools/cli/get/tree.h"
 #include "tools/cli/output/format.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/path.h"
 #include "tools/cli/view.h"
@@ -96,20 +95,13 @@ static void tell(const struct checkout *checkout)
 {
     const struct cli *cli = checkout->cli;
     char count[CLI_COUNT_TEXT];
-    struct cli_json json;
     cli_format_count(&checkout->count, count);
     cli_say(cli, "%s is generation %llu: %s", checkout->generations.dir,
             (unsigned long long)checkout->generations.current, count);
-    if (!cli->json)
-        return;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "dir", checkout->generations.dir);
-    cli_json_pair_uint(&json, "generation", checkout->generations.current);
-    cli_json_count(&json, &checkout->count);
-    cli_json_pair_uint(&json, "left_out", checkout->left_out);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(cli,
+                   FIELDS(field_text("dir", checkout->generations.dir),
+                          field_uint("generation", checkout->generations.current),
+                          CLI_COUNT_FIELDS(&checkout->count), field_uint("left_out", checkout->left_out)));
     fflush(stdout); /* --follow goes on */
 }
 

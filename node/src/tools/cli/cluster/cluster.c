@@ -3,164 +3,84 @@
 #include "tools/cli/cli.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/output/format.h"
-#include "tools/cli/output/json.h"
 
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define TEXT    256
-#define POLL_MS 200 /* between two looks while waiting: soon enough for a person */
+#define MEMBER_ROW "%-20s  %-7s  %-10s  %-8s  %-28s  "
+#define POLL_MS    200 /* between two looks while waiting: soon enough for a person */
 
-static int call_plain(struct cli *cli, const char *method, struct cli_result *ret_result)
+static void tell_bootstrapped(const struct cli *cli, const struct cli_value *answer)
 {
-    struct replica_buffer params;
-    int code = cli_connect(cli);
-    *ret_result = (struct cli_result){0};
-    if (code != 0)
-        return code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    return cli_call(cli, method, &params, NULL, ret_result);
-}
-
-static void print_json(const struct cli_result *result)
-{
-    struct replica_pack_reader reader;
-    struct cli_json json;
-    cli_result_reader(result, &reader);
-    cli_json_init(&json, stdout);
-    cli_json_item(&json, &reader);
-    cli_json_close(&json);
-}
-
-static void get_id(const struct replica_pack_reader *map, const char *key, char ret_text[33])
-{
-    struct replica_pack_reader value;
-    struct replica_id id;
-    ret_text[0] = '\0';
-    if (cli_result_find(map, key, &value) && replica_pack_read_id(&value, &id) == 0)
-        replica_id_format(&id, ret_text);
+    cli_say(cli, "bootstrapped the cluster %s; add nodes with the same key and --join",
+            cli_value_label(answer, "cluster"));
 }
 
 int cli_verb_cluster_init(struct cli *cli)
 {
-    struct replica_pack_reader map;
-    struct cli_result result;
-    char cluster[33];
-    int code = call_plain(cli, "cluster.init", &result);
-    if (code == 0 && cli->json) {
-        print_json(&result);
-    } else if (code == 0) {
-        cli_result_reader(&result, &map);
-        get_id(&map, "cluster", cluster);
-        cli_say(cli, "bootstrapped the cluster %s; add nodes with the same key and --join", cluster);
-    }
-    cli_result_close(&result);
-    return code;
+    return cli_call_print(cli, "cluster.init", NULL, tell_bootstrapped);
 }
 
-/* Prints the names under key, after the prefix if there are any. Returns their number. */
-static size_t print_names(const struct replica_pack_reader *map, const char *key, const char *prefix)
+static void print_member(const struct cli_value *map)
 {
-    struct replica_pack_reader names;
-    const char *name;
-    size_t n = cli_result_array(map, key, &names), size;
-    for (size_t i = 0; i < n && replica_pack_read_str(&names, TEXT, &name, &size) == 0; i++)
-        printf("%s%.*s", i > 0 ? "," : prefix, (int)size, name);
-    return n;
-}
-
-static void print_member(const struct replica_pack_reader *map)
-{
-    char name[TEXT], state[TEXT], zone[TEXT], group[TEXT], version[TEXT], endpoint[TEXT];
-    cli_result_label(map, "name", name, sizeof name);
-    cli_result_label(map, "state", state, sizeof state);
-    cli_result_label(map, "zone", zone, sizeof zone);
-    cli_result_label(map, "cache_group", group, sizeof group);
-    cli_result_label(map, "version", version, sizeof version);
-    cli_result_label(map, "endpoint", endpoint, sizeof endpoint);
-    printf("%-20s  %-7s  %-10s  %-8s  %-28s  ", name, state, zone[0] != '\0' ? zone : "-", version, endpoint);
-    if (print_names(map, "roles", "") == 0)
+    const char *zone = cli_value_label(map, "zone");
+    const char *group = cli_value_label(map, "cache_group");
+    printf(MEMBER_ROW, cli_value_label(map, "name"), cli_value_label(map, "state"),
+           zone[0] != '\0' ? zone : "-", cli_value_label(map, "version"), cli_value_label(map, "endpoint"));
+    if (cli_print_names(map, "roles", "", ",") == 0)
         putchar('-');
     if (group[0] != '\0')
         printf("  cache-group=%s", group);
-    if (cli_result_bool(map, "encrypted"))
+    if (cli_value_bool(map, "encrypted"))
         printf("  encrypted");
-    print_names(map, "features", "  features=");
-    puts(cli_result_bool(map, "self") ? "  (this node)" : "");
+    cli_print_names(map, "features", "  features=", ",");
+    puts(cli_value_bool(map, "self") ? "  (this node)" : "");
+}
+
+static void print_members(const struct cli *cli, const struct cli_value *answer)
+{
+    if (cli->terminal)
+        printf(MEMBER_ROW "ROLES\n", "NAME", "STATE", "ZONE", "VERSION", "ADDRESS");
+    CLI_EACH (member, answer, "members")
+        print_member(member);
+    cli_print_warn_more(answer, "members");
 }
 
 int cli_verb_cluster_members(struct cli *cli)
 {
-    struct replica_pack_reader map, reader;
-    struct cli_result result;
-    int code = call_plain(cli, "cluster.members", &result);
-    if (code == 0 && cli->json) {
-        print_json(&result);
-    } else if (code == 0) {
-        size_t n;
-        cli_result_reader(&result, &map);
-        n = cli_result_array(&map, "members", &reader);
-        if (cli->terminal)
-            printf("%-20s  %-7s  %-10s  %-8s  %-28s  %s\n", "NAME", "STATE", "ZONE", "VERSION", "ADDRESS",
-                   "ROLES");
-        for (size_t i = 0; i < n; i++) {
-            struct replica_pack_reader item = reader;
-            replica_pack_skip(&reader);
-            print_member(&item);
-        }
-        cli_result_warn_more(&map, "members");
-    }
-    cli_result_close(&result);
-    return code;
+    return cli_call_print(cli, "cluster.members", NULL, print_members);
 }
 
 /* cluster status */
 
-/* Who has not let the node in, though it looks for its cluster. said: only who has said why. false: nobody. */
-static bool take_refusal(struct replica_pack_reader *refusals, size_t *n, bool said, char *ret_text,
-                         size_t size)
+/* Describes a node that has not let this node join. Returns whether that node has given a reason. */
+static bool describe_refusal(const struct cli_value *refusal, char *ret_text, size_t size)
 {
-    char endpoint[TEXT], reason[TEXT];
-    while (*n > 0) {
-        struct replica_pack_reader refusal = *refusals;
-        (*n)--;
-        replica_pack_skip(refusals);
-        cli_result_label(&refusal, "endpoint", endpoint, sizeof endpoint);
-        cli_result_label(&refusal, "reason", reason, sizeof reason);
-        if (said && reason[0] == '\0')
-            continue;
-        snprintf(ret_text, size, "%s %s%s", endpoint,
-                 reason[0] != '\0'
-                     ? "refuses this node: "
-                     : "has not answered: it is offline, is unreachable, or has another cluster key",
-                 reason);
-        return true;
-    }
-    return false;
+    const char *reason = cli_value_label(refusal, "reason");
+    snprintf(ret_text, size, "%s %s%s", cli_value_label(refusal, "endpoint"),
+             reason[0] != '\0'
+                 ? "refuses this node: "
+                 : "has not answered: it is offline, is unreachable, or has another cluster key",
+             reason);
+    return reason[0] != '\0';
 }
 
 /* What keeps a volume from being settled, for people; false: nothing. */
-static bool find_lack(const struct replica_pack_reader *volume, char *ret_lack, size_t size)
+static bool find_lack(const struct cli_value *volume, char *ret_lack, size_t size)
 {
-    struct replica_pack_reader voters;
-    char name[TEXT], voter[TEXT], state[TEXT];
-    uint64_t committed = cli_result_number(volume, "committed"),
-             applied = cli_result_number(volume, "applied");
-    size_t n = cli_result_array(volume, "voters", &voters);
-    cli_result_label(volume, "name", name, sizeof name);
-    for (size_t i = 0; i < n; i++) {
-        cli_result_label(&voters, "name", voter, sizeof voter);
-        cli_result_label(&voters, "state", state, sizeof state);
-        replica_pack_skip(&voters);
+    const char *name = cli_value_label(volume, "name");
+    CLI_EACH (voter, volume, "voters") {
+        const char *state = cli_value_label(voter, "state");
         if (strcmp(state, "alive") != 0) {
-            snprintf(ret_lack, size, "volume %s: its voter %s is %s", name, voter, state);
+            snprintf(ret_lack, size, "volume %s: its voter %s is %s", name, cli_value_label(voter, "name"),
+                     state);
             return true;
         }
     }
-    if (cli_result_number(volume, "pending") == 0 && applied == committed)
+    if (cli_value_number(volume, "pending") == 0 &&
+        cli_value_number(volume, "applied") == cli_value_number(volume, "committed"))
         return false;
     snprintf(ret_lack, size, "volume %s: commits are pending", name);
     return true;
@@ -168,162 +88,114 @@ static bool find_lack(const struct replica_pack_reader *volume, char *ret_lack, 
 
 /* Whether nothing is left to wait for: the cluster has begun, every voter is alive, and what is committed is
  * applied here. */
-static bool is_settled(const struct cli_result *result, char *ret_lack, size_t size)
+static bool is_settled(const struct cli_value *result, char *ret_lack, size_t size)
 {
-    struct replica_pack_reader map, volumes;
-    size_t n;
-    cli_result_reader(result, &map);
-    cli_result_text(&map, "waiting", ret_lack, size);
+    snprintf(ret_lack, size, "%s", cli_value_text(result, "waiting"));
     if (ret_lack[0] != '\0')
         return false;
-    if (!cli_result_find(&map, "leader", &volumes)) {
+    if (!cli_value_has(result, "leader")) {
         snprintf(ret_lack, size, "the control log has no leader");
         return false;
     }
-    n = cli_result_array(&map, "refused_by", &volumes);
-    if (take_refusal(&volumes, &n, true, ret_lack, size))
-        return false;
-    n = cli_result_array(&map, "volumes", &volumes);
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader volume = volumes;
-        replica_pack_skip(&volumes);
-        if (find_lack(&volume, ret_lack, size))
+    CLI_EACH (refusal, result, "refused_by")
+        if (describe_refusal(refusal, ret_lack, size))
             return false;
-    }
+    CLI_EACH (volume, result, "volumes")
+        if (find_lack(volume, ret_lack, size))
+            return false;
     return true;
 }
 
-static void print_volume(const struct replica_pack_reader *volume)
+static void print_volume(const struct cli_value *volume)
 {
-    struct replica_pack_reader voters;
-    char name[TEXT], state[TEXT], log[CLI_SIZE_TEXT], history[CLI_SIZE_TEXT];
-    uint64_t committed = cli_result_number(volume, "committed"),
-             applied = cli_result_number(volume, "applied"), behind;
-    size_t n;
-    cli_result_label(volume, "name", name, sizeof name);
-    cli_format_size(cli_result_number(volume, "log_size"), log);
-    cli_format_size(cli_result_number(volume, "history_size"), history);
-    behind = committed > applied ? committed - applied : 0;
-    printf("volume %s: %llu %s to apply here, %llu pending; log %s, history %s; voters", name,
-           (unsigned long long)behind, replica_plural(behind, "commit", "commits"),
-           (unsigned long long)cli_result_number(volume, "pending"), log, history);
-    n = cli_result_array(volume, "voters", &voters);
-    for (size_t i = 0; i < n; i++) {
-        cli_result_label(&voters, "name", name, sizeof name);
-        cli_result_label(&voters, "state", state, sizeof state);
-        replica_pack_skip(&voters);
-        printf(" %s (%s)", name, state);
-    }
-    cli_result_label(volume, "phase", state, sizeof state);
-    printf("%s\n", strcmp(state, "final") == 0 || state[0] == '\0' ? "" : "; they are changing");
+    const unsigned long long committed = cli_value_number(volume, "committed"),
+                             applied = cli_value_number(volume, "applied"),
+                             behind = committed > applied ? committed - applied : 0;
+    const char *phase = cli_value_label(volume, "phase");
+    printf("volume %s: %llu %s to apply here, %llu pending; log %s, history %s; voters",
+           cli_value_label(volume, "name"), behind, replica_plural(behind, "commit", "commits"),
+           cli_value_number(volume, "pending"), CLI_SIZE(cli_value_number(volume, "log_size")),
+           CLI_SIZE(cli_value_number(volume, "history_size")));
+    CLI_EACH (voter, volume, "voters")
+        printf(" %s (%s)", cli_value_label(voter, "name"), cli_value_label(voter, "state"));
+    printf("%s\n", strcmp(phase, "final") == 0 || phase[0] == '\0' ? "" : "; they are changing");
 }
 
 /* Where something was written that cannot be committed. */
-static void print_unpublished(const struct replica_pack_reader *map)
+static void print_unpublished(const struct cli_value *map)
 {
-    struct replica_pack_reader items;
-    char path[TEXT], volume[TEXT], reason[CLI_MESSAGE_MAX];
-    size_t n = cli_result_array(map, "unpublished", &items);
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader item = items;
-        replica_pack_skip(&items);
-        cli_result_label(&item, "path", path, sizeof path);
-        cli_result_label(&item, "volume", volume, sizeof volume);
-        cli_result_label(&item, "reason", reason, sizeof reason);
-        printf("the changes in %s cannot be published to volume %s: %s\n", path, volume, reason);
-    }
+    CLI_EACH (item, map, "unpublished")
+        printf("the changes in %s cannot be published to volume %s: %s\n", cli_value_label(item, "path"),
+               cli_value_label(item, "volume"), cli_value_label(item, "reason"));
 }
 
-static void print_cache(const struct replica_pack_reader *map)
+static void print_cache(const struct cli_value *map)
 {
-    struct replica_pack_reader cache;
-    char hit[CLI_SIZE_TEXT], missed[CLI_SIZE_TEXT], evicted[CLI_SIZE_TEXT];
-    if (!cli_result_find(map, "cache", &cache))
+    const struct cli_value *cache = cli_value_get(map, "cache");
+    if (cache == NULL)
         return;
-    cli_format_size(cli_result_number(&cache, "hit_bytes"), hit);
-    cli_format_size(cli_result_number(&cache, "miss_bytes"), missed);
-    cli_format_size(cli_result_number(&cache, "evicted_bytes"), evicted);
-    printf("cache: hits %llu (%s), misses %llu (%s), evictions %llu (%s)\n",
-           (unsigned long long)cli_result_number(&cache, "hits"), hit,
-           (unsigned long long)cli_result_number(&cache, "misses"), missed,
-           (unsigned long long)cli_result_number(&cache, "evictions"), evicted);
+    printf("cache: hits %llu (%s), misses %llu (%s), evictions %llu (%s)\n", cli_value_number(cache, "hits"),
+           CLI_SIZE(cli_value_number(cache, "hit_bytes")), cli_value_number(cache, "misses"),
+           CLI_SIZE(cli_value_number(cache, "miss_bytes")), cli_value_number(cache, "evictions"),
+           CLI_SIZE(cli_value_number(cache, "evicted_bytes")));
 }
 
-static void print_transfers(const struct replica_pack_reader *map)
+static void print_transfers(const struct cli_value *map)
 {
-    struct replica_pack_reader contents, fetches;
-    char held[CLI_SIZE_TEXT], sent[CLI_SIZE_TEXT], received[CLI_SIZE_TEXT];
-    cli_format_size(cli_result_number(map, "sent_bytes"), sent);
-    cli_format_size(cli_result_number(map, "received_bytes"), received);
-    if (cli_result_find(map, "contents", &contents)) {
-        cli_format_size(cli_result_number(&contents, "bytes"), held);
-        printf("blobs on this node: %llu, %s\n", (unsigned long long)cli_result_number(&contents, "count"),
-               held);
+    const struct cli_value *fetches = cli_value_get(map, "fetches");
+    const struct cli_value *contents = cli_value_get(map, "contents");
+    if (contents != NULL) {
+        printf("blobs on this node: %llu, %s\n", cli_value_number(contents, "count"),
+               CLI_SIZE(cli_value_number(contents, "bytes")));
     }
     print_cache(map);
-    if (cli_result_find(map, "fetches", &fetches))
-        printf("fetches: %llu active, %llu waiting, %llu stalled\n",
-               (unsigned long long)cli_result_number(&fetches, "active"),
-               (unsigned long long)cli_result_number(&fetches, "waiting"),
-               (unsigned long long)cli_result_number(&fetches, "stalled"));
-    printf("sent %s, received %s\n", sent, received);
+    if (fetches != NULL)
+        printf("fetches: %llu active, %llu waiting, %llu stalled\n", cli_value_number(fetches, "active"),
+               cli_value_number(fetches, "waiting"), cli_value_number(fetches, "stalled"));
+    printf("sent %s, received %s\n", CLI_SIZE(cli_value_number(map, "sent_bytes")),
+           CLI_SIZE(cli_value_number(map, "received_bytes")));
 }
 
-static void print_cache_group(const struct replica_pack_reader *map)
+static void print_cache_group(const struct cli_value *map)
 {
-    struct replica_pack_reader group;
-    char name[TEXT], capacity[CLI_SIZE_TEXT], received[CLI_SIZE_TEXT];
-    uint64_t members, fallbacks;
-    if (!cli_result_find(map, "cache_group", &group))
+    const struct cli_value *group = cli_value_get(map, "cache_group");
+    const uint64_t members = cli_value_number(group, "members"),
+                   fallbacks = cli_value_number(group, "fallbacks");
+    if (group == NULL)
         return;
-    cli_result_label(&group, "name", name, sizeof name);
-    cli_format_size(cli_result_number(&group, "capacity"), capacity);
-    cli_format_size(cli_result_number(&group, "received_bytes"), received);
-    members = cli_result_number(&group, "members");
-    fallbacks = cli_result_number(&group, "fallbacks");
-    printf("cache group %s: %llu %s, %s of cache; %s received from members, %llu %s to voters\n", name,
-           (unsigned long long)members, replica_plural(members, "member", "members"), capacity, received,
-           (unsigned long long)fallbacks, replica_plural(fallbacks, "fallback", "fallbacks"));
+    printf("cache group %s: %llu %s, %s of cache; %s received from members, %llu %s to voters\n",
+           cli_value_label(group, "name"), (unsigned long long)members,
+           replica_plural(members, "member", "members"), CLI_SIZE(cli_value_number(group, "capacity")),
+           CLI_SIZE(cli_value_number(group, "received_bytes")), (unsigned long long)fallbacks,
+           replica_plural(fallbacks, "fallback", "fallbacks"));
 }
 
-static void print_log(const struct replica_pack_reader *map)
+static void print_log(const struct cli_value *map)
 {
-    struct replica_pack_reader members;
-    const char *name;
-    char leader[TEXT];
-    size_t n = cli_result_array(map, "control", &members), size;
-    cli_result_label(map, "leader", leader, sizeof leader);
+    const char *leader = cli_value_label(map, "leader");
     printf("leader of the control log: %s", leader[0] != '\0' ? leader : "none");
-    for (size_t i = 0; i < n && replica_pack_read_str(&members, TEXT, &name, &size) == 0; i++)
-        printf("%s%.*s", i == 0 ? "; its members: " : " ", (int)size, name);
+    cli_print_names(map, "control", "; its members: ", " ");
     printf("\n");
 }
 
-static void print_status(const struct cli_result *result)
+static void print_status(const struct cli_value *status)
 {
-    struct replica_pack_reader map, volumes;
-    char cluster[33], text[CLI_MESSAGE_MAX];
-    size_t n;
-    cli_result_reader(result, &map);
-    get_id(&map, "cluster", cluster);
-    cli_result_text(&map, "waiting", text, sizeof text);
-    printf("cluster %s%s%s\n", cluster[0] != '\0' ? cluster : "not bootstrapped", text[0] != '\0' ? ": " : "",
-           text);
-    n = cli_result_array(&map, "refused_by", &volumes);
-    while (take_refusal(&volumes, &n, false, text, sizeof text))
-        printf("%s\n", text);
-    print_log(&map);
-    printf("members alive: %llu\n", (unsigned long long)cli_result_number(&map, "members"));
-    n = cli_result_array(&map, "volumes", &volumes);
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader volume = volumes;
-        replica_pack_skip(&volumes);
-        print_volume(&volume);
+    const char *cluster = cli_value_label(status, "cluster"), *waiting = cli_value_text(status, "waiting");
+    char text[CLI_MESSAGE_MAX];
+    printf("cluster %s%s%s\n", cluster[0] != '\0' ? cluster : "not bootstrapped",
+           waiting[0] != '\0' ? ": " : "", waiting);
+    CLI_EACH (refusal, status, "refused_by") {
+        describe_refusal(refusal, text, sizeof text);
+        puts(text);
     }
-    cli_result_warn_more(&map, "volumes");
-    print_unpublished(&map);
-    print_cache_group(&map);
-    print_transfers(&map);
+    print_log(status);
+    printf("members alive: %llu\n", cli_value_number(status, "members"));
+    CLI_EACH (volume, status, "volumes")
+        print_volume(volume);
+    cli_print_warn_more(status, "volumes");
+    print_unpublished(status);
+    print_cache_group(status);
+    print_transfers(status);
 }
 
 static int64_t now_ms(void)
@@ -338,7 +210,7 @@ static int64_t now_ms(void)
 struct wait {
     struct cli *cli;
     int64_t until_ms;
-    struct cli_result result; /* the last answer */
+    struct cli_value *result; /* the last answer */
     char lacks[CLI_MESSAGE_MAX];
 };
 
@@ -367,16 +239,14 @@ static int connect_once(struct wait *wait)
 
 /* Calls a method without parameters once, for as long as is left. An error of remora.h; wait->lacks says
  * which. */
-static int call_once(struct wait *wait, const char *method)
+static int call_once(struct wait *wait, const char *method, struct cli_value **answer)
 {
     int64_t left_ms = wait->until_ms - now_ms();
     int error = connect_once(wait);
     if (error != 0)
         return error;
-    cli_result_close(&wait->result);
     remora_set_timeout(wait->cli->remora, left_ms > 0 ? (uint32_t)left_ms : 1);
-    error = remora_call(wait->cli->remora, method, NULL, 0, NULL, 0, &wait->result.data, &wait->result.size,
-                        NULL, NULL);
+    error = cli_call_bare(wait->cli->remora, method, NULL, -1, answer);
     if (error != 0)
         snprintf(wait->lacks, sizeof wait->lacks, "%s", remora_error(wait->cli->remora));
     /* It may have been replaced by another node, which has a new socket. */
@@ -419,10 +289,10 @@ static struct wait begin_wait(struct cli *cli)
 
 static int settle(struct wait *wait)
 {
-    int error = call_once(wait, "cluster.status");
+    int error = call_once(wait, "cluster.status", &wait->result);
     if (error != 0)
         return error;
-    return is_settled(&wait->result, wait->lacks, sizeof wait->lacks) ? 0 : REPLICA_E_UNAVAILABLE;
+    return is_settled(wait->result, wait->lacks, sizeof wait->lacks) ? 0 : REPLICA_E_UNAVAILABLE;
 }
 
 int cli_verb_cluster_status(struct cli *cli)
@@ -432,12 +302,12 @@ int cli_verb_cluster_status(struct cli *cli)
     if (cli_flag(cli, "wait"))
         code = wait_for(&wait, settle);
     else
-        code = call_plain(cli, "cluster.status", &wait.result);
+        code = cli_call_method(cli, "cluster.status", NULL, &wait.result);
     if (code == 0 && cli->json)
-        print_json(&wait.result);
+        cli_print_answer(cli, wait.result);
     else if (code == 0)
-        print_status(&wait.result);
-    cli_result_close(&wait.result);
+        print_status(wait.result);
+    cli_value_destroy(&wait.result);
     return code;
 }
 
@@ -462,18 +332,6 @@ static int try_volume(struct wait *wait, const char *volume)
     return error;
 }
 
-/* Keeps wait->result, which --json prints. */
-static int try_redundant(struct wait *wait)
-{
-    struct cli_result info = wait->result;
-    int error;
-    wait->result = (struct cli_result){0};
-    error = call_once(wait, "cluster.ready");
-    cli_result_close(&wait->result);
-    wait->result = info;
-    return error;
-}
-
 #define MOUNT_PROBE_MS 2000 /* for one try */
 
 static int try_mounted(struct wait *wait, const char *path)
@@ -488,20 +346,18 @@ static int try_mounted(struct wait *wait, const char *path)
 static int look(struct wait *wait)
 {
     const char *volume = cli_text(wait->cli, "volume"), *mounted = cli_text(wait->cli, "mount");
-    struct replica_pack_reader map;
-    int error = call_once(wait, "node.info");
+    int error = call_once(wait, "node.info", &wait->result);
     if (error != 0)
         return error;
-    cli_result_reader(&wait->result, &map);
-    cli_result_text(&map, "waiting", wait->lacks, sizeof wait->lacks);
+    snprintf(wait->lacks, sizeof wait->lacks, "%s", cli_value_text(wait->result, "waiting"));
     if (wait->lacks[0] != '\0')
         return REPLICA_E_UNAVAILABLE;
-    if (mounted == NULL && cli_result_bool(&map, "mounting")) {
+    if (mounted == NULL && cli_value_bool(wait->result, "mounting")) {
         snprintf(wait->lacks, sizeof wait->lacks, "the node is still mounting its volumes");
         return REPLICA_E_UNAVAILABLE;
     }
     if (cli_flag(wait->cli, "redundant"))
-        error = try_redundant(wait);
+        error = call_once(wait, "cluster.ready", NULL);
     if (error == 0 && volume != NULL)
         error = try_volume(wait, volume);
     return error == 0 && mounted != NULL ? try_mounted(wait, mounted) : error;
@@ -512,7 +368,7 @@ int cli_verb_wait(struct cli *cli)
     struct wait wait = begin_wait(cli);
     int code = wait_for(&wait, look);
     if (code == 0 && cli->json)
-        print_json(&wait.result);
-    cli_result_close(&wait.result);
+        cli_print_answer(cli, wait.result);
+    cli_value_destroy(&wait.result);
     return code;
 }

@@ -1,6 +1,5 @@
 /* remora dashboard: a link to the page of the node, and a browser that opens it. */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +11,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define URL_MAX   512
 #define HOURS_MAX 720 /* as long as the node gives a link */
 
 extern char **environ;
@@ -54,50 +52,22 @@ static bool open_browser(const char *url)
     return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
-static void pack_params(const struct cli *cli, struct replica_buffer *params)
+static void print_link(const struct cli *cli, const struct cli_value *link)
 {
-    const char *volume = cli->args.words_n > 0 ? cli->args.words[0] : NULL;
-    replica_pack_map(params, 2 + (volume != NULL));
-    replica_pack_cstr(params, "writes");
-    replica_pack_bool(params, cli_flag(cli, "write"));
-    replica_pack_cstr(params, "life_s");
-    replica_pack_uint(params, 3600 * cli_number(cli, "hours", 12));
-    if (volume != NULL) {
-        replica_pack_cstr(params, "volume");
-        replica_pack_cstr(params, volume);
-    }
+    const char *url = cli_value_text(link, "url");
+    puts(url);
+    if (cli->terminal && !cli_flag(cli, "print") && has_browser() && !open_browser(url))
+        cli_warn("no browser could be opened; open the link above");
 }
 
 int cli_verb_dashboard(struct cli *cli)
 {
-    uint64_t hours = cli_number(cli, "hours", 12);
-    struct replica_pack_reader map;
-    struct replica_buffer params;
-    struct cli_result result = {0};
-    struct cli_json json;
-    char url[URL_MAX];
-    int code;
+    const uint64_t hours = cli_number(cli, "hours", 12);
     if (hours == 0 || hours > HOURS_MAX)
         return cli_fail(CLI_REFUSED, "--hours must be from 1 to %d", HOURS_MAX);
-    code = cli_connect(cli);
-    if (code != 0)
-        return code;
-    replica_buffer_init(&params);
-    pack_params(cli, &params);
-    code = cli_call(cli, "dashboard.link", &params, NULL, &result);
-    if (code == 0) {
-        cli_result_reader(&result, &map);
-        cli_result_text(&map, "url", url, sizeof url);
-        if (cli->json) {
-            cli_json_init(&json, stdout);
-            cli_json_item(&json, &map);
-            cli_json_close(&json);
-        } else {
-            printf("%s\n", url);
-            if (cli->terminal && !cli_flag(cli, "print") && has_browser() && !open_browser(url))
-                cli_warn("no browser could be opened; open the link above");
-        }
-    }
-    cli_result_close(&result);
-    return code;
+    return cli_call_print(cli, "dashboard.link",
+                          FIELDS(field_bool("writes", cli_flag(cli, "write")),
+                                 field_uint("life_s", 3600 * hours),
+                                 field_text("volume", cli->args.words_n > 0 ? cli->args.words[0] : NULL)),
+                          print_link);
 }

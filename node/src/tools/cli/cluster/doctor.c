@@ -1,7 +1,6 @@
 /* remora doctor: asks the node what is wrong with it; in place of one that does not answer it looks for
  * itself. */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +9,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TEXT         1024
 #define READ_SIZE    4096
 #define FINDINGS_MAX 1000
 
@@ -57,84 +55,57 @@ static int look_for_it(const struct cli *cli, const char *why, struct replica_bu
 }
 
 /* Returns whether it is wrong. */
-static bool print_finding(const struct cli *cli, const struct replica_pack_reader *finding)
+static bool print_finding(const struct cli *cli, const struct cli_value *finding)
 {
-    char check[64], state[16], text[TEXT], advice[TEXT];
-    bool wrong;
-    cli_result_text(finding, "check", check, sizeof check);
-    cli_result_text(finding, "state", state, sizeof state);
-    cli_result_text(finding, "text", text, sizeof text);
-    cli_result_text(finding, "advice", advice, sizeof advice);
-    wrong = strcmp(state, "wrong") == 0;
+    const char *state = cli_value_text(finding, "state");
+    const char *advice = cli_value_text(finding, "advice");
+    const bool wrong = strcmp(state, "wrong") == 0;
     if (cli->json || (cli->quiet && strcmp(state, "well") == 0))
         return wrong;
-    printf("%-8s %-12s %s\n", wrong ? "WRONG" : state, check, text);
+    printf("%-8s %-12s %s\n", wrong ? "WRONG" : state, cli_value_text(finding, "check"),
+           cli_value_text(finding, "text"));
     if (advice[0] != '\0')
         printf("%-8s %-12s -> %s\n", "", "", advice);
     return wrong;
 }
 
-static int print(const struct cli *cli, struct replica_pack_reader findings, size_t n)
+static int print(const struct cli *cli, const struct cli_value *findings)
 {
-    struct cli_json json;
     int code = CLI_DONE;
-    cli_json_init(&json, stdout);
-    if (cli->json) {
-        cli_json_begin(&json, '{');
-        cli_json_key(&json, "findings");
-        cli_json_begin(&json, '[');
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader finding = findings;
-        if (print_finding(cli, &finding))
+    CLI_EACH (finding, findings, NULL)
+        if (print_finding(cli, finding))
             code = CLI_FAILED;
-        if (cli->json)
-            cli_json_item(&json, &finding);
-        replica_pack_skip(&findings);
-    }
-    if (cli->json) {
-        cli_json_end(&json, ']');
-        cli_json_end(&json, '}');
-        cli_json_close(&json);
-    }
+    cli_print_json(cli, FIELDS(cli_value_field("findings", findings)));
     return code;
 }
 
 static int ask(struct cli *cli)
 {
-    struct replica_pack_reader map, findings;
-    struct replica_buffer params;
-    struct cli_result result;
-    size_t n;
+    struct cli_value *answer = NULL;
     int code;
     cli_connect_prepare(cli);
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    code = cli_call(cli, "node.doctor", &params, NULL, &result);
-    if (code == 0) {
-        cli_result_reader(&result, &map);
-        n = cli_result_array(&map, "findings", &findings);
-        code = print(cli, findings, n);
-    }
-    cli_result_close(&result);
+    code = cli_call_method(cli, "node.doctor", NULL, &answer);
+    if (code == 0)
+        code = print(cli, cli_value_get(answer, "findings"));
+    cli_value_destroy(&answer);
     return code;
 }
 
 int cli_verb_doctor(struct cli *cli)
 {
-    struct replica_pack_reader reader;
     struct replica_buffer findings;
     char *why = NULL;
-    size_t n;
     int code;
     if (remora_connect(cli_text(cli, "socket"), 0, &cli->remora, &why) == 0)
         return ask(cli);
     replica_buffer_init(&findings);
     code = look_for_it(cli, why != NULL ? why : "out of memory", &findings);
     if (code == 0) {
-        replica_pack_reader_init(&reader, findings.data, findings.size);
-        replica_pack_read_array(&reader, FINDINGS_MAX, &n);
-        code = reader.failed ? cli_fail(CLI_FAILED, "remora-node returned no report") : print(cli, reader, n);
+        struct cli_value *report = cli_value_new(findings.data, findings.size);
+        code = report != NULL && report->type == REPLICA_PACK_ARRAY && report->size <= FINDINGS_MAX
+                   ? print(cli, report)
+                   : cli_fail(CLI_FAILED, "remora-node returned no report");
+        cli_value_destroy(&report);
     }
     replica_buffer_close(&findings);
     free(why);

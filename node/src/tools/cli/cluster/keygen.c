@@ -1,6 +1,5 @@
 /* remora keygen. The only verb, besides `node`, that needs no node. */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include "backends/credential/credential.h"
 #include "backends/store/key_file.h"
@@ -89,14 +88,8 @@ static int read_options(const struct cli *cli, struct node_keygen_options *optio
 
 static void print_json(const struct cli *cli, const char *kind, const char *id)
 {
-    struct cli_json json;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "file", cli->args.words[0]);
-    cli_json_pair_text(&json, "kind", kind);
-    cli_json_pair_text(&json, "id", id);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(
+        cli, FIELDS(field_text("file", cli->args.words[0]), field_text("kind", kind), field_text("id", id)));
 }
 
 static int create_encryption_key(const struct cli *cli, const char *path)

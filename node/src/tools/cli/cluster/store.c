@@ -1,20 +1,8 @@
 #include "tools/cli/cluster/store.h"
 
 #include "backends/store/vault.h"
-#include "tools/cli/output/json.h"
 
 #include <stdlib.h>
-
-static void print_json(const struct node_vault *vault)
-{
-    struct cli_json json;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "data", vault->path);
-    cli_json_pair_bool(&json, "locked", !node_vault_is_unlocked(vault));
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
-}
 
 /* Closes the vault, takes message, and returns the exit code. */
 static int report_vault(const struct cli *cli, struct node_vault *vault, int error, char *message)
@@ -22,8 +10,9 @@ static int report_vault(const struct cli *cli, struct node_vault *vault, int err
     int code = 0;
     if (error != 0)
         code = cli_fail(cli_exit_of(error), "%s", message != NULL ? message : replica_error_text(error));
-    else if (cli->json)
-        print_json(vault);
+    else
+        cli_print_json(cli, FIELDS(field_text("data", vault->path),
+                                   field_bool("locked", !node_vault_is_unlocked(vault))));
     node_vault_close(vault);
     free(message);
     return code;

@@ -23,88 +23,62 @@ void cli_copy_add(struct cli_copy *copy, const char *from, const char *to)
     copy->paths_n++;
 }
 
-static int read_lost(const struct replica_pack_reader *map, struct remora_commit *commit)
+static int read_lost(const struct cli_value *map, struct remora_commit *commit)
 {
-    struct replica_pack_reader paths;
-    const size_t n = cli_result_array(map, "lost", &paths);
-    commit->lost = calloc(n + 1, sizeof *commit->lost);
-    for (; commit->lost != NULL && commit->lost_n < n; commit->lost_n++) {
-        const char *text;
-        size_t size;
-        if (replica_pack_read_str(&paths, REPLICA_PATH_MAX, &text, &size) != 0)
-            return 0;
-        commit->lost[commit->lost_n] = strndup(text, size);
-        if (commit->lost[commit->lost_n] == NULL)
+    commit->lost = calloc(cli_value_count(map, "lost") + 1, sizeof *commit->lost);
+    if (commit->lost == NULL)
+        return cli_no_memory();
+    CLI_EACH (path, map, "lost")
+        if ((commit->lost[commit->lost_n++] = strdup(cli_value_text(path, NULL))) == NULL)
             return cli_no_memory();
-    }
-    return commit->lost == NULL ? cli_no_memory() : 0;
+    return 0;
 }
 
-static int report_commit(struct cli *cli, const struct cli_result *result, const char *what)
+static int report_commit(struct cli *cli, const struct cli_value *result, const char *what)
 {
     struct remora_commit commit = {.paths = 0};
-    struct replica_pack_reader map;
     int code;
-    cli_result_reader(result, &map);
-    cli_result_text(&map, "token", commit.token, sizeof commit.token);
-    cli_result_text(&map, "commit", commit.commit, sizeof commit.commit);
-    commit.paths = cli_result_number(&map, "paths");
-    commit.bytes = cli_result_number(&map, "bytes");
-    code = read_lost(&map, &commit);
+    snprintf(commit.token, sizeof commit.token, "%s", cli_value_text(result, "token"));
+    snprintf(commit.commit, sizeof commit.commit, "%s", cli_value_text(result, "commit"));
+    commit.paths = cli_value_number(result, "paths");
+    commit.bytes = cli_value_number(result, "bytes");
+    code = read_lost(result, &commit);
     if (code == 0)
         cli_commit_tell(cli, what, NULL, &commit);
     remora_commit_free(&commit);
     return code;
 }
 
-/* Starts the parameters that both methods have. The caller adds `more` keys. */
-static void begin_params(const struct cli *cli, const struct remora_view *source, size_t more,
-                         struct replica_buffer *ret_params)
-{
-    replica_buffer_init(ret_params);
-    replica_pack_map(ret_params, 2 + more);
-    replica_pack_cstr(ret_params, "source");
-    replica_pack_bin(ret_params, source->id, sizeof source->id);
-    replica_pack_cstr(ret_params, "timeout_ms");
-    replica_pack_uint(ret_params, cli->timeout_ms);
-}
-
-/* Calls a method that commits, and takes params. aftermath: what the user must know if the outcome is unknown. */
-static int call_commit(struct cli *cli, const char *method, struct replica_buffer *params, const char *what,
+/* Calls a method that commits. aftermath: what the user must know if the outcome is unknown. */
+static int call_commit(struct cli *cli, const char *method, const struct field *params, const char *what,
                        const char *aftermath)
 {
-    struct cli_result result = {0};
+    struct cli_value *result = NULL;
     int code;
     cli_progress_begin(&cli->progress, "commit", 0, cli->progress.shown);
-    code = cli_call(cli, method, params, NULL, &result);
+    code = cli_call_method(cli, method, params, &result);
     cli_progress_hide(&cli->progress);
     if (code == CLI_INTERRUPTED || code == CLI_INDETERMINATE)
         cli_warn("%s", aftermath);
     if (code == 0)
-        code = report_commit(cli, &result, what);
-    cli_result_close(&result);
+        code = report_commit(cli, result, what);
+    cli_value_destroy(&result);
     return code;
 }
 
 int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
 {
-    struct replica_buffer params;
-    begin_params(cli, &copy->source, 5, &params);
-    replica_pack_cstr(&params, "default_message");
-    replica_pack_cstr(&params, copy->default_message != NULL ? copy->default_message : "");
-    replica_pack_cstr(&params, "message");
-    replica_pack_cstr(&params, cli_flag(cli, "message") ? cli_text(cli, "message") : "");
-    replica_pack_cstr(&params, "view");
-    replica_pack_bin(&params, cli->view.id, sizeof cli->view.id);
-    replica_pack_cstr(&params, "merge");
-    replica_pack_bool(&params, copy->merges);
-    replica_pack_cstr(&params, "paths");
-    replica_pack_array(&params, copy->paths_n);
-    replica_buffer_append(&params, copy->paths.data, copy->paths.size);
-    params.failed = params.failed || copy->paths.failed;
+    const struct field *params =
+        FIELDS(field_id("source", copy->source.id), CLI_TIMEOUT(cli),
+               field_text("default_message", copy->default_message != NULL ? copy->default_message : ""),
+               field_text("message", cli_flag(cli, "message") ? cli_text(cli, "message") : ""),
+               field_id("view", cli->view.id), field_bool("merge", copy->merges),
+               field_items("paths", &copy->paths, copy->paths_n));
+    const int code =
+        call_commit(cli, "view.copy", params, what,
+                    "the commit may still be published, as a whole; `remora log` shows whether it was");
     replica_buffer_close(&copy->paths);
-    return call_commit(cli, "view.copy", &params, what,
-                       "the commit may still be published, as a whole; `remora log` shows whether it was");
+    return code;
 }
 
 int cli_copy_restore(struct cli *cli)
@@ -134,18 +108,17 @@ int cli_copy_restore(struct cli *cli)
 
 int cli_verb_volume_clone(struct cli *cli)
 {
-    struct replica_buffer params;
     struct remora_view source;
     int code = cli_bucket_check_options(cli);
     if (code == 0)
         code = cli_copy_open_source(cli, cli->args.words[0], &source);
     if (code != 0)
         return code;
-    begin_params(cli, &source, 3, &params);
-    cli_bucket_pack_options(cli, &params);
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, cli->args.words[1]);
     return call_commit(
-        cli, "volume.clone", &params, "cloned",
+        cli, "volume.clone",
+        FIELDS(field_id("source", source.id), CLI_TIMEOUT(cli),
+               field_bool("encrypt", cli_flag(cli, "encrypt")), cli_bucket_field(cli),
+               field_text("name", cli->args.words[1])),
+        "cloned",
         "the node deletes a clone that is not complete; `remora volume list` shows whether it exists");
 }

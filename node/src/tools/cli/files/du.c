@@ -7,7 +7,6 @@
 
 struct du {
     struct cli *cli;
-    struct cli_json json;
     bool summary;
     struct cli_ids seen; /* files with several names, counted already */
     /* Sums for the directories that the walk is in, from the outermost on. */
@@ -30,11 +29,8 @@ static void print_usage(struct du *du, const char *path, uint64_t bytes, uint64_
 {
     char size[CLI_SIZE_TEXT];
     if (du->cli->json) {
-        cli_json_begin(&du->json, '{');
-        cli_json_pair_text(&du->json, "path", path);
-        cli_json_pair_uint(&du->json, "bytes", bytes);
-        cli_json_pair_uint(&du->json, "files", files);
-        cli_json_end(&du->json, '}');
+        cli_print_json(du->cli, FIELDS(field_text("path", path), field_uint("bytes", bytes),
+                                       field_uint("files", files)));
         return;
     }
     if (cli_flag(du->cli, "human-readable")) {
@@ -87,11 +83,7 @@ static int sum(struct du *du, const struct cli_path *path)
     int code = cli_entry_stat_written(du->cli, path, &entry);
     if (code != 0)
         return code;
-    if (du->cli->json) {
-        cli_json_begin(&du->json, '{');
-        cli_json_key(&du->json, "directories");
-        cli_json_begin(&du->json, '[');
-    }
+    cli_print_list(du->cli, NULL, "directories");
     if (entry.kind != REMORA_DIRECTORY) {
         print_usage(du, path->text, entry.kind == REMORA_FILE ? entry.size : 0, 1);
     } else {
@@ -101,11 +93,7 @@ static int sum(struct du *du, const struct cli_path *path)
         if (code == 0)
             leave(du, path->text);
     }
-    if (du->cli->json) {
-        cli_json_end(&du->json, ']');
-        cli_json_end(&du->json, '}');
-        cli_json_close(&du->json);
-    }
+    cli_print_list_end(NULL);
     remora_entry_free(&entry);
     return code;
 }
@@ -117,7 +105,6 @@ int cli_verb_du(struct cli *cli)
     int code = cli_show_open(cli, &path);
     if (code != 0)
         return code;
-    cli_json_init(&du.json, stdout);
     code = sum(&du, &path);
     cli_ids_close(&du.seen);
     free(du.levels);

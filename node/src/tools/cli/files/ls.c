@@ -5,23 +5,8 @@
 
 struct ls {
     struct cli *cli;
-    struct cli_json json;
     bool details;
 };
-
-static void begin_list(struct ls *ls)
-{
-    cli_json_begin(&ls->json, '{');
-    cli_json_key(&ls->json, "entries");
-    cli_json_begin(&ls->json, '[');
-}
-
-static void end_list(struct ls *ls)
-{
-    cli_json_end(&ls->json, ']');
-    cli_json_end(&ls->json, '}');
-    cli_json_close(&ls->json);
-}
 
 static void print_long(const struct ls *ls, const struct remora_entry *entry)
 {
@@ -46,7 +31,7 @@ static int list_entry(void *context, enum cli_walk_when when, const char *path,
     if (when == CLI_WALK_LEAVE)
         return 0;
     if (ls->cli->json) {
-        cli_show_entry(&ls->json, path, entry);
+        cli_show_entry(ls->cli, path, entry);
         return 0;
     }
     if (ls->details)
@@ -68,14 +53,12 @@ static int list(struct ls *ls, const struct cli_path *path)
     int code = cli_entry_stat_written(ls->cli, path, &entry);
     if (code != 0)
         return code;
-    if (ls->cli->json)
-        begin_list(ls);
+    cli_print_list(ls->cli, NULL, "entries");
     if (entry.kind == REMORA_DIRECTORY)
         code = cli_walk(ls->cli, path->text, cli_flag(ls->cli, "recursive"), list_entry, ls);
     else
         code = list_entry(ls, CLI_WALK_ENTRY, path->text, &entry);
-    if (ls->cli->json)
-        end_list(ls);
+    cli_print_list_end(NULL);
     remora_entry_free(&entry);
     return code;
 }
@@ -87,6 +70,5 @@ int cli_verb_ls(struct cli *cli)
     int code = cli_show_open(cli, &path);
     if (code != 0)
         return code;
-    cli_json_init(&ls.json, stdout);
     return list(&ls, &path);
 }

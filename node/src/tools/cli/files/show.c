@@ -1,6 +1,6 @@
 #include "tools/cli/files/show.h"
 
-#include <string.h>
+#include "client/client.h"
 
 /* In the order of enum remora_kind. */
 static const char *const KIND_NAMES[] = {"",     "file",   "directory", "symlink",
@@ -23,49 +23,20 @@ void cli_show_time(const struct remora_entry *entry, char ret_text[CLI_TIME_TEXT
     cli_format_time(entry->mtime_ns / 1000000000 - (entry->mtime_ns % 1000000000 < 0), ret_text);
 }
 
-static void print_xattrs(struct cli_json *json, const struct remora_entry *entry)
+void cli_show_entry(const struct cli *cli, const char *path, const struct remora_entry *entry)
 {
-    cli_json_key(json, "xattrs");
-    cli_json_begin(json, '{');
-    for (size_t i = 0; i < entry->xattrs_n; i++) {
-        cli_json_key(json, entry->xattrs[i].name);
-        cli_json_hex(json, entry->xattrs[i].value, entry->xattrs[i].size);
-    }
-    cli_json_end(json, '}');
-}
-
-void cli_show_entry(struct cli_json *json, const char *path, const struct remora_entry *entry)
-{
-    cli_json_begin(json, '{');
-    cli_json_pair_text(json, "path", path);
-    cli_json_pair_text(json, "kind", cli_show_kind(entry));
-    cli_json_pair_uint(json, "mode", entry->mode);
-    cli_json_pair_uint(json, "uid", entry->uid);
-    cli_json_pair_uint(json, "gid", entry->gid);
-    cli_json_pair_uint(json, "size", entry->size);
-    cli_json_key(json, "mtime_ns");
-    cli_json_int(json, entry->mtime_ns);
-    cli_json_pair_uint(json, "links", entry->links);
-    if (entry->target != NULL)
-        cli_json_pair_text(json, "target", entry->target);
-    if (entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK) {
-        cli_json_pair_uint(json, "major", entry->major);
-        cli_json_pair_uint(json, "minor", entry->minor);
-    }
-    print_xattrs(json, entry);
-    cli_json_key(json, "object");
-    if (entry->has_object)
-        cli_json_hex(json, entry->object, sizeof entry->object);
-    else
-        cli_json_null(json);
-    cli_json_key(json, "content");
-    if (entry->content[0] != '\0')
-        cli_json_text(json, entry->content, strlen(entry->content));
-    else
-        cli_json_null(json);
-    cli_json_pair_text(json, "stamp", entry->stamp);
-    cli_json_pair_bool(json, "complete", entry->complete);
-    cli_json_end(json, '}');
+    const bool is_device = entry->kind == REMORA_CHAR || entry->kind == REMORA_BLOCK;
+    cli_print_json(cli,
+                   FIELDS(field_text("path", path), field_text("kind", cli_show_kind(entry)),
+                          field_uint("mode", entry->mode), field_uint("uid", entry->uid),
+                          field_uint("gid", entry->gid), field_uint("size", entry->size),
+                          field_int("mtime_ns", entry->mtime_ns), field_uint("links", entry->links),
+                          field_text("target", entry->target),
+                          field_if(is_device, field_uint("major", entry->major)),
+                          field_if(is_device, field_uint("minor", entry->minor)), client_entry_xattrs(entry),
+                          field_or_nil(entry->has_object, field_id("object", entry->object)),
+                          field_or_nil(entry->content[0] != '\0', field_text("content", entry->content)),
+                          field_text("stamp", entry->stamp), field_bool("complete", entry->complete)));
 }
 
 void cli_show_name(const struct cli *cli, const char *name)

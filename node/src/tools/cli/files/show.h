@@ -3,7 +3,6 @@
 #define CLI_SHOW_H
 
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 /* For a verb with the arguments "VOL [PATH]": opens a view of VOL; the path, or the root. 0 or an exit code. */
 int cli_show_open(struct cli *cli, struct cli_path *ret_path);
@@ -16,6 +15,6 @@ void cli_show_name(const struct cli *cli, const char *name);
 /* After the last name of a line. */
 void cli_show_end(const struct cli *cli);
 /* The object that docs/cli.md describes. */
-void cli_show_entry(struct cli_json *json, const char *path, const struct remora_entry *entry);
+void cli_show_entry(const struct cli *cli, const char *path, const struct remora_entry *entry);
 
 #endif

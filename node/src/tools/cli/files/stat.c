@@ -31,7 +31,6 @@ static void print_stat(struct cli *cli, const char *path, const struct remora_en
 
 int cli_verb_stat(struct cli *cli)
 {
-    struct cli_json json;
     int code = cli_connect_view(cli, cli->args.words[0], REMORA_READ_ONLY);
     for (size_t i = 1; code == 0 && i < cli->args.words_n; i++) {
         struct remora_entry entry;
@@ -41,13 +40,10 @@ int cli_verb_stat(struct cli *cli)
             code = cli_entry_stat_written(cli, &path, &entry);
         if (code != 0)
             break;
-        cli_json_init(&json, stdout);
-        if (cli->json) {
-            cli_show_entry(&json, path.text, &entry);
-            cli_json_close(&json);
-        } else {
+        if (cli->json)
+            cli_show_entry(cli, path.text, &entry);
+        else
             print_stat(cli, path.text, &entry);
-        }
         remora_entry_free(&entry);
     }
     return code;

@@ -4,7 +4,6 @@
 #include "client/client_message.h"
 #include "replica/tag.h"
 #include "tools/cli/files/copy.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/paths/entry.h"
 
 #include <string.h>
@@ -14,78 +13,45 @@
 #define COMMIT_TEXT    33
 #define VERSIONS_MAX   1000 /* the node tells no more at once */
 
-void cli_versions_begin(const struct cli *cli, struct replica_buffer *params, const char *volume, size_t more)
-{
-    replica_buffer_init(params);
-    replica_pack_map(params, 3 + more);
-    replica_pack_cstr(params, "name");
-    replica_pack_cstr(params, volume);
-    replica_pack_cstr(params, "local");
-    replica_pack_bool(params, cli_flag(cli, "local"));
-    replica_pack_cstr(params, "timeout_ms");
-    replica_pack_uint(params, cli->timeout_ms);
-}
-
 static int call_history(struct cli *cli, const char *volume, const struct cli_path *path, uint64_t limit,
-                        struct cli_result *ret_result)
+                        struct cli_value **answer)
 {
-    struct replica_buffer params;
-    cli_versions_begin(cli, &params, volume, 1 + (path != NULL));
-    replica_pack_cstr(&params, "limit");
-    if (limit < VERSIONS_MAX)
-        replica_pack_uint(&params, limit);
-    else
-        replica_pack_nil(&params); /* as many as the node tells at once */
-    if (path != NULL) {
-        replica_pack_cstr(&params, "path");
-        replica_pack_str(&params, path->text, path->size);
-    }
-    return cli_call(cli, "volume.history", &params, NULL, ret_result);
+    return cli_call_method(cli, "volume.history",
+                           FIELDS(CLI_VOLUME(cli, volume),
+                                  field_if(limit < VERSIONS_MAX, field_uint("limit", limit)),
+                                  field_text("path", path != NULL ? path->text : NULL)),
+                           answer);
 }
 
-static void print_version(const struct replica_pack_reader *version, bool tell_lost)
+static void print_version(const struct cli_value *version, bool tell_lost)
 {
-    char path[REPLICA_PATH_MAX + 1], time[CLI_TIME_TEXT], node[TEXT], size[CLI_SIZE_TEXT], commit[TEXT];
-    cli_result_text(version, "path", path, sizeof path);
-    cli_result_text(version, "node", node, sizeof node);
-    cli_result_text(version, "commit", commit, sizeof commit);
-    cli_format_time((int64_t)(cli_result_number(version, "time_ms") / 1000), time);
-    cli_format_size(cli_result_number(version, "size"), size);
-    printf("%s  %-16s  %10s  %s  %s%s\n", time, node, cli_result_bool(version, "deleted") ? "removed" : size,
-           commit, path, tell_lost && cli_result_bool(version, "lost") ? "  (lost)" : "");
+    printf("%s  %-16s  %10s  %s  %s%s\n", CLI_TIME(cli_value_number(version, "time_ms")),
+           cli_value_text(version, "node"),
+           cli_value_bool(version, "deleted") ? "removed" : CLI_SIZE(cli_value_number(version, "size")),
+           cli_value_text(version, "commit"), cli_value_text(version, "path"),
+           tell_lost && cli_value_bool(version, "lost") ? "  (lost)" : "");
 }
 
 int cli_versions_list(struct cli *cli, const char *volume, const char *word)
 {
-    struct replica_pack_reader map, versions;
-    struct cli_result result;
-    struct cli_json json;
+    const uint64_t limit = cli_number(cli, "limit", UINT64_MAX);
+    struct cli_value *history = NULL;
     struct cli_path path;
-    uint64_t limit;
-    size_t n;
     int code = word != NULL ? cli_path(word, &path) : 0;
-    if (code != 0)
-        return code;
-    limit = cli_number(cli, "limit", UINT64_MAX);
-    code = call_history(cli, volume, word != NULL ? &path : NULL, limit, &result);
-    cli_result_reader(&result, &map);
-    n = code == 0 ? cli_result_array(&map, "versions", &versions) : 0;
-    if (code == 0 && word != NULL && n == 0 && limit > 0)
+    if (code == 0)
+        code = call_history(cli, volume, word != NULL ? &path : NULL, limit, &history);
+    if (code == 0 && word != NULL && cli_value_count(history, "versions") == 0 && limit > 0) {
         code =
             cli_fail(CLI_FAILED, "%s: No such file or directory, and the history has no version of it", word);
-    else if (code == 0 && cli->json) {
-        cli_json_init(&json, stdout);
-        cli_json_item(&json, &map);
-        cli_json_close(&json);
+    } else if (cli->json) {
+        cli_print_answer(cli, history);
+    } else {
+        CLI_EACH (version, history, "versions")
+            print_version(version, word != NULL);
+        if (limit > VERSIONS_MAX)
+            cli_print_warn_more(history, "versions");
     }
-    for (size_t i = 0; i < n && !cli->json; i++) {
-        struct replica_pack_reader version = versions;
-        replica_pack_skip(&versions);
-        print_version(&version, word != NULL);
-    }
-    if (code == 0 && !cli->json && limit > VERSIONS_MAX)
-        cli_result_warn_more(&map, "versions");
-    cli_result_close(&result);
+    cli_value_destroy(&history);
     return code;
 }
 
@@ -122,34 +88,27 @@ static int refuse_past(const struct past *past, const char *volume, const char *
 
 static int find_past(struct cli *cli, const struct cli_path *path, struct past *ret_past)
 {
-    struct replica_pack_reader map, versions;
-    struct cli_result result;
-    size_t n;
+    struct cli_value *result = NULL;
     bool first = true, now = false; /* it is still as it is now */
     int code = call_history(cli, cli->args.words[0], path, UINT64_MAX, &result);
-    *ret_past = (struct past){.previous = ""};
-    cli_result_reader(&result, &map);
-    n = code == 0 ? cli_result_array(&map, "versions", &versions) : 0;
-    ret_past->is_unknown = n == 0;
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader version = versions;
-        bool deleted = cli_result_bool(&version, "deleted");
+    *ret_past = (struct past){.is_unknown = cli_value_count(result, "versions") == 0};
+    CLI_EACH (version, result, "versions") {
+        bool deleted = cli_value_bool(version, "deleted");
         char *commit = deleted ? ret_past->removal : ret_past->previous;
-        replica_pack_skip(&versions);
-        if (ret_past->previous[0] == '\0' && cli_result_bool(&version, "gap"))
+        if (ret_past->previous[0] == '\0' && cli_value_bool(version, "gap"))
             ret_past->has_gap = true;
-        if (cli_result_bool(&version, "lost")) {
+        if (cli_value_bool(version, "lost")) {
             ret_past->has_lost = true;
             continue;
         }
         if (!deleted)
-            now = first || (now && cli_result_bool(&version, "same"));
+            now = first || (now && cli_value_bool(version, "same"));
         ret_past->has_same = ret_past->has_same || (now && !first);
         first = false;
         if (commit[0] == '\0' && (deleted || !now))
-            cli_result_text(&version, "commit", commit, COMMIT_TEXT);
+            snprintf(commit, COMMIT_TEXT, "%s", cli_value_text(version, "commit"));
     }
-    cli_result_close(&result);
+    cli_value_destroy(&result);
     if (code == 0 && (ret_past->previous[0] == '\0' || ret_past->has_gap))
         code = refuse_past(ret_past, cli->args.words[0], path->text);
     return code;
@@ -195,30 +154,19 @@ static int refuse_tree(struct cli *cli, const char *path)
 /* A directory, with all that was in it when it was removed. */
 static int restore_tree(struct cli *cli, const char *path, const char *removal)
 {
-    struct replica_pack_reader map;
-    struct replica_buffer params;
-    struct cli_result result;
-    struct replica_id view;
+    struct cli_value *result = NULL;
     uint64_t kept;
     int code;
     if (removal[0] == '\0')
         return refuse_tree(cli, path);
-    memcpy(view.bytes, cli->view.id, sizeof view.bytes);
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 3);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, &view);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, path);
-    replica_pack_cstr(&params, "at");
-    replica_pack_cstr(&params, removal);
-    code = cli_call(cli, "fs.restore", &params, NULL, &result);
-    cli_result_reader(&result, &map);
-    kept = code == 0 ? cli_result_number(&map, "kept") : 0;
+    code = cli_call_method(
+        cli, "fs.restore",
+        FIELDS(field_id("view", cli->view.id), field_text("path", path), field_text("at", removal)), &result);
+    kept = cli_value_number(result, "kept");
     if (kept > 0)
         cli_warn("%s: existing entries were kept (%llu); to replace a file, specify its path", path,
                  (unsigned long long)kept);
-    cli_result_close(&result);
+    cli_value_destroy(&result);
     return code;
 }
 

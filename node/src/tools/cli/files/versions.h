@@ -4,9 +4,6 @@
 
 #include "tools/cli/cli.h"
 
-/* The params that volume.log and volume.history begin with; more: how many keys the caller adds. */
-void cli_versions_begin(const struct cli *cli, struct replica_buffer *params, const char *volume,
-                        size_t more);
 /* Prints the versions of a path, newest first; word NULL: those of the volume that lost to another writer. */
 int cli_versions_list(struct cli *cli, const char *volume, const char *word);
 

@@ -11,7 +11,6 @@
 #include "tools/cli/get/tree.h"
 #include "tools/cli/mount/choice.h"
 #include "tools/cli/output/format.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/path.h"
 
@@ -157,30 +156,12 @@ static int check_target(struct get *get)
 
 int cli_get_try_fetch(struct cli *cli, const char *path, bool recursive)
 {
-    struct replica_buffer params;
-    struct replica_id view;
-    struct cli_result result = {0};
-    int code;
-    memcpy(view.bytes, cli->view.id, sizeof view.bytes);
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 6);
-    replica_pack_cstr(&params, "timeout_ms"); /* 0: holders that cannot be reached are not waited for */
-    replica_pack_uint(&params, cli_flag(cli, "timeout") ? cli->timeout_ms : 0);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, &view);
-    replica_pack_cstr(&params, "at"); /* empty: what the view shows */
-    replica_pack_cstr(&params, cli->view.at);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, path);
-    replica_pack_cstr(&params, "recursive");
-    replica_pack_bool(&params, recursive);
-    replica_pack_cstr(&params, "follow");
-    replica_pack_bool(&params, cli_flag(cli, "follow-links"));
-    code = params.failed ? REPLICA_E_NOMEM
-                         : remora_call(cli->remora, "fs.fetch", params.data, params.size, NULL, 0,
-                                       &result.data, &result.size, NULL, NULL);
-    replica_buffer_close(&params);
-    cli_result_close(&result);
+    /* With a timeout of 0, the node does not wait for sources that are unreachable. */
+    const struct field *params =
+        FIELDS(field_uint("timeout_ms", cli_flag(cli, "timeout") ? cli->timeout_ms : 0),
+               field_id("view", cli->view.id), field_text("at", cli->view.at), field_text("path", path),
+               field_bool("recursive", recursive), field_bool("follow", cli_flag(cli, "follow-links")));
+    const int code = cli_call_bare(cli->remora, "fs.fetch", params, -1, NULL);
     if (code == REPLICA_E_NOSPACE)
         return 0; /* not all fits into the node's cache at once: each file, or piece, is fetched when it is its turn */
     if (code == REPLICA_E_TOOBIG && cli_flag(cli, "follow-links"))
@@ -330,23 +311,14 @@ static int make_directory(struct get *get)
 static void tell_got(const struct get *get)
 {
     char count[CLI_COUNT_TEXT];
-    struct cli_json json;
     cli_format_count(&get->count, count);
     if (get->excluded > 0)
         cli_say(get->cli, "got %s: %s; %llu excluded", get->target, count, (unsigned long long)get->excluded);
     else
         cli_say(get->cli, "got %s: %s", get->target, count);
-    if (!get->cli->json)
-        return;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "path", get->remote.text);
-    cli_json_pair_text(&json, "local", get->target);
-    cli_json_count(&json, &get->count);
-    cli_json_pair_uint(&json, "excluded", get->excluded);
-    cli_json_pair_uint(&json, "left_out", get->left_out);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(get->cli, FIELDS(field_text("path", get->remote.text), field_text("local", get->target),
+                                    CLI_COUNT_FIELDS(&get->count), field_uint("excluded", get->excluded),
+                                    field_uint("left_out", get->left_out)));
 }
 
 static int get_entry(struct get *get)

@@ -44,12 +44,10 @@ static int derive_names(struct import *import)
     return failed ? cli_no_memory() : 0;
 }
 
-static void match_label(void *context, const struct replica_pack_reader *view)
+static void match_label(void *context, const struct cli_value *view)
 {
     struct import *import = context;
-    char label[CLI_VIEW_TEXT];
-    cli_result_text(view, "label", label, sizeof label);
-    import->has_work_view |= strcmp(label, import->label) == 0;
+    import->has_work_view |= strcmp(cli_value_text(view, "label"), import->label) == 0;
 }
 
 static int look_for_work_view(struct import *import)
@@ -57,7 +55,7 @@ static int look_for_work_view(struct import *import)
     const struct cli_view_query query = {.volume = import->words.volume};
     int error;
     import->has_work_view = false;
-    error = cli_view_each(import->cli->remora, &query, match_label, import);
+    error = cli_view_each(import->cli, &query, match_label, import);
     return error == 0 ? 0 : cli_call_fail(import->cli, error, NULL);
 }
 

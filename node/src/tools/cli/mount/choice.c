@@ -3,7 +3,6 @@
 #include "fs/mount/mount.h"
 #include "replica/plural.h"
 #include "tools/cli/mount/mount.h"
-#include "tools/cli/patience.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -19,7 +18,7 @@ struct group {
 struct choice {
     const struct cli *cli;
     const char *label; /* NULL: any */
-    struct cli_result mounts;
+    struct cli_value *mounts;
     struct group used, unused;
 };
 
@@ -66,28 +65,13 @@ static bool is_mounted(const struct cli *cli, const char *name)
 
 /* By its volume */
 
-static bool read_view(const struct replica_pack_reader *map, struct replica_id *ret_view)
+/* Returns the path at which a view is mounted, or NULL. */
+static const char *find_mount(const struct choice *choice, const struct cli_value *view)
 {
-    struct replica_pack_reader value;
-    return cli_result_find(map, "view", &value) && replica_pack_read_id(&value, ret_view) == 0;
-}
-
-/* Where a view is mounted, if it is. */
-static bool find_mount(const struct choice *choice, const struct replica_id *view,
-                       char ret_path[CLI_VIEW_TEXT])
-{
-    struct replica_pack_reader map, mounts;
-    struct replica_id id;
-    cli_result_reader(&choice->mounts, &map);
-    for (size_t n = cli_result_array(&map, "mounts", &mounts); n > 0; n--) {
-        const struct replica_pack_reader mount = mounts;
-        replica_pack_skip(&mounts);
-        if (!read_view(&mount, &id) || !replica_id_equal(&id, view))
-            continue;
-        cli_result_text(&mount, "path", ret_path, CLI_VIEW_TEXT);
-        return true;
-    }
-    return false;
+    CLI_EACH (mount, choice->mounts, "mounts")
+        if (strcmp(cli_value_label(mount, "view"), cli_value_label(view, "view")) == 0)
+            return cli_value_text(mount, "path");
+    return NULL;
 }
 
 static bool is_discard(const struct choice *choice)
@@ -116,51 +100,33 @@ static void add_command(const struct choice *choice, struct group *group, const 
                  (unsigned long long)changes, replica_plural(changes, "path", "paths"));
 }
 
-static void consider(void *context, const struct replica_pack_reader *item)
+static void consider(void *context, const struct cli_value *item)
 {
     struct choice *choice = context;
-    const uint64_t changes = cli_result_number(item, "dirty") + cli_result_bool(item, "pending");
-    char label[CLI_VIEW_TEXT], path[CLI_VIEW_TEXT];
-    struct replica_id id;
+    const uint64_t changes = cli_value_number(item, "dirty") + cli_value_bool(item, "pending");
+    const char *label = cli_value_text(item, "label"), *path = find_mount(choice, item);
+    const struct replica_id id = cli_value_id(item, "view");
     struct group *group;
-    bool is_shown;
-    cli_result_text(item, "label", label, sizeof label);
     /* A view without a label belongs to the connection that opened it. */
-    if (label[0] == '\0' || (choice->label != NULL && strcmp(label, choice->label) != 0) ||
-        !read_view(item, &id))
+    if (label[0] == '\0' || (choice->label != NULL && strcmp(label, choice->label) != 0))
         return;
     /* `remora commit VOL` must not publish half of an import. */
     if (choice->label == NULL && !is_discard(choice) &&
         strncmp(label, CLI_VIEW_IMPORT_LABEL, strlen(CLI_VIEW_IMPORT_LABEL)) == 0)
         return;
     /* Without --label, the name of a rescued copy means the copy itself, which is the only read-only view there. */
-    if (choice->label == NULL && cli_result_bool(item, "rescued") && !cli_result_bool(item, "read_only"))
+    if (choice->label == NULL && cli_value_bool(item, "rescued") && !cli_value_bool(item, "read_only"))
         return;
-    if (choice->label == NULL && is_discard(choice) && changes == 0 && cli_result_bool(item, "read_only") &&
-        !cli_result_bool(item, "rescued"))
+    if (choice->label == NULL && is_discard(choice) && changes == 0 && cli_value_bool(item, "read_only") &&
+        !cli_value_bool(item, "rescued"))
         return;
-    is_shown = find_mount(choice, &id, path);
-    group = is_shown || changes > 0 ? &choice->used : &choice->unused;
+    group = path != NULL || changes > 0 ? &choice->used : &choice->unused;
     /* What `remora run` mounts is seen by its program only. */
-    add_command(choice, group,
-                is_shown && strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0 ? path : NULL,
+    add_command(choice, group, strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0 ? path : NULL,
                 label, changes);
     memcpy(group->view.id, id.bytes, sizeof group->view.id);
-    memcpy(group->label, label, sizeof label);
+    snprintf(group->label, sizeof group->label, "%s", label);
     group->n++;
-}
-
-/* A node of a version before mounts has none. An error of remora.h. */
-static int list_mounts(struct cli *cli, struct cli_result *ret_mounts)
-{
-    struct replica_buffer params;
-    int error;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    error = remora_call(cli->remora, "mount.list", params.data, params.size, NULL, 0, &ret_mounts->data,
-                        &ret_mounts->size, NULL, NULL);
-    replica_buffer_close(&params);
-    return error == REPLICA_E_INVALID ? 0 : error;
 }
 
 static int take(struct cli *cli, const struct choice *choice, const char *volume,
@@ -191,12 +157,10 @@ int cli_choice_view(struct cli *cli, const char *word, char ret_label[CLI_VIEW_T
     code = cli_connect(cli);
     if (code != 0)
         return code;
-    cli_patience_begin(cli);
-    error = list_mounts(cli, &choice.mounts);
-    if (error == 0)
-        error = cli_view_each(cli->remora, &query, consider, &choice);
-    cli_patience_end(cli);
-    cli_result_close(&choice.mounts);
+    error = cli_call_try(cli, "mount.list", NULL, &choice.mounts);
+    if (error == 0 || error == REPLICA_E_INVALID) /* An older node has no mounts. */
+        error = cli_view_each(cli, &query, consider, &choice);
+    cli_value_destroy(&choice.mounts);
     if (error == REMORA_E_NOTFOUND && is_mounted(cli, word))
         return choose_mounted(cli, word, ret_label);
     return error == 0 ? take(cli, &choice, word, ret_label) : cli_call_fail(cli, error, NULL);

@@ -2,80 +2,55 @@
 
 #include "replica/plural.h"
 #include "tools/cli/output/format.h"
-#include "tools/cli/output/json.h"
-#include "tools/cli/patience.h"
 #include "tools/cli/view.h"
 
 #include <time.h>
 
-#define TEXT 256
-
 /* Views that others can name, and in which something was written. */
-static bool holds_drafts(const struct replica_pack_reader *view)
+static bool holds_drafts(const struct cli_value *view)
 {
-    char label[TEXT];
-    cli_result_text(view, "label", label, sizeof label);
-    return label[0] != '\0' && (cli_result_number(view, "dirty") > 0 || cli_result_bool(view, "pending"));
+    return cli_value_text(view, "label")[0] != '\0' &&
+           (cli_value_number(view, "dirty") > 0 || cli_value_bool(view, "pending"));
 }
 
 /* Those of a commit that is under way, too: it may wait for the voters for long. */
-static uint64_t count_paths(const struct replica_pack_reader *view)
+static uint64_t count_paths(const struct cli_value *view)
 {
-    return cli_result_number(view, "dirty") + cli_result_number(view, "committing");
+    return cli_value_number(view, "dirty") + cli_value_number(view, "committing");
 }
 
-static void print_json(struct cli_json *json, const struct replica_pack_reader *view)
+static void print_json(const struct cli *cli, const struct cli_value *view)
 {
-    char volume[TEXT], label[TEXT];
-    cli_result_text(view, "volume", volume, sizeof volume);
-    cli_result_text(view, "label", label, sizeof label);
-    cli_json_begin(json, '{');
-    cli_json_pair_text(json, "volume", volume);
-    cli_json_pair_text(json, "label", label);
-    cli_json_pair_uint(json, "paths", count_paths(view));
-    cli_json_pair_uint(json, "bytes", cli_result_number(view, "bytes"));
-    cli_json_pair_uint(json, "written_ms", cli_result_number(view, "written_ms"));
-    cli_json_end(json, '}');
+    cli_print_json(cli, FIELDS(field_text("volume", cli_value_text(view, "volume")),
+                               field_text("label", cli_value_text(view, "label")),
+                               field_uint("paths", count_paths(view)),
+                               field_uint("bytes", cli_value_number(view, "bytes")),
+                               field_uint("written_ms", cli_value_number(view, "written_ms"))));
 }
 
-static void print_row(const struct replica_pack_reader *view)
+static void print_row(const struct cli_value *view)
 {
-    const uint64_t paths = count_paths(view), written_ms = cli_result_number(view, "written_ms");
-    char volume[TEXT], label[TEXT], size[CLI_SIZE_TEXT], written[CLI_TIME_TEXT] = "";
-    cli_result_text(view, "volume", volume, sizeof volume);
-    cli_result_text(view, "label", label, sizeof label);
-    cli_format_tame(label);
-    cli_format_size(cli_result_number(view, "bytes"), size);
-    if (written_ms > 0)
-        cli_format_time((int64_t)(written_ms / 1000), written);
-    printf("%-19s  %10s  %8llu %-5s  %s --label %s\n", written, size, (unsigned long long)paths,
-           replica_plural(paths, "path", "paths"), volume, label);
+    const uint64_t paths = count_paths(view), written_ms = cli_value_number(view, "written_ms");
+    printf("%-19s  %10s  %8llu %-5s  %s --label %s\n", written_ms > 0 ? CLI_TIME(written_ms) : "",
+           CLI_SIZE(cli_value_number(view, "bytes")), (unsigned long long)paths,
+           replica_plural(paths, "path", "paths"), cli_value_text(view, "volume"),
+           cli_value_label(view, "label"));
 }
 
 struct drafts {
     const struct cli *cli;
-    struct cli_json json;
     size_t shown;
 };
 
-static void begin_json(struct drafts *drafts)
-{
-    cli_json_init(&drafts->json, stdout);
-    cli_json_begin(&drafts->json, '{');
-    cli_json_key(&drafts->json, "drafts");
-    cli_json_begin(&drafts->json, '[');
-}
-
-static void show(void *context, const struct replica_pack_reader *view)
+static void show(void *context, const struct cli_value *view)
 {
     struct drafts *drafts = context;
     if (!holds_drafts(view))
         return;
-    if (drafts->cli->json && drafts->shown == 0) /* not before there is an answer */
-        begin_json(drafts);
+    cli_print_list(drafts->cli, NULL, "drafts"); /* not before there is an answer */
     drafts->shown++;
     if (drafts->cli->json)
-        print_json(&drafts->json, view);
+        print_json(drafts->cli, view);
     else
         print_row(view);
 }
@@ -87,19 +62,12 @@ int cli_drafts_list(struct cli *cli)
     int code = cli_connect(cli), error;
     if (code != 0)
         return code;
-    cli_patience_begin(cli);
-    error = cli_view_each(cli->remora, &query, show, &drafts);
-    cli_patience_end(cli);
+    error = cli_view_each(cli, &query, show, &drafts);
     if (error != 0)
         return cli_call_fail(cli, error, NULL);
-    if (cli->json) {
-        if (drafts.shown == 0)
-            begin_json(&drafts);
-        cli_json_end(&drafts.json, ']');
-        cli_json_end(&drafts.json, '}');
-        cli_json_close(&drafts.json);
-    } else if (drafts.shown == 0) {
+    cli_print_list(cli, NULL, "drafts");
+    cli_print_list_end(NULL);
+    if (drafts.shown == 0)
         cli_say(cli, "this node has no uncommitted changes");
-    }
     return 0;
 }

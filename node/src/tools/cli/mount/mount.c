@@ -6,7 +6,6 @@
 #include "fs/mount/point.h"
 #include "fs/mountd/client.h"
 #include "replica/plural.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
 
@@ -78,12 +77,9 @@ bool cli_mount_is_path(const char *word)
     return strchr(word, '/') != NULL || strcmp(word, ".") == 0 || strcmp(word, "..") == 0;
 }
 
-bool cli_mount_warn(const struct cli_result *result)
+bool cli_mount_warn(const struct cli_value *result)
 {
-    char text[CLI_MESSAGE_MAX];
-    struct replica_pack_reader map;
-    cli_result_reader(result, &map);
-    cli_result_label(&map, "warning", text, sizeof text);
+    const char *text = cli_value_label(result, "warning");
     if (text[0] != '\0')
         cli_warn("%s", text);
     return text[0] != '\0';
@@ -91,21 +87,16 @@ bool cli_mount_warn(const struct cli_result *result)
 
 int cli_mount_require(struct cli *cli, bool follows, bool verifies)
 {
-    struct replica_pack_reader map;
-    struct replica_buffer params;
-    struct cli_result result;
+    struct cli_value *result = NULL;
     int code;
     if (!follows && !verifies)
         return 0;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    code = cli_call(cli, "mount.list", &params, NULL, &result);
-    cli_result_reader(&result, &map);
-    if (code == 0 && follows && !cli_result_bool(&map, "can_follow"))
+    code = cli_call_method(cli, "mount.list", NULL, &result);
+    if (code == 0 && follows && !cli_value_bool(result, "can_follow"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that follow; upgrade it");
-    if (code == 0 && verifies && !cli_result_bool(&map, "can_verify"))
+    if (code == 0 && verifies && !cli_value_bool(result, "can_verify"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that verify; upgrade it");
-    cli_result_close(&result);
+    cli_value_destroy(&result);
     return code;
 }
 
@@ -126,23 +117,6 @@ int cli_mount_fail_denied(struct cli *cli, const char *volume, const char *advic
     /* It may have been denied for another reason, such as the path. */
     would_do = try_view(cli, volume, 0) == REPLICA_E_DENIED && try_view(cli, volume, REMORA_READ_ONLY) == 0;
     return cli_fail(CLI_DENIED, "%s%s%s", text, would_do ? "; " : "", would_do ? advice : "");
-}
-
-/* With --json. volume: NULL if it was unmounted. */
-static void print_json(const struct cli *cli, const char *volume, const char *sub, const char *path)
-{
-    struct cli_json json;
-    if (!cli->json)
-        return;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    if (volume != NULL) {
-        cli_json_pair_text(&json, "volume", volume);
-        cli_json_pair_text(&json, "sub", sub);
-    }
-    cli_json_pair_text(&json, "path", path);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
 }
 
 /* mount */
@@ -196,25 +170,9 @@ static int make_directory(const struct cli *cli, struct target *target)
     return error == 0 ? 0 : cli_fail(cli_exit_of_errno(error), "%s: %s", directory, strerror(error));
 }
 
-static void pack_text(struct replica_buffer *params, const char *key, const char *value)
+static struct field owner_field(const struct cli *cli, const char *key)
 {
-    replica_pack_cstr(params, key);
-    replica_pack_cstr(params, value);
-}
-
-static void pack_timeout(struct replica_buffer *params, const struct cli *cli)
-{
-    replica_pack_cstr(params, "timeout_ms");
-    replica_pack_uint(params, cli->timeout_ms);
-}
-
-static void pack_owner(struct replica_buffer *params, const struct cli *cli, const char *key)
-{
-    replica_pack_cstr(params, key);
-    if (cli_text(cli, key) != NULL)
-        replica_pack_uint(params, cli_number(cli, key, 0));
-    else
-        replica_pack_nil(params);
+    return field_if(cli_flag(cli, key), field_uint(key, cli_number(cli, key, 0)));
 }
 
 static bool is_read_only(const struct cli *cli)
@@ -226,37 +184,23 @@ static bool is_read_only(const struct cli *cli)
 static int create(struct cli *cli, const struct target *target, int fd)
 {
     const char *commit = cli_text(cli, "commit");
-    struct cli_result result = {0};
-    struct replica_buffer params;
+    struct cli_value *result = NULL;
+    const struct field *params =
+        FIELDS(field_uint("timeout_ms", cli->timeout_ms), field_text("volume", target->volume),
+               field_text("path", target->path), field_text("sub", target->sub),
+               field_text("follow", mount_words_follow_name(target->follow)),
+               field_text("commit", commit != NULL ? commit : "auto"),
+               field_bool("read_only", is_read_only(cli)), field_bool("verify", cli_flag(cli, "verify")),
+               owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));
     int error;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 10u + (fd >= 0));
-    pack_timeout(&params, cli);
-    pack_text(&params, "volume", target->volume);
-    pack_text(&params, "path", target->path);
-    pack_text(&params, "sub", target->sub);
-    pack_text(&params, "follow", mount_words_follow_name(target->follow));
-    pack_text(&params, "commit", commit != NULL ? commit : "auto");
-    replica_pack_cstr(&params, "read_only");
-    replica_pack_bool(&params, is_read_only(cli));
-    replica_pack_cstr(&params, "verify");
-    replica_pack_bool(&params, cli_flag(cli, "verify"));
-    pack_owner(&params, cli, "uid");
-    pack_owner(&params, cli, "gid");
-    if (fd >= 0) {
-        replica_pack_cstr(&params, "fd");
-        replica_pack_uint(&params, 0);
-    }
     cli_patience_begin(cli);
-    error = remora_call(cli->remora, "mount.create", params.data, params.size, fd >= 0 ? &fd : NULL, fd >= 0,
-                        &result.data, &result.size, NULL, NULL);
+    error = cli_call_bare(cli->remora, "mount.create", params, fd, &result);
     cli_patience_end(cli);
-    replica_buffer_close(&params);
-    if (error == 0 && cli_mount_warn(&result) && strcmp(target->sub, "ro") == 0 && !is_read_only(cli))
+    if (error == 0 && cli_mount_warn(result) && strcmp(target->sub, "ro") == 0 && !is_read_only(cli))
         cli_warn("this mount is writable, and \"ro\" is a directory in the volume; for a read-only mount: "
                  "remora mount --read-only %s %s",
                  target->volume, target->path);
-    cli_result_close(&result);
+    cli_value_destroy(&result);
     return error;
 }
 
@@ -290,15 +234,12 @@ static int fail_missing(struct cli *cli)
  * may then be missing for the node, or name another directory. */
 static bool node_sees_other_paths(struct cli *cli)
 {
-    struct replica_pack_reader map;
-    struct cli_result info = {0};
+    struct cli_value *info = NULL;
     struct stat own;
-    uint64_t other = 0;
-    if (remora_call(cli->remora, "node.info", NULL, 0, NULL, 0, &info.data, &info.size, NULL, NULL) == 0) {
-        cli_result_reader(&info, &map);
-        other = cli_result_number(&map, "mount_namespace");
-    }
-    cli_result_close(&info);
+    uint64_t other;
+    (void)cli_call_try(cli, "node.info", NULL, &info);
+    other = cli_value_number(info, "mount_namespace");
+    cli_value_destroy(&info);
     return other != 0 && stat("/proc/self/ns/mnt", &own) == 0 && own.st_ino != other;
 }
 
@@ -312,16 +253,7 @@ static bool is_visible(const struct cli *cli, const char *path)
 /* Returns 0 or an exit code. */
 static int remove_mount(struct cli *cli, const char *path)
 {
-    struct replica_buffer params;
-    struct cli_result result;
-    int code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 2);
-    pack_timeout(&params, cli);
-    pack_text(&params, "path", path);
-    code = cli_call(cli, "mount.remove", &params, NULL, &result);
-    cli_result_close(&result);
-    return code;
+    return cli_call_method(cli, "mount.remove", FIELDS(field_text("path", path), CLI_TIMEOUT(cli)), NULL);
 }
 
 /* Whether the node's last error says that it cannot find the mount point. */
@@ -407,7 +339,8 @@ int cli_verb_mount(struct cli *cli)
     if (code != 0)
         return code;
     cli_say(cli, "%s is mounted at %s", cli->args.words[0], target.path);
-    print_json(cli, target.volume, target.sub, target.path);
+    cli_print_json(cli, FIELDS(field_text("volume", target.volume), field_text("sub", target.sub),
+                               field_text("path", target.path)));
     return 0;
 }
 
@@ -488,7 +421,7 @@ static int unmount(struct cli *cli, char path[PATH_MAX])
 static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
 {
     struct cli_view_state state;
-    if (cli->remora == NULL || cli_view_find(cli->remora, &cli->view, &state) != 0 || state.changes == 0)
+    if (cli->remora == NULL || cli_view_find(cli, &cli->view, &state) != 0 || state.changes == 0)
         return;
     if (state.is_rescued)
         cli_warn("the cluster has lost the volume, so the changes cannot be committed. `remora get %s / DIR "
@@ -508,6 +441,6 @@ int cli_verb_umount(struct cli *cli)
     if (code == 0 || code == CLI_FAILED)
         tell_uncommitted(cli, path, code != 0);
     if (code == 0)
-        print_json(cli, NULL, NULL, path);
+        cli_print_json(cli, FIELDS(field_text("path", path)));
     return code;
 }

@@ -12,7 +12,7 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
                     size_t size);
 
 /* Says what the node warned of when it answered a mount.create. False: nothing. */
-bool cli_mount_warn(const struct cli_result *result);
+bool cli_mount_warn(const struct cli_value *result);
 /* The node has just denied a view or mount that could be written to: says why, and the advice if it would do as a read-only
  * one. Returns the exit code. */
 int cli_mount_fail_denied(struct cli *cli, const char *volume, const char *advice);

@@ -3,7 +3,6 @@
 #include "tools/cli/mount/choice.h"
 #include "tools/cli/mount/drafts.h"
 #include "tools/cli/mount/group.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/view.h"
 
 #include <string.h>
@@ -19,7 +18,6 @@ int cli_views_commit(struct cli *cli)
 
 static void print_reload(struct cli *cli, const struct remora_reload *reload)
 {
-    struct cli_json json;
     if (!cli->json) {
         for (size_t i = 0; i < reload->changed_n; i++)
             printf("%s\n", reload->changed[i]);
@@ -29,21 +27,9 @@ static void print_reload(struct cli *cli, const struct remora_reload *reload)
             cli_say(cli, "nothing changed");
         return;
     }
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_key(&json, "before");
-    cli_json_uint(&json, reload->before);
-    cli_json_key(&json, "after");
-    cli_json_uint(&json, reload->after);
-    cli_json_key(&json, "changed");
-    cli_json_begin(&json, '[');
-    for (size_t i = 0; i < reload->changed_n; i++)
-        cli_json_text(&json, reload->changed[i], strlen(reload->changed[i]));
-    cli_json_end(&json, ']');
-    cli_json_key(&json, "more");
-    cli_json_bool(&json, reload->more);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(cli, FIELDS(field_uint("before", reload->before), field_uint("after", reload->after),
+                               field_texts("changed", reload->changed, reload->changed_n),
+                               field_bool("more", reload->more)));
 }
 
 int cli_views_reload(struct cli *cli)
@@ -60,19 +46,9 @@ int cli_views_reload(struct cli *cli)
     return 0;
 }
 
-/* Of the view that a verb was about; more keys may follow. */
-static void begin_view(struct cli_json *json, const char *volume, const char *label)
-{
-    cli_json_init(json, stdout);
-    cli_json_begin(json, '{');
-    cli_json_pair_text(json, "volume", volume);
-    cli_json_pair_text(json, "label", label);
-}
-
 static void tell_hold(const struct cli *cli, const char *label, bool hold)
 {
     const char *volume = cli->args.words[0], *given = cli_text(cli, "label");
-    struct cli_json json;
     if (hold)
         cli_say(
             cli,
@@ -81,33 +57,18 @@ static void tell_hold(const struct cli *cli, const char *label, bool hold)
             volume, given != NULL ? " --label " : "", given != NULL ? given : "");
     else
         cli_say(cli, "background commits of %s have resumed, and so has following if it is on", volume);
-    if (!cli->json)
-        return;
-    begin_view(&json, volume, label);
-    cli_json_pair_bool(&json, "held", hold);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(
+        cli, FIELDS(field_text("volume", volume), field_text("label", label), field_bool("held", hold)));
 }
 
 int cli_views_hold(struct cli *cli)
 {
     bool hold = !cli_flag(cli, "release");
-    struct replica_buffer params;
-    struct replica_id id;
-    struct cli_result result;
     char label[CLI_VIEW_TEXT];
     int code = cli_choice_view(cli, cli->args.words[0], label);
-    if (code != 0)
-        return code;
-    memcpy(id.bytes, cli->view.id, sizeof id.bytes);
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 2);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, &id);
-    replica_pack_cstr(&params, "hold");
-    replica_pack_bool(&params, hold);
-    code = cli_call(cli, "view.hold", &params, NULL, &result);
-    cli_result_close(&result);
+    if (code == 0)
+        code = cli_call_method(cli, "view.hold",
+                               FIELDS(field_id("view", cli->view.id), field_bool("hold", hold)), NULL);
     if (code == 0)
         tell_hold(cli, label, hold);
     return code;
@@ -117,7 +78,6 @@ int cli_views_discard(struct cli *cli)
 {
     const char *volume = cli->args.words[0];
     char label[CLI_VIEW_TEXT], shown[2 * CLI_VIEW_TEXT];
-    struct cli_json json;
     int code, error;
     if (cli->args.words_n == 0)
         return cli_drafts_list(cli);
@@ -131,10 +91,6 @@ int cli_views_discard(struct cli *cli)
     error = remora_view_close(cli->remora, &cli->view);
     if (error != 0)
         return cli_call_fail(cli, error, volume);
-    if (cli->json) {
-        begin_view(&json, volume, label);
-        cli_json_end(&json, '}');
-        cli_json_close(&json);
-    }
+    cli_print_json(cli, FIELDS(field_text("volume", volume), field_text("label", label)));
     return 0;
 }

@@ -1,6 +1,5 @@
 /* remora watch: prints changes as they are committed, by a series of long polls (docs/api.md, "volume.watch"). */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -19,66 +18,38 @@ struct watcher {
 };
 
 /* The first call does not wait, so that its output tells a script that the watch has begun. An error of remora.h. */
-static int poll_once(const struct watcher *watcher, struct cli_result *ret_result)
+static int poll_once(const struct watcher *watcher, struct cli_value **answer)
 {
     const struct cli *cli = watcher->cli;
-    struct replica_buffer params;
-    int error;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 5u + (watcher->cursor[0] != '\0'));
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, watcher->volume);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, watcher->path);
-    replica_pack_cstr(&params, "local");
-    replica_pack_bool(&params, cli_flag(cli, "local"));
-    replica_pack_cstr(&params, "timeout_ms");
-    replica_pack_uint(&params, cli->timeout_ms);
-    replica_pack_cstr(&params, "wait_ms");
-    replica_pack_uint(&params, !watcher->has_begun             ? 0
-                               : cli->timeout_ms / 2 < WAIT_MS ? cli->timeout_ms / 2 + 1
-                                                               : WAIT_MS);
-    if (watcher->cursor[0] != '\0') {
-        replica_pack_cstr(&params, "cursor");
-        replica_pack_cstr(&params, watcher->cursor);
-    }
-    error = params.failed ? REPLICA_E_NOMEM
-                          : remora_call(cli->remora, "volume.watch", params.data, params.size, NULL, 0,
-                                        &ret_result->data, &ret_result->size, NULL, NULL);
-    replica_buffer_close(&params);
-    return error;
+    const uint32_t wait_ms = cli->timeout_ms / 2 < WAIT_MS ? cli->timeout_ms / 2 + 1 : WAIT_MS;
+    const struct field *params =
+        FIELDS(field_text("name", watcher->volume), field_text("path", watcher->path),
+               field_bool("local", cli_flag(cli, "local")), field_uint("timeout_ms", cli->timeout_ms),
+               field_uint("wait_ms", watcher->has_begun ? wait_ms : 0),
+               field_if(watcher->cursor[0] != '\0', field_text("cursor", watcher->cursor)));
+    return cli_call_bare(cli->remora, "volume.watch", params, -1, answer);
 }
 
-static void print_change(const struct replica_pack_reader *change)
+static void print_change(const struct cli_value *change)
 {
-    char path[REPLICA_PATH_MAX + 1], kind[16], what[16];
-    cli_result_label(change, "path", path, sizeof path);
-    cli_result_label(change, "kind", kind, sizeof kind);
-    cli_result_label(change, "change", what, sizeof what);
-    printf("%c %s%s\n", toupper((unsigned char)what[0]), path, strcmp(kind, "directory") == 0 ? "/" : "");
+    printf("%c %s%s\n", toupper((unsigned char)cli_value_label(change, "change")[0]),
+           cli_value_label(change, "path"),
+           strcmp(cli_value_label(change, "kind"), "directory") == 0 ? "/" : "");
 }
 
-static void print_reply(struct watcher *watcher, const struct cli_result *result)
+static void print_reply(struct watcher *watcher, const struct cli_value *result)
 {
-    struct replica_pack_reader map, changes;
-    struct cli_json json;
-    size_t n;
-    bool is_gap;
-    cli_result_reader(result, &map);
-    cli_result_text(&map, "cursor", watcher->cursor, sizeof watcher->cursor);
-    n = cli_result_array(&map, "changes", &changes);
-    is_gap = cli_result_bool(&map, "gap");
+    const bool is_gap = cli_value_bool(result, "gap");
+    snprintf(watcher->cursor, sizeof watcher->cursor, "%s", cli_value_text(result, "cursor"));
     if (!watcher->has_begun)
         cli_say(watcher->cli, "watching %s", watcher->volume);
-    if (watcher->cli->json && (n > 0 || is_gap || !watcher->has_begun)) {
-        cli_json_init(&json, stdout);
-        cli_json_item(&json, &map);
-        cli_json_close(&json);
+    if (watcher->cli->json && (cli_value_count(result, "changes") > 0 || is_gap || !watcher->has_begun)) {
+        cli_print_answer(watcher->cli, result);
     } else if (!watcher->cli->json) {
         if (is_gap)
             printf("! %s\n", watcher->path[0] != '\0' ? watcher->path : "/");
-        for (size_t i = 0; i < n; i++, replica_pack_skip(&changes))
-            print_change(&changes);
+        CLI_EACH (change, result, "changes")
+            print_change(change);
     }
     watcher->has_begun = true;
 }
@@ -107,11 +78,11 @@ int cli_verb_watch(struct cli *cli)
     if (cli_text(cli, "cursor") != NULL)
         snprintf(watcher.cursor, sizeof watcher.cursor, "%s", cli_text(cli, "cursor"));
     while (code == 0 && !cli_interrupted()) {
-        struct cli_result result = {0};
+        struct cli_value *result = NULL;
         const int error = poll_once(&watcher, &result);
         if (error == 0) {
             is_lost = false;
-            print_reply(&watcher, &result);
+            print_reply(&watcher, result);
             code = fflush(stdout) == 0 ? 0 : CLI_FAILED;
         } else if (watcher.has_begun && !cli_interrupted() &&
                    (error == REPLICA_E_UNAVAILABLE || remora_is_lost(cli->remora))) {
@@ -128,7 +99,7 @@ int cli_verb_watch(struct cli *cli)
         } else if (!cli_interrupted()) {
             code = cli_call_fail(cli, error, NULL);
         }
-        cli_result_close(&result);
+        cli_value_destroy(&result);
     }
     return code != 0 ? code : CLI_INTERRUPTED;
 }

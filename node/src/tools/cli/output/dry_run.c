@@ -2,25 +2,15 @@
 
 void cli_dry_run_list(struct cli_dry_run *output, const char *name)
 {
-    const bool is_first = output->list == NULL;
     output->list = name;
-    if (!output->cli->json)
-        return;
-    if (is_first) {
-        cli_json_init(&output->json, stdout);
-        cli_json_begin(&output->json, '{');
-    } else {
-        cli_json_end(&output->json, ']');
-    }
-    cli_json_key(&output->json, name);
-    cli_json_begin(&output->json, '[');
+    cli_print_list(output->cli, NULL, name);
 }
 
 void cli_dry_run_path(struct cli_dry_run *output, const char *path)
 {
     char text[REPLICA_PATH_MAX + 1];
     if (output->cli->json) {
-        cli_json_text(&output->json, path, strlen(path));
+        cli_print_string(output->cli, path);
         return;
     }
     snprintf(text, sizeof text, "%s", path);
@@ -31,10 +21,6 @@ void cli_dry_run_path(struct cli_dry_run *output, const char *path)
 
 void cli_dry_run_end(struct cli_dry_run *output, const struct cli_count *count)
 {
-    if (!output->cli->json)
-        return;
-    cli_json_end(&output->json, ']');
-    cli_json_count(&output->json, count);
-    cli_json_end(&output->json, '}');
-    cli_json_close(&output->json);
+    output->list = NULL;
+    cli_print_list_end(FIELDS(CLI_COUNT_FIELDS(count)));
 }

@@ -3,13 +3,11 @@
 #define CLI_DRY_RUN_H
 
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 /* Starts zeroed, except for cli. */
 struct cli_dry_run {
     const struct cli *cli;
     const char *list;
-    struct cli_json json;
 };
 
 /* Begins the next list; name is borrowed. */

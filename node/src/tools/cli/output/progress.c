@@ -53,19 +53,16 @@ static void draw_bar(char *text, size_t size, uint64_t done, uint64_t total)
 void cli_progress_line(char ret_text[CLI_PROGRESS_WIDTH_MAX], size_t width, const char *label, uint64_t done,
                        uint64_t total, uint64_t elapsed_ms)
 {
-    char name[LABEL_MAX + 4], now[CLI_SIZE_TEXT], all[CLI_SIZE_TEXT], speed[CLI_SIZE_TEXT],
-        left[CLI_DURATION_TEXT] = "-:--";
+    char name[LABEL_MAX + 4], left[CLI_DURATION_TEXT] = "-:--";
     char figures[128], bar[BAR_MAX + 1] = "";
     uint64_t rate = elapsed_ms > 0 ? (uint64_t)((double)done * 1000 / (double)elapsed_ms) : 0;
     int percent = total > 0 ? (int)((double)(done < total ? done : total) * 100 / (double)total) : 0;
     size_t used, room;
     shorten(label, name);
-    cli_format_size(done, now);
-    cli_format_size(total, all);
-    cli_format_size(rate, speed);
     if (rate > 0 && total >= done)
         cli_format_duration((total - done) / rate, left);
-    snprintf(figures, sizeof figures, "%3d %%  %s of %s  %s/s  %s", percent, now, all, speed, left);
+    snprintf(figures, sizeof figures, "%3d %%  %s of %s  %s/s  %s", percent, CLI_SIZE(done), CLI_SIZE(total),
+             CLI_SIZE(rate), left);
     used = strlen(name) + strlen(figures) + 6; /* gaps and brackets */
     room = width > used + BAR_MIN ? width - used : 0;
     if (room >= BAR_MIN) {

@@ -81,12 +81,10 @@ static void format_ago(int64_t ms, char ret_text[CLI_DURATION_TEXT])
 
 static void format_rate(uint64_t rate, char ret_text[TEXT_MAX])
 {
-    char size[CLI_SIZE_TEXT];
-    cli_format_size(rate, size);
     if (rate == 0)
         ret_text[0] = '\0';
     else
-        snprintf(ret_text, TEXT_MAX, "%s/s", size);
+        snprintf(ret_text, TEXT_MAX, "%s/s", CLI_SIZE(rate));
 }
 
 static void fill_volume(const struct layout *layout, const struct model *model, size_t i, struct row *row)
@@ -132,12 +130,10 @@ static void fill_feeds(const struct model_transfer *transfer, char ret_text[TEXT
 {
     size_t used = 0;
     for (size_t i = 0; i < transfer->from_n && used < TEXT_MAX / 2; i++) {
-        char rate[CLI_SIZE_TEXT];
         if (transfer->from[i].rate == 0)
             continue;
-        cli_format_size(transfer->from[i].rate, rate);
         used += (size_t)snprintf(ret_text + used, TEXT_MAX - used, "%s%s %s", used > 0 ? ", " : "",
-                                 transfer->from[i].node, rate);
+                                 transfer->from[i].node, CLI_SIZE(transfer->from[i].rate));
     }
 }
 
@@ -331,7 +327,7 @@ static void share_rows(const struct model *model, size_t rows, size_t ret_rows[L
 
 static void draw_head(const struct layout *layout, const struct model *model, struct screen *screen)
 {
-    char text[CLI_MESSAGE_MAX + 64], received[CLI_SIZE_TEXT], time[CLI_TIME_TEXT];
+    char text[CLI_MESSAGE_MAX + 64], time[CLI_TIME_TEXT];
     uint64_t receive_rate = 0;
     size_t alive = 0, still = 0, silent = 0;
     for (size_t i = 0; i < model->nodes_n; i++) {
@@ -343,13 +339,12 @@ static void draw_head(const struct layout *layout, const struct model *model, st
     }
     for (size_t i = 0; i < model->transfers_n; i++)
         still += model->transfers[i].stall[0] != '\0';
-    cli_format_size(receive_rate, received);
     cli_format_time(layout->now_ms / 1000, time);
     snprintf(text, sizeof text, "%zu %s, %zu %s, %zu %s%s at %s/s", alive,
              replica_plural(alive, "node", "nodes"), model->volumes_n,
              replica_plural(model->volumes_n, "volume", "volumes"), model->transfers_n,
              replica_plural(model->transfers_n, "transfer", "transfers"),
-             model->more_transfers ? " and more" : "", received);
+             model->more_transfers ? " and more" : "", CLI_SIZE(receive_rate));
     screen_put(screen, 0, 0, screen->columns, SCREEN_LEFT, SCREEN_PLAIN, text);
     if (screen->columns > screen_width(text) + GAP + 8)
         screen_put(screen, 0, screen->columns - 8, 8, SCREEN_LEFT, SCREEN_PLAIN, time + 11);

@@ -3,14 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Steps into the array's next item. */
-static struct replica_pack_reader take_item(struct replica_pack_reader *items)
-{
-    struct replica_pack_reader item = *items;
-    replica_pack_skip(items);
-    return item;
-}
-
 /* Room for n more items of an array that has `had`; zeroed. Errors: NOMEM. */
 static int grow(void *items_at, size_t had, size_t n, size_t item_size)
 {
@@ -25,136 +17,110 @@ static int grow(void *items_at, size_t had, size_t n, size_t item_size)
 
 /* Transfers */
 
-static int read_transfer(const struct replica_pack_reader *map, struct model_transfer *transfer)
+static int read_transfer(const struct cli_value *map, struct model_transfer *transfer)
 {
-    char path[REPLICA_PATH_MAX + 1];
-    struct replica_pack_reader feeds;
-    size_t n;
-    cli_result_text(map, "content", transfer->content, sizeof transfer->content);
-    cli_result_label(map, "volume", transfer->volume, sizeof transfer->volume);
-    cli_result_label(map, "to", transfer->to, sizeof transfer->to);
-    cli_result_label(map, "stall", transfer->stall, sizeof transfer->stall);
-    cli_result_text(map, "path", path, sizeof path);
-    transfer->size = cli_result_number(map, "size");
-    transfer->present = cli_result_number(map, "present");
-    transfer->rate = cli_result_number(map, "rate");
-    transfer->duplicate_bytes = cli_result_number(map, "duplicate_bytes");
-    n = cli_result_array(map, "from", &feeds);
-    for (size_t i = 0; i < n && i < MODEL_FEEDS; i++) {
-        struct replica_pack_reader item = take_item(&feeds);
+    snprintf(transfer->content, sizeof transfer->content, "%s", cli_value_text(map, "content"));
+    snprintf(transfer->volume, sizeof transfer->volume, "%s", cli_value_label(map, "volume"));
+    snprintf(transfer->to, sizeof transfer->to, "%s", cli_value_label(map, "to"));
+    snprintf(transfer->stall, sizeof transfer->stall, "%s", cli_value_label(map, "stall"));
+    transfer->size = cli_value_number(map, "size");
+    transfer->present = cli_value_number(map, "present");
+    transfer->rate = cli_value_number(map, "rate");
+    transfer->duplicate_bytes = cli_value_number(map, "duplicate_bytes");
+    CLI_EACH (item, map, "from") {
+        if (transfer->from_n == MODEL_FEEDS)
+            break;
         struct model_feed *feed = &transfer->from[transfer->from_n++];
-        cli_result_label(&item, "node", feed->node, sizeof feed->node);
-        feed->rate = cli_result_number(&item, "rate");
-        feed->bytes = cli_result_number(&item, "bytes");
+        snprintf(feed->node, sizeof feed->node, "%s", cli_value_label(item, "node"));
+        feed->rate = cli_value_number(item, "rate");
+        feed->bytes = cli_value_number(item, "bytes");
     }
-    transfer->path = strdup(path);
+    transfer->path = strdup(cli_value_text(map, "path"));
     return transfer->path == NULL ? REPLICA_E_NOMEM : 0;
 }
 
-static void read_copies(struct model *model, const struct replica_pack_reader *map)
+static void read_copies(struct model *model, const struct cli_value *map)
 {
-    struct replica_pack_reader contents;
-    size_t n = cli_result_array(map, "contents", &contents);
-    for (size_t i = 0; i < n; i++) {
-        struct replica_pack_reader item = take_item(&contents);
-        char content[2 * REPLICA_HASH_SIZE + 1];
-        cli_result_text(&item, "content", content, sizeof content);
+    CLI_EACH (item, map, "contents") {
+        const char *content = cli_value_text(item, "content");
         for (size_t j = 0; j < model->transfers_n; j++)
             if (strcmp(model->transfers[j].content, content) == 0) {
-                model->transfers[j].copies = cli_result_number(&item, "copies");
+                model->transfers[j].copies = cli_value_number(item, "copies");
                 model->transfers[j].copies_known = true;
             }
     }
 }
 
-static void read_node(const struct replica_pack_reader *map, struct model_node *node)
+static void read_node(const struct cli_value *map, struct model_node *node)
 {
-    cli_result_label(map, "name", node->name, sizeof node->name);
-    cli_result_label(map, "zone", node->zone, sizeof node->zone);
-    cli_result_label(map, "state", node->state, sizeof node->state);
-    cli_result_label(map, "version", node->version, sizeof node->version);
-    node->receive_rate = cli_result_number(map, "receive_rate");
-    node->send_rate = cli_result_number(map, "send_rate");
-    node->fetching = cli_result_number(map, "fetching");
-    node->age_ms = cli_result_number(map, "age_ms");
-    node->answered = cli_result_bool(map, "answered");
+    snprintf(node->name, sizeof node->name, "%s", cli_value_label(map, "name"));
+    snprintf(node->zone, sizeof node->zone, "%s", cli_value_label(map, "zone"));
+    snprintf(node->state, sizeof node->state, "%s", cli_value_label(map, "state"));
+    snprintf(node->version, sizeof node->version, "%s", cli_value_label(map, "version"));
+    node->receive_rate = cli_value_number(map, "receive_rate");
+    node->send_rate = cli_value_number(map, "send_rate");
+    node->fetching = cli_value_number(map, "fetching");
+    node->age_ms = cli_value_number(map, "age_ms");
+    node->answered = cli_value_bool(map, "answered");
 }
 
-int model_read_transfers(struct model *model, const struct cli_result *result)
+int model_read_transfers(struct model *model, const struct cli_value *result)
 {
-    struct replica_pack_reader map, items;
-    size_t n;
-    int rv;
-    cli_result_reader(result, &map);
-    n = cli_result_array(&map, "nodes", &items);
-    rv = grow(&model->nodes, model->nodes_n, n, sizeof *model->nodes);
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        struct replica_pack_reader item = take_item(&items);
-        read_node(&item, &model->nodes[model->nodes_n++]);
-    }
-    n = cli_result_array(&map, "transfers", &items);
-    if (rv == 0)
-        rv = grow(&model->transfers, model->transfers_n, n, sizeof *model->transfers);
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        struct replica_pack_reader item = take_item(&items);
-        rv = read_transfer(&item, &model->transfers[model->transfers_n++]);
-    }
-    read_copies(model, &map);
-    model->sampled = cli_result_number(&map, "sampled");
-    model->more_transfers = cli_result_bool(&map, "more");
-    return rv;
+    if (grow(&model->nodes, model->nodes_n, cli_value_count(result, "nodes"), sizeof *model->nodes) != 0 ||
+        grow(&model->transfers, model->transfers_n, cli_value_count(result, "transfers"),
+             sizeof *model->transfers) != 0)
+        return REPLICA_E_NOMEM;
+    CLI_EACH (node, result, "nodes")
+        read_node(node, &model->nodes[model->nodes_n++]);
+    CLI_EACH (transfer, result, "transfers")
+        if (read_transfer(transfer, &model->transfers[model->transfers_n++]) != 0)
+            return REPLICA_E_NOMEM;
+    read_copies(model, result);
+    model->sampled = cli_value_number(result, "sampled");
+    model->more_transfers = cli_value_bool(result, "more");
+    return 0;
 }
 
 /* Volumes */
 
-static void read_voters(const struct replica_pack_reader *map, struct model_volume *volume)
+static void read_voters(const struct cli_value *map, struct model_volume *volume)
 {
-    struct replica_pack_reader voters;
     size_t used = 0;
-    volume->voters = cli_result_array(map, "voters", &voters);
-    for (size_t i = 0; i < volume->voters; i++) {
-        struct replica_pack_reader item = take_item(&voters);
-        char name[MODEL_NAME], state[MODEL_NAME];
-        cli_result_label(&item, "name", name, sizeof name);
-        cli_result_label(&item, "state", state, sizeof state);
+    volume->voters = cli_value_count(map, "voters");
+    CLI_EACH (item, map, "voters") {
+        const char *state = cli_value_label(item, "state");
         if (strcmp(state, "alive") == 0)
             continue;
         volume->missing++;
         if (used < sizeof volume->missing_names)
             used += (size_t)snprintf(volume->missing_names + used, sizeof volume->missing_names - used,
-                                     "%s%s (%s)", used > 0 ? ", " : "", name, state);
+                                     "%s%s (%s)", used > 0 ? ", " : "", cli_value_label(item, "name"), state);
     }
 }
 
-static void read_volume(const struct replica_pack_reader *map, struct model_volume *volume)
+static void read_volume(const struct cli_value *map, struct model_volume *volume)
 {
-    struct replica_pack_reader value;
-    uint64_t committed = cli_result_number(map, "committed"), applied = cli_result_number(map, "applied");
-    cli_result_label(map, "name", volume->name, sizeof volume->name);
-    volume->known = cli_result_find(map, "files", &value);
-    volume->files = cli_result_number(map, "files");
-    volume->size = cli_result_number(map, "size");
-    volume->last_commit_ms = cli_result_number(map, "last_commit_ms");
+    uint64_t committed = cli_value_number(map, "committed"), applied = cli_value_number(map, "applied");
+    snprintf(volume->name, sizeof volume->name, "%s", cli_value_label(map, "name"));
+    volume->known = cli_value_has(map, "files");
+    volume->files = cli_value_number(map, "files");
+    volume->size = cli_value_number(map, "size");
+    volume->last_commit_ms = cli_value_number(map, "last_commit_ms");
     volume->behind = committed > applied ? committed - applied : 0;
-    volume->pending = cli_result_number(map, "pending");
+    volume->pending = cli_value_number(map, "pending");
     read_voters(map, volume);
 }
 
-int model_read_status(struct model *model, const struct cli_result *result)
+int model_read_status(struct model *model, const struct cli_value *result)
 {
-    struct replica_pack_reader map, items;
-    size_t n;
-    int rv;
-    cli_result_reader(result, &map);
-    n = cli_result_array(&map, "volumes", &items);
-    rv = grow(&model->volumes, model->volumes_n, n, sizeof *model->volumes);
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        struct replica_pack_reader item = take_item(&items);
-        read_volume(&item, &model->volumes[model->volumes_n++]);
-    }
-    model->more_volumes = cli_result_bool(&map, "more");
-    cli_result_text(&map, "waiting", model->waiting, sizeof model->waiting);
-    return rv;
+    if (grow(&model->volumes, model->volumes_n, cli_value_count(result, "volumes"), sizeof *model->volumes) !=
+        0)
+        return REPLICA_E_NOMEM;
+    CLI_EACH (volume, result, "volumes")
+        read_volume(volume, &model->volumes[model->volumes_n++]);
+    model->more_volumes = cli_value_bool(result, "more");
+    snprintf(model->waiting, sizeof model->waiting, "%s", cli_value_text(result, "waiting"));
+    return 0;
 }
 
 void model_close(struct model *model)

@@ -48,8 +48,8 @@ struct model {
 };
 
 /* Each adds to what is there; model is {0} at first. Errors: NOMEM. */
-int model_read_transfers(struct model *model, const struct cli_result *result);
-int model_read_status(struct model *model, const struct cli_result *result);
+int model_read_transfers(struct model *model, const struct cli_value *result);
+int model_read_status(struct model *model, const struct cli_value *result);
 void model_close(struct model *model);
 
 /* For people: why a transfer stands still, and what to do. "": what a newer node means is not known here. */

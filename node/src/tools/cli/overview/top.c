@@ -2,7 +2,6 @@
  *
  * Between two looks at the node this waits for keys; while the node does not answer, a timer interrupts the waiting, so
  * that keys, a new size and signals are heeded all the same. Signals only set flags. */
-#include "tools/cli/output/json.h"
 #include "tools/cli/overview/layout.h"
 
 #include <errno.h>
@@ -258,18 +257,12 @@ static void note_failure(struct top *top, const char *message)
 }
 
 /* An error of remora.h; the notice says which. */
-static int ask(struct top *top, const char *method, struct cli_result *ret_result)
+static int ask(struct top *top, const char *method, struct cli_value **answer)
 {
     struct cli *cli = top->cli;
-    struct replica_buffer params;
     int error;
-    *ret_result = (struct cli_result){0};
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
     top->asked_ms = clock_ms(CLOCK_MONOTONIC);
-    error = remora_call(cli->remora, method, params.data, params.size, NULL, 0, &ret_result->data,
-                        &ret_result->size, NULL, NULL);
-    replica_buffer_close(&params);
+    error = cli_call_bare(cli->remora, method, NULL, -1, answer);
     if (error != 0)
         note_failure(top, remora_error(cli->remora));
     return error;
@@ -289,13 +282,13 @@ static int reconnect(struct top *top)
 }
 
 struct answers {
-    struct cli_result status, transfers;
+    struct cli_value *status, *transfers;
 };
 
 static int ask_all(struct top *top, struct answers *ret_answers)
 {
     int error = reconnect(top);
-    *ret_answers = (struct answers){{0}, {0}};
+    *ret_answers = (struct answers){0};
     if (error != 0)
         return error;
     remora_set_timeout(top->cli->remora, ANSWER_MS);
@@ -308,8 +301,8 @@ static int ask_all(struct top *top, struct answers *ret_answers)
 
 static void close_answers(struct answers *answers)
 {
-    cli_result_close(&answers->status);
-    cli_result_close(&answers->transfers);
+    cli_value_destroy(&answers->status);
+    cli_value_destroy(&answers->transfers);
 }
 
 /* What is shown stays as it was if the node does not answer. */
@@ -320,9 +313,9 @@ static int look(struct top *top)
     int error;
     error = ask_all(top, &answers);
     if (error == 0)
-        error = model_read_status(&model, &answers.status);
+        error = model_read_status(&model, answers.status);
     if (error == 0)
-        error = model_read_transfers(&model, &answers.transfers);
+        error = model_read_transfers(&model, answers.transfers);
     close_answers(&answers);
     if (error != 0) {
         model_close(&model);
@@ -388,14 +381,6 @@ static int print_page(struct top *top)
     return CLI_DONE;
 }
 
-static void print_result(struct cli_json *json, const char *key, const struct cli_result *result)
-{
-    struct replica_pack_reader reader;
-    cli_result_reader(result, &reader);
-    cli_json_key(json, key);
-    cli_json_item(json, &reader);
-}
-
 /* A line for each look. What went wrong is a line, too, unless there is only one. */
 static int print_json(struct top *top)
 {
@@ -404,24 +389,17 @@ static int print_json(struct top *top)
     for (;;) {
         int64_t next_ms = clock_ms(CLOCK_MONOTONIC) + top->interval_ms, left_ms;
         struct answers answers;
-        struct cli_json json;
         int error = ask_all(top, &answers);
         if (error != 0 && (top->once || error == REPLICA_E_CANCELLED)) {
             close_answers(&answers);
             return fail(top, error);
         }
-        cli_json_init(&json, stdout);
-        cli_json_begin(&json, '{');
-        cli_json_pair_uint(&json, "time_ms", (uint64_t)clock_ms(CLOCK_REALTIME));
-        if (error == 0) {
-            print_result(&json, "status", &answers.status);
-            print_result(&json, "transfers", &answers.transfers);
-        } else {
-            cli_json_pair_text(&json, "error", top->notice);
+        const struct field *state = FIELDS(cli_value_field("status", answers.status),
+                                           cli_value_field("transfers", answers.transfers));
+        cli_print_json(top->cli, FIELDS(field_int("time_ms", clock_ms(CLOCK_REALTIME)),
+                                        error == 0 ? field_group(state) : field_text("error", top->notice)));
+        if (error != 0)
             cli_disconnect(top->cli);
-        }
-        cli_json_end(&json, '}');
-        cli_json_close(&json);
         close_answers(&answers);
         if (fflush(stdout) != 0 ||
             top->once) /* what could not be written is told at the end of the program */

@@ -1,6 +1,5 @@
 /* remora cluster transfers */
 #include "replica/plural.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/overview/model.h"
 
 #include <stdlib.h>
@@ -25,11 +24,10 @@ static int compare(const void *a, const void *b)
 
 static void print_content(const struct model_transfer *transfer)
 {
-    char size[CLI_SIZE_TEXT], shown[REPLICA_PATH_MAX + 1];
-    cli_format_size(transfer->size, size);
+    char shown[REPLICA_PATH_MAX + 1];
     snprintf(shown, sizeof shown, "%s", transfer->path);
     cli_format_tame(shown);
-    printf("%s /%s  %s", transfer->volume, shown, size);
+    printf("%s /%s  %s", transfer->volume, shown, CLI_SIZE(transfer->size));
     if (transfer->path[0] == '\0')
         printf("  content %.16s", transfer->content);
     if (transfer->copies_known && transfer->copies == 0)
@@ -42,16 +40,13 @@ static void print_content(const struct model_transfer *transfer)
 
 static void print_transfer(const struct model_transfer *transfer)
 {
-    char rate[CLI_SIZE_TEXT], twice[CLI_SIZE_TEXT];
-    cli_format_size(transfer->rate, rate);
-    printf("  to %-16s %3d %%  %10s/s", transfer->to, percent(transfer), rate);
+    printf("  to %-16s %3d %%  %10s/s", transfer->to, percent(transfer), CLI_SIZE(transfer->rate));
     for (size_t i = 0; i < transfer->from_n; i++) {
-        cli_format_size(transfer->from[i].rate, rate);
-        printf("%s%s %s/s", i == 0 ? "  from " : ", ", transfer->from[i].node, rate);
+        printf("%s%s %s/s", i == 0 ? "  from " : ", ", transfer->from[i].node,
+               CLI_SIZE(transfer->from[i].rate));
     }
     if (transfer->duplicate_bytes > 0) {
-        cli_format_size(transfer->duplicate_bytes, twice);
-        printf("  (%s received twice)", twice);
+        printf("  (%s received twice)", CLI_SIZE(transfer->duplicate_bytes));
     }
     printf("\n");
     if (transfer->stall[0] != '\0')
@@ -86,32 +81,20 @@ static void print_transfers(struct model *model)
 
 int cli_verb_cluster_transfers(struct cli *cli)
 {
-    struct replica_buffer params;
-    struct cli_result result;
+    struct cli_value *answer = NULL;
     struct model model = {0};
-    int code = cli_connect(cli);
+    int code = cli_call_method(
+        cli, "cluster.transfers",
+        FIELDS(field_text("volume", cli->args.words_n > 0 ? cli->args.words[0] : NULL)), &answer);
     if (code != 0)
         return code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, cli->args.words_n);
-    if (cli->args.words_n > 0) {
-        replica_pack_cstr(&params, "volume");
-        replica_pack_cstr(&params, cli->args.words[0]);
-    }
-    code = cli_call(cli, "cluster.transfers", &params, NULL, &result);
-    if (code == 0 && cli->json) {
-        struct replica_pack_reader reader;
-        struct cli_json json;
-        cli_result_reader(&result, &reader);
-        cli_json_init(&json, stdout);
-        cli_json_item(&json, &reader);
-        cli_json_close(&json);
-    } else if (code == 0 && model_read_transfers(&model, &result) != 0) {
+    if (cli->json)
+        cli_print_answer(cli, answer);
+    else if (model_read_transfers(&model, answer) != 0)
         code = cli_no_memory();
-    } else if (code == 0) {
+    else
         print_transfers(&model);
-    }
     model_close(&model);
-    cli_result_close(&result);
+    cli_value_destroy(&answer);
     return code;
 }

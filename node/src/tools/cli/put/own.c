@@ -10,35 +10,24 @@
 
 /* A node of an earlier version tells the path of its store only, and the numbers are looked up here: they are right unless
  * that path leads elsewhere, as for a node in a container. */
-static void look_at_path(const struct replica_pack_reader *info, struct cli_own *ret_own)
+static void look_at_path(const struct cli_value *info, struct cli_own *ret_own)
 {
-    char path[PATH_MAX];
     struct stat found;
-    cli_result_text(info, "data", path, sizeof path);
+    const char *path = cli_value_text(info, "data");
     if (path[0] == '/' && stat(path, &found) == 0)
         *ret_own = (struct cli_own){.device = found.st_dev, .inode = found.st_ino};
 }
 
 int cli_own_find(struct cli *cli, struct cli_own *ret_own)
 {
-    struct replica_buffer params;
-    struct replica_pack_reader info;
-    struct cli_result result;
-    int code = cli_connect(cli);
-    *ret_own = (struct cli_own){0};
-    if (code != 0)
-        return code;
-    replica_buffer_init(&params);
-    code = cli_call(cli, "node.info", &params, NULL, &result);
-    if (code != 0)
-        return code;
-    cli_result_reader(&result, &info);
-    ret_own->device = cli_result_number(&info, "data_device");
-    ret_own->inode = cli_result_number(&info, "data_inode");
+    struct cli_value *info = NULL;
+    const int code = cli_call_method(cli, "node.info", NULL, &info);
+    *ret_own = (struct cli_own){.device = cli_value_number(info, "data_device"),
+                                .inode = cli_value_number(info, "data_inode")};
     if (ret_own->inode == 0)
-        look_at_path(&info, ret_own);
-    cli_result_close(&result);
-    return 0;
+        look_at_path(info, ret_own);
+    cli_value_destroy(&info);
+    return code;
 }
 
 static bool is_store(const struct cli_own *own, const struct stat *info)

@@ -11,43 +11,30 @@
 #define SMALL      256 /* bytes of a file that travels in its entry */
 #define NAMED_SIZE 8   /* around a name or a value in a record */
 
-static uint64_t get_limit(const struct replica_pack_reader *map, const char *key)
+static uint64_t get_limit(const struct cli_value *map, const char *key)
 {
-    struct replica_pack_reader value;
-    return cli_result_find(map, key, &value) ? cli_result_number(map, key) : UINT64_MAX;
+    return cli_value_has(map, key) ? cli_value_number(map, key) : UINT64_MAX;
 }
 
 int cli_put_limits(struct cli *cli, struct cli_put_limits *ret_limits)
 {
-    struct replica_pack_reader map;
-    struct replica_buffer params;
-    void *result = NULL;
-    size_t size = 0;
-    int error;
+    struct cli_value *limits = NULL;
+    const int error = cli_call_try(cli, "view.limits", FIELDS(field_id("view", cli->view.id)), &limits);
     *ret_limits =
         (struct cli_put_limits){CHANGES_SIZE, CHANGE_SIZE, UINT64_MAX, UINT64_MAX, FILE_SIZE, UINT64_MAX};
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 1);
-    replica_pack_cstr(&params, "view");
-    replica_pack_bin(&params, cli->view.id, sizeof cli->view.id);
-    error = params.failed ? REPLICA_E_NOMEM
-                          : remora_call(cli->remora, "view.limits", params.data, params.size, NULL, 0,
-                                        &result, &size, NULL, NULL);
-    replica_buffer_close(&params);
     if (error == REPLICA_E_INVALID) /* there is no such method */
         return 0;
     if (error != 0)
         return cli_call_fail(cli, error, NULL);
-    replica_pack_reader_init(&map, result, size);
     *ret_limits = (struct cli_put_limits){
-        .changes_size = get_limit(&map, "changes_size"),
-        .change_size = cli_result_number(&map, "change_size"),
-        .inodes = get_limit(&map, "inodes"),
-        .names = get_limit(&map, "names"),
-        .file_size = get_limit(&map, "file_size"),
-        .bytes = get_limit(&map, "bytes"),
+        .changes_size = get_limit(limits, "changes_size"),
+        .change_size = cli_value_number(limits, "change_size"),
+        .inodes = get_limit(limits, "inodes"),
+        .names = get_limit(limits, "names"),
+        .file_size = get_limit(limits, "file_size"),
+        .bytes = get_limit(limits, "bytes"),
     };
-    free(result);
+    cli_value_destroy(&limits);
     return 0;
 }
 

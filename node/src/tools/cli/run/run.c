@@ -3,7 +3,6 @@
 #include "platform/config/mount_words.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/mount/mount.h"
-#include "tools/cli/patience.h"
 #include "tools/cli/run/command.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/view.h"
@@ -138,46 +137,23 @@ static int open_place(struct run *run, size_t at)
     return cli_call_fail(run->cli, error, place->words.volume);
 }
 
-static void pack_view(struct replica_buffer *params, const struct remora_view *view)
-{
-    struct replica_id id;
-    memcpy(id.bytes, view->id, sizeof id.bytes);
-    replica_pack_cstr(params, "view");
-    replica_pack_id(params, &id);
-}
-
 static int serve(void *context, size_t at, int fd, bool is_alone)
 {
     struct run *run = context;
     struct run_place *place = &run->places[at];
-    struct cli_result result = {0};
-    struct replica_buffer params;
-    int error;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, is_alone ? 7 : 5);
-    replica_pack_cstr(&params, "verify");
-    replica_pack_bool(&params, place->words.verifies);
-    replica_pack_cstr(&params, "follow");
-    replica_pack_cstr(&params, mount_words_follow_name(place->words.follow));
-    pack_view(&params, &place->view);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, place->place.path);
-    replica_pack_cstr(&params, "fd");
-    replica_pack_uint(&params, 0);
+    struct cli_value *result = NULL;
     /* only this user exists inside: without this, files of others would belong to nobody, and the program
      * could not write them */
-    if (is_alone) {
-        replica_pack_cstr(&params, "uid");
-        replica_pack_uint(&params, geteuid());
-        replica_pack_cstr(&params, "gid");
-        replica_pack_uint(&params, getegid());
-    }
-    error = remora_call(run->cli->remora, "mount.create", params.data, params.size, &fd, 1, &result.data,
-                        &result.size, NULL, NULL);
-    replica_buffer_close(&params);
+    const struct field *owner =
+        is_alone ? FIELDS(field_uint("uid", geteuid()), field_uint("gid", getegid())) : NULL;
+    const struct field *params = FIELDS(
+        field_bool("verify", place->words.verifies),
+        field_text("follow", mount_words_follow_name(place->words.follow)), field_id("view", place->view.id),
+        field_text("path", place->place.path), field_uint("fd", 0), field_group(owner));
+    const int error = cli_call_bare(run->cli->remora, "mount.create", params, fd, &result);
     if (error == 0 && !run->has_lost)
-        cli_mount_warn(&result);
-    cli_result_close(&result);
+        cli_mount_warn(result);
+    cli_value_destroy(&result);
     place->is_mounted = error == 0;
     if (error != 0 && run->has_lost) /* the node may be starting: it is tried again */
         return cli_exit_of(error);
@@ -186,19 +162,10 @@ static int serve(void *context, size_t at, int fd, bool is_alone)
 
 static void unmount(struct run *run, struct run_place *place)
 {
-    struct replica_buffer params;
-    void *result = NULL;
-    size_t n;
-    if (!place->is_mounted)
-        return;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 1);
-    pack_view(&params, &place->view);
     /* If it fails, the mount has ended with the last program in it. */
-    (void)remora_call(run->cli->remora, "mount.remove", params.data, params.size, NULL, 0, &result, &n, NULL,
-                      NULL);
-    replica_buffer_close(&params);
-    free(result);
+    if (place->is_mounted)
+        (void)cli_call_bare(run->cli->remora, "mount.remove", FIELDS(field_id("view", place->view.id)), -1,
+                            NULL);
     place->is_mounted = false;
 }
 
@@ -219,21 +186,16 @@ static bool reconnect(struct run *run)
 /* Returns an error of remora.h. */
 static int count_served(struct run *run, size_t *ret_n)
 {
-    struct replica_pack_reader map, mounts, value;
-    struct cli_result list = {0};
-    struct replica_id view;
-    const int error =
-        remora_call(run->cli->remora, "mount.list", NULL, 0, NULL, 0, &list.data, &list.size, NULL, NULL);
-    if (error != 0)
-        return error;
+    struct cli_value *list = NULL;
+    const int error = cli_call_bare(run->cli->remora, "mount.list", NULL, -1, &list);
     *ret_n = 0;
-    cli_result_reader(&list, &map);
-    for (size_t n = cli_result_array(&map, "mounts", &mounts); n > 0; n--, replica_pack_skip(&mounts))
-        if (cli_result_find(&mounts, "view", &value) && replica_pack_read_id(&value, &view) == 0)
-            for (size_t i = 0; i < run->n; i++)
-                *ret_n += memcmp(run->places[i].view.id, view.bytes, sizeof view.bytes) == 0;
-    cli_result_close(&list);
-    return 0;
+    CLI_EACH (mount, list, "mounts") {
+        const struct replica_id view = cli_value_id(mount, "view");
+        for (size_t i = 0; i < run->n; i++)
+            *ret_n += memcmp(run->places[i].view.id, view.bytes, sizeof view.bytes) == 0;
+    }
+    cli_value_destroy(&list);
+    return error;
 }
 
 /* The next node normally resumes the mounts. If it cannot, it serves the same views on new mounts. */
@@ -288,10 +250,7 @@ static void wait_for_node(struct run *run)
 static int count_changes(struct run *run, const struct run_place *place, uint64_t *ret_changes)
 {
     struct cli_view_state state;
-    int error;
-    cli_patience_begin(run->cli);
-    error = cli_view_find(run->cli->remora, &place->view, &state);
-    cli_patience_end(run->cli);
+    const int error = cli_view_find(run->cli, &place->view, &state);
     if (error == REPLICA_E_NOTFOUND)
         return cli_fail(
             CLI_FAILED,

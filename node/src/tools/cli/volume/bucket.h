@@ -6,12 +6,11 @@
 
 /* Connects, and fails if the options contradict each other or the node would ignore them. Returns 0 or an exit code. */
 int cli_bucket_check_options(struct cli *cli);
-/* Adds the keys `bucket` and `encrypt` to a map of parameters. */
-void cli_bucket_pack_options(const struct cli *cli, struct replica_buffer *params);
+/* The parameter `bucket` of a new volume. */
+struct field cli_bucket_field(const struct cli *cli);
 /* Prints the lines of `volume info` for the bucket of a volume, if it has one. */
-void cli_bucket_print(const struct replica_pack_reader *volume);
+void cli_bucket_print(const struct cli_value *volume);
 /* Says that the objects of a deleted volume remain, if it has a bucket. */
-void cli_bucket_tell_deleted(const struct cli *cli, const char *name,
-                             const struct replica_pack_reader *volume);
+void cli_bucket_tell_deleted(const struct cli *cli, const char *name, const struct cli_value *volume);
 
 #endif

@@ -3,7 +3,6 @@
  * aside and fetched from another holder. */
 #include "platform/config/version_word.h"
 #include "replica/plural.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/ids.h"
 #include "tools/cli/paths/walk.h"
@@ -15,7 +14,6 @@
 
 struct fsck {
     struct cli *cli;
-    struct cli_json json;
     bool keeps; /* this node votes for the volume: all of it must be here */
     bool checks_bucket;
     struct cli_fsck_bucket bucket;
@@ -39,10 +37,7 @@ static void tell(struct fsck *fsck, const char *path, bool healed, const char *r
         path = name;
     }
     if (fsck->cli->json) {
-        cli_json_begin(&fsck->json, '{');
-        cli_json_pair_text(&fsck->json, "path", path);
-        cli_json_pair_bool(&fsck->json, "healed", healed);
-        cli_json_end(&fsck->json, '}');
+        cli_print_json(fsck->cli, FIELDS(field_text("path", path), field_bool("healed", healed)));
         return;
     }
     cli_progress_hide(&fsck->cli->progress);
@@ -122,14 +117,13 @@ static int verify_below(struct fsck *fsck, const char *path)
 }
 
 /* A tag may hold the only reference to some data. A tag that was deleted meanwhile is skipped. */
-static int verify_tag(void *context, const struct replica_pack_reader *tag)
+static int verify_tag(void *context, const struct cli_value *tag)
 {
     struct fsck *fsck = context;
     struct cli *cli = fsck->cli;
-    char name[REPLICA_TAG_NAME_MAX + 1];
     int error = remora_view_close(cli->remora, &cli->view);
-    cli_result_label(tag, "tag", name, sizeof name);
-    snprintf(fsck->tag, sizeof fsck->tag, "%.*s@%s", GOSSIP_VOLUME_NAME_MAX, cli->args.words[0], name);
+    snprintf(fsck->tag, sizeof fsck->tag, "%.*s@%s", GOSSIP_VOLUME_NAME_MAX, cli->args.words[0],
+             cli_value_label(tag, "tag"));
     if (error == 0 || error == REPLICA_E_NOTFOUND)
         error =
             remora_view_open(cli->remora, fsck->tag, NULL, NULL, REMORA_READ_ONLY | REMORA_LOCAL, &cli->view);
@@ -138,64 +132,41 @@ static int verify_tag(void *context, const struct replica_pack_reader *tag)
     return verify_below(fsck, "");
 }
 
-/* A method about the volume that the verb names. */
-static int call_named(struct cli *cli, const char *method, struct cli_result *ret_result)
-{
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 3);
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, cli->args.words[0]);
-    replica_pack_cstr(&params, "local");
-    replica_pack_bool(&params, cli_flag(cli, "local"));
-    replica_pack_cstr(&params, "timeout_ms");
-    replica_pack_uint(&params, cli->timeout_ms);
-    return cli_call(cli, method, &params, NULL, ret_result);
-}
-
 static int find_kept(struct fsck *fsck)
 {
-    struct replica_pack_reader map, features, bucket;
-    struct cli_result result;
-    int code = call_named(fsck->cli, "volume.info", &result);
-    if (code == 0) {
-        cli_result_reader(&result, &map);
-        fsck->keeps = cli_result_bool(&map, "kept");
-        fsck->checks_bucket = !cli_flag(fsck->cli, "local") && cli_result_find(&map, "bucket", &bucket) &&
-                              replica_pack_peek(&bucket) == REPLICA_PACK_MAP;
-        fsck->may_have_tags = cli_result_array(&map, "features", &features) > 0;
-    }
-    cli_result_close(&result);
+    struct cli *cli = fsck->cli;
+    struct cli_value *info = NULL;
+    const int code = cli_call_method(cli, "volume.info", FIELDS(CLI_VOLUME(cli, cli->args.words[0])), &info);
+    fsck->keeps = cli_value_bool(info, "kept");
+    fsck->checks_bucket = !cli_flag(cli, "local") && cli_value_has(info, "bucket") &&
+                          cli_value_get(info, "bucket")->type == REPLICA_PACK_MAP;
+    fsck->may_have_tags = cli_value_count(info, "features") > 0;
+    cli_value_destroy(&info);
     return code;
 }
 
-static void tell_rescued(struct fsck *fsck, const struct replica_pack_reader *map)
+static void tell_rescued(struct fsck *fsck, const struct cli_value *map)
 {
-    struct replica_pack_reader names;
-    const char *name;
-    size_t n;
-    fsck->rescued = cli_result_array(map, "rescued", &names);
-    for (size_t i = 0; i < fsck->rescued && !fsck->cli->json; i++)
-        if (replica_pack_read_str(&names, CLI_MESSAGE_MAX, &name, &n) == 0)
-            printf("the voters have lost commits that this node had; its former state is kept as %.*s, and "
+    fsck->rescued = cli_value_count(map, "rescued");
+    CLI_EACH (name, map, "rescued")
+        if (!fsck->cli->json)
+            printf("the voters have lost commits that this node had; its former state is kept as %s, and "
                    "`remora doctor` says what to do\n",
-                   (int)n, name);
+                   cli_value_text(name, NULL));
 }
 
 /* What is known of the volume, before its files: they are found by it. */
 static int check(struct fsck *fsck)
 {
-    struct replica_pack_reader map;
-    struct cli_result result;
-    int code = call_named(fsck->cli, "volume.check", &result);
-    if (code == 0) {
-        cli_result_reader(&result, &map);
-        fsck->misfit = !cli_result_bool(&map, "fits");
-        fsck->inodes = cli_result_number(&map, "inodes");
-        fsck->commits = cli_result_number(&map, "commits");
-        tell_rescued(fsck, &map);
-    }
-    cli_result_close(&result);
+    struct cli *cli = fsck->cli;
+    struct cli_value *answer = NULL;
+    const int code =
+        cli_call_method(cli, "volume.check", FIELDS(CLI_VOLUME(cli, cli->args.words[0])), &answer);
+    fsck->misfit = !cli_value_bool(answer, "fits");
+    fsck->inodes = cli_value_number(answer, "inodes");
+    fsck->commits = cli_value_number(answer, "commits");
+    tell_rescued(fsck, answer);
+    cli_value_destroy(&answer);
     if (code == 0 && fsck->misfit && !fsck->cli->json)
         printf("the map does not match this node's log: stop the node, move `map` out of its data directory, "
                "and start it again. The node rebuilds the map from its log or from other voters; delete the "
@@ -205,35 +176,22 @@ static int check(struct fsck *fsck)
 
 static void sum_up(struct fsck *fsck, bool all)
 {
-    char size[CLI_SIZE_TEXT];
-    if (fsck->cli->json) {
-        cli_json_end(&fsck->json, ']');
-        cli_json_pair_uint(&fsck->json, "files", fsck->files);
-        cli_json_pair_uint(&fsck->json, "bytes", fsck->bytes);
-        cli_json_pair_uint(&fsck->json, "absent", fsck->absent);
-        if (all) {
-            cli_json_pair_uint(&fsck->json, "inodes", fsck->inodes);
-            cli_json_pair_uint(&fsck->json, "commits", fsck->commits);
-            cli_json_pair_bool(&fsck->json, "fits", !fsck->misfit);
-            cli_json_pair_uint(&fsck->json, "rescued", fsck->rescued);
-        }
-        if (fsck->checks_bucket)
-            cli_fsck_bucket_print(fsck->cli, &fsck->json, &fsck->bucket);
-        cli_json_end(&fsck->json, '}');
-        cli_json_close(&fsck->json);
-        return;
-    }
-    cli_format_size(fsck->bytes, size);
+    const struct field *metadata =
+        FIELDS(field_uint("inodes", fsck->inodes), field_uint("commits", fsck->commits),
+               field_bool("fits", !fsck->misfit), field_uint("rescued", fsck->rescued));
+    cli_print_list_end(FIELDS(field_uint("files", fsck->files), field_uint("bytes", fsck->bytes),
+                              field_uint("absent", fsck->absent), field_if(all, field_group(metadata)),
+                              field_if(fsck->checks_bucket, cli_fsck_bucket_field(&fsck->bucket))));
     if (all)
         cli_say(fsck->cli, "%llu %s and %llu %s were checked", (unsigned long long)fsck->inodes,
                 replica_plural(fsck->inodes, "inode", "inodes"), (unsigned long long)fsck->commits,
                 replica_plural(fsck->commits, "commit", "commits"));
     cli_say(fsck->cli, "%llu %s, %s, %s intact; %llu repaired, %llu lost, %llu not on this node",
-            (unsigned long long)fsck->files, replica_plural(fsck->files, "blob", "blobs"), size,
-            replica_plural(fsck->files, "is", "are"), (unsigned long long)fsck->healed,
+            (unsigned long long)fsck->files, replica_plural(fsck->files, "blob", "blobs"),
+            CLI_SIZE(fsck->bytes), replica_plural(fsck->files, "is", "are"), (unsigned long long)fsck->healed,
             (unsigned long long)fsck->lost, (unsigned long long)fsck->absent);
     if (fsck->checks_bucket)
-        cli_fsck_bucket_print(fsck->cli, &fsck->json, &fsck->bucket);
+        cli_fsck_bucket_print(fsck->cli, &fsck->bucket);
 }
 
 static int run(struct cli *cli, const char *path, bool all)
@@ -246,17 +204,12 @@ static int run(struct cli *cli, const char *path, bool all)
         code = check(&fsck);
     if (code != 0)
         return code;
-    cli_json_init(&fsck.json, stdout);
-    if (cli->json) {
-        cli_json_begin(&fsck.json, '{');
-        cli_json_key(&fsck.json, "damaged");
-        cli_json_begin(&fsck.json, '[');
-    }
+    cli_print_list(cli, NULL, "damaged");
     code = verify_below(&fsck, path);
     if (code == 0 && path[0] == '\0' && fsck.may_have_tags)
         code = cli_tag_each(cli, cli->args.words[0], verify_tag, &fsck);
     if (code == 0 && fsck.checks_bucket)
-        code = cli_fsck_bucket_run(cli, &fsck.json, path, !all, &fsck.bucket);
+        code = cli_fsck_bucket_run(cli, path, !all, &fsck.bucket);
     if (code == 0 || cli->json)
         sum_up(&fsck, all);
     cli_ids_close(&fsck.seen);

@@ -3,7 +3,6 @@
 #define NODE_CLI_VOLUME_FSCK_BUCKET_H
 
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 struct cli_fsck_bucket {
     bool was_read;
@@ -12,10 +11,10 @@ struct cli_fsck_bucket {
 };
 
 /* Has the voters check the bucket of the volume that the command names. Each affected file is printed, or added to the open
- * array of `json`. Returns an exit code. */
-int cli_fsck_bucket_run(struct cli *cli, struct cli_json *json, const char *path, bool repairs,
-                        struct cli_fsck_bucket *totals);
-/* Prints the summary, or adds it to the open object of `json`. */
-void cli_fsck_bucket_print(struct cli *cli, struct cli_json *json, const struct cli_fsck_bucket *totals);
+ * JSON list. Returns an exit code. */
+int cli_fsck_bucket_run(struct cli *cli, const char *path, bool repairs, struct cli_fsck_bucket *totals);
+/* The summary, as JSON and as text. */
+struct field cli_fsck_bucket_field(const struct cli_fsck_bucket *totals);
+void cli_fsck_bucket_print(struct cli *cli, const struct cli_fsck_bucket *totals);
 
 #endif

@@ -3,13 +3,11 @@
 
 #include "platform/process/loop.h"
 #include "replica/plural.h"
-#include "tools/cli/output/json.h"
 
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
 
-#define LABEL_SIZE        256
 #define PURGE_POLL_MS     250 /* at first. Each poll asks all nodes, so the pauses grow. */
 #define PURGE_POLL_MS_MAX 5000
 #define PURGE_NOTICE_MS   15000  /* After this time, the command says what it is waiting for. */
@@ -17,36 +15,30 @@
 
 /* Status */
 
-static int ask_status(struct cli *cli, const char *volume, struct cli_result *ret_result)
+static int ask_status(struct cli *cli, const char *volume, struct cli_value **answer)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 1);
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, volume);
-    return cli_call(cli, "volume.purge_status", &params, NULL, ret_result);
+    return cli_call_method(cli, "volume.purge_status", FIELDS(field_text("name", volume)), answer);
 }
 
-static void print_purge_status(FILE *out, const char *volume, const struct replica_pack_reader *status)
+static void print_purge_status(FILE *out, const char *volume, const struct cli_value *status)
 {
-    char node[LABEL_SIZE], state[LABEL_SIZE], reason[LABEL_SIZE];
-    struct replica_pack_reader item;
-    if (cli_result_number(status, "time_ms") == 0) {
+    const struct cli_value *bucket = cli_value_get(status, "bucket");
+    const char *reason;
+    if (cli_value_number(status, "time_ms") == 0) {
         fprintf(out, "%s: nothing has been purged\n", volume);
         return;
     }
-    for (size_t n = cli_result_array(status, "nodes", &item); n > 0; n--, replica_pack_skip(&item)) {
-        cli_result_label(&item, "node", node, sizeof node);
-        cli_result_label(&item, "state", state, sizeof state);
-        cli_result_label(&item, "reason", reason, sizeof reason);
+    CLI_EACH (item, status, "nodes") {
+        const char *node = cli_value_label(item, "node"), *state = cli_value_label(item, "state");
+        reason = cli_value_label(item, "reason");
         if (strcmp(state, "unused") != 0)
             fprintf(out, "%s: node %s: %s%s%s\n", volume, node, state, reason[0] != '\0' ? ": " : "", reason);
     }
-    if (!cli_result_find(status, "bucket", &item))
-        return;
-    cli_result_label(&item, "reason", reason, sizeof reason);
-    fprintf(out, "%s: bucket: %s%s%s\n", volume, cli_result_bool(&item, "clean") ? "clean" : "not clean yet",
-            reason[0] != '\0' ? ": " : "", reason);
+    reason = cli_value_label(bucket, "reason");
+    if (bucket != NULL)
+        fprintf(out, "%s: bucket: %s%s%s\n", volume,
+                cli_value_bool(bucket, "clean") ? "clean" : "not clean yet", reason[0] != '\0' ? ": " : "",
+                reason);
 }
 
 /* Returns 0 also if the time is over. */
@@ -55,17 +47,15 @@ static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms)
     uint64_t notice_ms = node_now_ms() + PURGE_NOTICE_MS;
     int pause_ms = PURGE_POLL_MS;
     for (bool is_running = true; is_running && node_now_ms() < until_ms;) {
-        struct replica_pack_reader status;
-        struct cli_result result;
-        const int code = ask_status(cli, volume, &result);
-        cli_result_reader(&result, &status);
-        is_running = code == 0 && cli_result_bool(&status, "running");
+        struct cli_value *status = NULL;
+        const int code = ask_status(cli, volume, &status);
+        is_running = code == 0 && cli_value_bool(status, "running");
         if (is_running && node_now_ms() >= notice_ms && !cli->quiet && !cli->json) {
             cli_say(cli, "waiting for the nodes; the purge continues if you interrupt this command");
-            print_purge_status(stderr, volume, &status);
+            print_purge_status(stderr, volume, status);
             notice_ms = UINT64_MAX;
         }
-        cli_result_close(&result);
+        cli_value_destroy(&status);
         if (is_running)
             (void)poll(NULL, 0, pause_ms);
         if (pause_ms < PURGE_POLL_MS_MAX)
@@ -76,22 +66,25 @@ static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms)
     return 0;
 }
 
-/* json is NULL for text. */
-static int report_volume(struct cli *cli, const char *volume, struct cli_json *json)
+/* The object "status" of --json, which maps volumes to their status. */
+struct report {
+    struct replica_buffer pairs;
+    size_t n;
+};
+
+static int report_volume(struct cli *cli, const char *volume, struct report *report)
 {
-    struct replica_pack_reader status;
-    struct cli_result result;
-    const int code = ask_status(cli, volume, &result);
-    bool is_complete;
-    cli_result_reader(&result, &status);
-    is_complete = cli_result_bool(&status, "complete");
-    if (code == 0 && json != NULL) {
-        cli_json_key(json, volume);
-        cli_json_item(json, &status);
+    struct cli_value *status = NULL;
+    const int code = ask_status(cli, volume, &status);
+    const bool is_complete = cli_value_bool(status, "complete");
+    if (code == 0 && cli->json) {
+        replica_pack_cstr(&report->pairs, volume);
+        replica_buffer_append(&report->pairs, status->packed.data, status->packed.size);
+        report->n++;
     } else if (code == 0 && (!cli->quiet || !is_complete)) {
-        print_purge_status(stdout, volume, &status);
+        print_purge_status(stdout, volume, status);
     }
-    cli_result_close(&result);
+    cli_value_destroy(&status);
     fflush(stdout);
     if (code != 0 || is_complete)
         return code;
@@ -100,156 +93,101 @@ static int report_volume(struct cli *cli, const char *volume, struct cli_json *j
                     volume, volume);
 }
 
-/* Prints the keys of the purge, if there is one, and opens the object "status". Returns NULL without --json. */
-static struct cli_json *begin_report(const struct cli *cli, const struct replica_pack_reader *purge,
-                                     struct cli_json *json)
+/* Frees the report. purge may be NULL. */
+static void print_report(const struct cli *cli, const struct cli_value *purge, struct report *report)
 {
-    static const char *const KEYS[] = {"versions", "bytes",      "shared", "shared_total",
-                                       "staying",  "unsearched", "volumes"};
-    struct replica_pack_reader value;
-    if (!cli->json)
-        return NULL;
-    cli_json_init(json, stdout);
-    cli_json_begin(json, '{');
-    for (size_t i = 0; purge != NULL && i < sizeof KEYS / sizeof *KEYS; i++)
-        if (cli_result_find(purge, KEYS[i], &value)) {
-            cli_json_key(json, KEYS[i]);
-            cli_json_item(json, &value);
-        }
-    cli_json_key(json, "status");
-    cli_json_begin(json, '{');
-    return json;
-}
-
-static void end_report(struct cli_json *json)
-{
-    if (json == NULL)
-        return;
-    cli_json_end(json, '}');
-    cli_json_end(json, '}');
-    cli_json_close(json);
-}
-
-static const char *read_volume_name(struct replica_pack_reader *names, char text[LABEL_SIZE])
-{
-    const char *name;
-    size_t n;
-    replica_pack_read_str(names, LABEL_SIZE - 1, &name, &n);
-    snprintf(text, LABEL_SIZE, "%.*s", (int)n, n > 0 ? name : "");
-    return text;
+    cli_print_json(cli, FIELDS(cli_value_pick(purge, "versions"), cli_value_pick(purge, "bytes"),
+                               cli_value_pick(purge, "shared"), cli_value_pick(purge, "shared_total"),
+                               cli_value_pick(purge, "staying"), cli_value_pick(purge, "unsearched"),
+                               cli_value_pick(purge, "volumes"),
+                               field_pairs("status", &report->pairs, report->n)));
+    replica_buffer_close(&report->pairs);
 }
 
 /* Data that volumes share goes with the last of them, and the others then check again. So there are two rounds. */
-static int await_volumes(struct cli *cli, const struct replica_pack_reader *purge)
+static int await_volumes(struct cli *cli, const struct cli_value *purge)
 {
     const uint64_t until_ms = node_now_ms() + cli_number(cli, "timeout", PURGE_WAIT_MS);
-    struct replica_pack_reader names;
-    char name[LABEL_SIZE];
     int code = 0;
     for (int round = 0; round < 2; round++)
-        for (size_t n = cli_result_array(purge, "volumes", &names); code == 0 && n > 0; n--)
-            code = await_volume(cli, read_volume_name(&names, name), until_ms);
+        CLI_EACH (name, purge, "volumes")
+            if (code == 0)
+                code = await_volume(cli, cli_value_text(name, NULL), until_ms);
     return code;
 }
 
-static int report_volumes(struct cli *cli, const struct replica_pack_reader *purge)
+static int report_volumes(struct cli *cli, const struct cli_value *purge)
 {
-    struct replica_pack_reader names;
-    struct cli_json storage, *json;
-    char name[LABEL_SIZE];
-    size_t n = cli_flag(cli, "no-wait") ? 0 : cli_result_array(purge, "volumes", &names);
-    int code = n > 0 ? await_volumes(cli, purge) : 0;
+    const struct cli_value *awaited = cli_flag(cli, "no-wait") ? NULL : purge;
+    struct report report = {0};
+    int code = await_volumes(cli, awaited);
     if (code != 0)
         return code;
-    for (json = begin_report(cli, purge, &storage); n > 0; n--) {
-        const int reported = report_volume(cli, read_volume_name(&names, name), json);
+    CLI_EACH (name, awaited, "volumes") {
+        const int reported = report_volume(cli, cli_value_text(name, NULL), &report);
         code = code != 0 ? code : reported;
     }
-    end_report(json);
+    print_report(cli, purge, &report);
     return code;
 }
 
 /* Purging */
 
-static void print_shared(const struct replica_pack_reader *purge)
+static void print_shared(const struct cli_value *purge)
 {
-    char volume[LABEL_SIZE], tag[LABEL_SIZE], path[REPLICA_PATH_MAX + 1];
-    struct replica_pack_reader item;
-    const size_t n = cli_result_array(purge, "shared", &item);
-    for (size_t i = 0; i < n; i++, replica_pack_skip(&item)) {
-        cli_result_label(&item, "volume", volume, sizeof volume);
-        cli_result_label(&item, "tag", tag, sizeof tag);
-        cli_result_label(&item, "path", path, sizeof path);
+    const size_t n = cli_value_count(purge, "shared");
+    CLI_EACH (item, purge, "shared") {
+        const char *tag = cli_value_label(item, "tag");
         printf("%s %s%s%s:/%s%s\n",
-               cli_result_bool(&item, "stays") ? "not purged, but may be a copy:" : "shared with", volume,
-               tag[0] != '\0' ? "@" : "", tag, path,
-               cli_result_bool(&item, "current") ? "" : " (in its history)");
+               cli_value_bool(item, "stays") ? "not purged, but may be a copy:" : "shared with",
+               cli_value_label(item, "volume"), tag[0] != '\0' ? "@" : "", tag, cli_value_label(item, "path"),
+               cli_value_bool(item, "current") ? "" : " (in its history)");
     }
-    if (cli_result_number(purge, "shared_total") > n)
-        printf("shared with %" PRIu64 " more\n", cli_result_number(purge, "shared_total") - n);
+    if (cli_value_number(purge, "shared_total") > n)
+        printf("shared with %llu more\n", cli_value_number(purge, "shared_total") - n);
     fflush(stdout);
 }
 
-static void warn_unsearched(const struct replica_pack_reader *purge)
+static void warn_unsearched(const struct cli_value *purge)
 {
-    char volume[LABEL_SIZE], reason[LABEL_SIZE];
-    struct replica_pack_reader item;
-    for (size_t n = cli_result_array(purge, "unsearched", &item); n > 0; n--, replica_pack_skip(&item)) {
-        cli_result_label(&item, "volume", volume, sizeof volume);
-        cli_result_label(&item, "reason", reason, sizeof reason);
-        cli_warn("volume %s was not fully searched for the data: %s", volume, reason);
+    CLI_EACH (item, purge, "unsearched") {
+        cli_warn("volume %s was not fully searched for the data: %s", cli_value_label(item, "volume"),
+                 cli_value_label(item, "reason"));
     }
 }
 
-static void print_purge(const struct cli *cli, const struct replica_pack_reader *purge, bool is_dry_run)
+static void print_purge(const struct cli *cli, const struct cli_value *purge, bool is_dry_run)
 {
-    const uint64_t versions = cli_result_number(purge, "versions");
+    const uint64_t versions = cli_value_number(purge, "versions");
     const char *path = cli->args.words[1];
-    char size[CLI_SIZE_TEXT];
-    cli_format_size(cli_result_number(purge, "bytes"), size);
     if (!cli->json && (!cli->quiet || is_dry_run)) {
         printf("%s %s:/%s: %" PRIu64 " %s, %s\n", is_dry_run ? "would purge" : "purging", cli->args.words[0],
-               path + strspn(path, "/"), versions, replica_plural(versions, "version", "versions"), size);
+               path + strspn(path, "/"), versions, replica_plural(versions, "version", "versions"),
+               CLI_SIZE(cli_value_number(purge, "bytes")));
         print_shared(purge);
     }
     warn_unsearched(purge);
 }
 
 /* Returns 0 or an error of the API. */
-static int call_purge(struct cli *cli, bool is_dry_run, struct cli_result *ret_result)
+static int call_purge(struct cli *cli, bool is_dry_run, struct cli_value **answer)
 {
-    struct replica_buffer params;
-    int error;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 7);
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, cli->args.words[0]);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, cli->args.words[1]);
-    replica_pack_cstr(&params, "recursive");
-    replica_pack_bool(&params, cli_flag(cli, "recursive"));
-    replica_pack_cstr(&params, "force");
-    replica_pack_bool(&params, cli_flag(cli, "force"));
-    replica_pack_cstr(&params, "equal");
-    replica_pack_bool(&params, cli_flag(cli, "equal"));
-    replica_pack_cstr(&params, "missing");
-    replica_pack_bool(&params, cli_flag(cli, "missing"));
-    replica_pack_cstr(&params, "dry_run");
-    replica_pack_bool(&params, is_dry_run);
-    error = remora_call(cli->remora, "volume.purge", params.data, params.size, NULL, 0, &ret_result->data,
-                        &ret_result->size, NULL, NULL);
-    replica_buffer_close(&params);
-    return error;
+    return cli_call_try(
+        cli, "volume.purge",
+        FIELDS(field_text("name", cli->args.words[0]), field_text("path", cli->args.words[1]),
+               field_bool("recursive", cli_flag(cli, "recursive")),
+               field_bool("force", cli_flag(cli, "force")), field_bool("equal", cli_flag(cli, "equal")),
+               field_bool("missing", cli_flag(cli, "missing")), field_bool("dry_run", is_dry_run)),
+        answer);
 }
 
-static int check_coverage(const struct replica_pack_reader *purge)
+static int check_coverage(const struct cli_value *purge)
 {
-    struct replica_pack_reader items;
-    if (cli_result_array(purge, "unsearched", &items) > 0)
+    if (cli_value_count(purge, "unsearched") > 0)
         return cli_fail(
             CLI_INDETERMINATE,
             "the volumes that were not fully searched may still have the data; purge the path there too");
-    if (cli_result_number(purge, "staying") > 0)
+    if (cli_value_number(purge, "staying") > 0)
         return cli_fail(CLI_INDETERMINATE,
                         "files that may be copies were not purged; check them, and purge them by name");
     return 0;
@@ -257,22 +195,20 @@ static int check_coverage(const struct replica_pack_reader *purge)
 
 static int purge_path(struct cli *cli)
 {
-    struct replica_pack_reader purge;
-    struct cli_result result = {0};
-    int code, error = call_purge(cli, cli_flag(cli, "dry-run"), &result);
+    struct cli_value *purge = NULL;
+    int code, error = call_purge(cli, cli_flag(cli, "dry-run"), &purge);
     const bool is_shared = error == REPLICA_E_EXISTS;
     if (is_shared)
-        error = call_purge(cli, true, &result);
+        error = call_purge(cli, true, &purge);
     if (error != 0) {
         code = cli_call_fail(cli, error, NULL);
         return error == REPLICA_E_ISDIR ? CLI_REFUSED : code;
     }
-    cli_result_reader(&result, &purge);
-    print_purge(cli, &purge, is_shared || cli_flag(cli, "dry-run"));
-    code = report_volumes(cli, &purge);
+    print_purge(cli, purge, is_shared || cli_flag(cli, "dry-run"));
+    code = report_volumes(cli, purge);
     if (code == 0 && !is_shared && !cli_flag(cli, "dry-run"))
-        code = check_coverage(&purge);
-    cli_result_close(&result);
+        code = check_coverage(purge);
+    cli_value_destroy(&purge);
     return is_shared
                ? cli_fail(CLI_REFUSED,
                           "nothing was purged, because other paths share the data; --force purges them too")
@@ -281,9 +217,9 @@ static int purge_path(struct cli *cli)
 
 static int show_purge_status(struct cli *cli)
 {
-    struct cli_json storage, *json = begin_report(cli, NULL, &storage);
-    const int code = report_volume(cli, cli->args.words[0], json);
-    end_report(json);
+    struct report report = {0};
+    const int code = report_volume(cli, cli->args.words[0], &report);
+    print_report(cli, NULL, &report);
     return code;
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #define HISTORY_DAYS_MAX 36500 /* the node's limit, checked here for a message that names the option */
-#define FEATURE_NAME_MAX 64
 
 /* In the order of their features: a node that has one feature has all earlier ones. */
 static const struct {
@@ -30,6 +29,7 @@ static int parse_switches(const struct cli *cli, struct cli_settings *settings)
         settings->feature = SWITCHES[i].feature;
         settings->switches[i].is_given = true;
         settings->switches[i].is_on = is_bare || strcmp(given->text, "on") == 0;
+        settings->params[i] = field_bool(SWITCHES[i].key, settings->switches[i].is_on);
         if (!settings->switches[i].is_on && strcmp(given->text, "off") != 0)
             return cli_fail(CLI_REFUSED, "--%s must be \"on\" or \"off\"", SWITCHES[i].option);
     }
@@ -50,35 +50,31 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
                         HISTORY_DAYS_MAX);
     if (parse_switches(cli, &settings) != 0)
         return CLI_REFUSED;
+    if (settings.has_history)
+        settings.params[CLI_SETTINGS_SWITCHES] = settings.is_history_default
+                                                     ? field_text("history_ms", "default")
+                                                     : field_uint("history_ms", settings.history_ms);
+    settings.params[CLI_SETTINGS_SWITCHES + 1].is_end = true;
     *ret_settings = settings;
     return 0;
 }
 
-static bool has_feature(const struct cli_result *node_info, const char *feature)
+static bool has_feature(const struct cli_value *node_info, const char *feature)
 {
-    struct replica_pack_reader map, features;
-    const char *name;
-    size_t size;
-    cli_result_reader(node_info, &map);
-    for (size_t n = cli_result_array(&map, "features", &features); n > 0; n--)
-        if (replica_pack_read_str(&features, FEATURE_NAME_MAX, &name, &size) == 0 &&
-            size == strlen(feature) && memcmp(name, feature, size) == 0)
+    CLI_EACH (name, node_info, "features")
+        if (strcmp(cli_value_text(name, NULL), feature) == 0)
             return true;
     return false;
 }
 
 int cli_settings_require_feature(struct cli *cli, const char *feature, const char *what)
 {
-    struct replica_buffer params;
-    struct cli_result result;
-    int code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    code = cli_call(cli, "node.info", &params, NULL, &result);
-    if (code == 0 && !has_feature(&result, feature))
+    struct cli_value *info = NULL;
+    int code = cli_call_method(cli, "node.info", NULL, &info);
+    if (code == 0 && !has_feature(info, feature))
         code =
             cli_fail(CLI_REFUSED, "the node runs a version of Remora that has no %s; upgrade it first", what);
-    cli_result_close(&result);
+    cli_value_destroy(&info);
     return code;
 }
 
@@ -87,24 +83,6 @@ int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings
     return settings->feature == NULL
                ? 0
                : cli_settings_require_feature(cli, settings->feature, "such volume settings");
-}
-
-void cli_settings_pack(const struct cli_settings *settings, struct replica_buffer *params)
-{
-    replica_pack_cstr(params, "history_ms");
-    if (settings->is_history_default)
-        replica_pack_cstr(params, "default");
-    else if (settings->has_history)
-        replica_pack_uint(params, settings->history_ms);
-    else
-        replica_pack_nil(params);
-    for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++) {
-        replica_pack_cstr(params, SWITCHES[i].key);
-        if (settings->switches[i].is_given)
-            replica_pack_bool(params, settings->switches[i].is_on);
-        else
-            replica_pack_nil(params);
-    }
 }
 
 static const struct {
@@ -143,19 +121,18 @@ static void print_duration(uint64_t ms)
             printf("%llu%s", (unsigned long long)(ms / UNITS[i].ms), UNITS[i].name);
 }
 
-void cli_settings_print(const struct replica_pack_reader *volume)
+void cli_settings_print(const struct cli_value *volume)
 {
-    struct replica_pack_reader value;
-    if (!cli_result_find(volume, "free_history", &value))
+    if (!cli_value_has(volume, "free_history"))
         return;
     printf("retention     ");
-    if (cli_result_find(volume, "history_ms", &value))
-        print_duration(cli_result_number(volume, "history_ms"));
+    if (cli_value_has(volume, "history_ms"))
+        print_duration(cli_value_number(volume, "history_ms"));
     else
         printf("default");
     putchar('\n');
     for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++)
-        if (cli_result_find(volume, SWITCHES[i].key, &value))
+        if (cli_value_has(volume, SWITCHES[i].key))
             printf("%-13s %s\n", SWITCHES[i].label,
-                   cli_result_bool(volume, SWITCHES[i].key) ? SWITCHES[i].on : SWITCHES[i].off);
+                   cli_value_bool(volume, SWITCHES[i].key) ? SWITCHES[i].on : SWITCHES[i].off);
 }

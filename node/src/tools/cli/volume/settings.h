@@ -4,8 +4,7 @@
 
 #include "tools/cli/cli.h"
 
-#define CLI_SETTINGS_SWITCHES 3                           /* settings that are on or off */
-#define CLI_SETTINGS_KEYS     (1 + CLI_SETTINGS_SWITCHES) /* that cli_settings_pack adds to a map */
+#define CLI_SETTINGS_SWITCHES 3 /* settings that are on or off */
 
 struct cli_settings {
     bool has_history, is_history_default;
@@ -13,6 +12,7 @@ struct cli_settings {
     struct {
         bool is_given, is_on;
     } switches[CLI_SETTINGS_SWITCHES];
+    struct field params[CLI_SETTINGS_SWITCHES + 2]; /* The switches and the history, as a list of fields. */
     const char *feature; /* that the node needs for these settings; NULL: no setting was given */
 };
 
@@ -22,10 +22,9 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
 int cli_settings_require_feature(struct cli *cli, const char *feature, const char *what);
 /* Fails if settings were given and the connected node would ignore them. Returns 0 or an exit code. */
 int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings);
-void cli_settings_pack(const struct cli_settings *settings, struct replica_buffer *params);
 /* Confirms the settings that were given, with the unit of the duration spelled out. */
 void cli_settings_tell(const struct cli *cli, const char *volume, const struct cli_settings *settings);
 /* Prints the lines of `volume info` for the settings of a volume. An older node reports none. */
-void cli_settings_print(const struct replica_pack_reader *volume);
+void cli_settings_print(const struct cli_value *volume);
 
 #endif

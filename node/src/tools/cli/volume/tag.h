@@ -6,6 +6,6 @@
 
 /* Visits each tag (docs/api.md, "tag.list") in name order, until visit returns an exit code. 0 or an exit code. */
 int cli_tag_each(struct cli *cli, const char *volume,
-                 int (*visit)(void *context, const struct replica_pack_reader *tag), void *context);
+                 int (*visit)(void *context, const struct cli_value *tag), void *context);
 
 #endif

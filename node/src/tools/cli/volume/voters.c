@@ -1,6 +1,5 @@
 /* remora volume voters, remora cluster leave: both wait until the cluster has done it. */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -45,70 +44,52 @@ static size_t count_names(const char *list)
     return n;
 }
 
-static int ask_voters(struct cli *cli, const char *set, struct cli_result *ret_result)
+static int ask_voters(struct cli *cli, const char *set, struct cli_value **answer)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, set == NULL ? 1 : 2);
-    replica_pack_cstr(&params, "name");
-    replica_pack_cstr(&params, cli->args.words[0]);
-    if (set != NULL) {
-        size_t n = count_names(set);
-        replica_pack_cstr(&params, "voters");
-        replica_pack_array(&params, n);
-        for (size_t i = 0; i < n; i++) {
-            size_t size = strcspn(set, ",");
-            replica_pack_str(&params, set, size);
-            set += size + 1;
-        }
-    }
-    return cli_call(cli, "volume.voters", &params, cli->args.words[0], ret_result);
+    const size_t n = set != NULL ? count_names(set) : 0;
+    struct replica_buffer names = {0};
+    int error;
+    for (size_t i = 0; i < n; i++, set += strcspn(set, ",") + 1)
+        replica_pack_str(&names, set, strcspn(set, ","));
+    error = cli_call_try(
+        cli, "volume.voters",
+        FIELDS(field_text("name", cli->args.words[0]), field_if(n > 0, field_items("voters", &names, n))),
+        answer);
+    replica_buffer_close(&names);
+    return error == 0 ? 0 : cli_call_fail(cli, error, cli->args.words[0]);
 }
 
-static void join_names(const struct replica_pack_reader *map, const char *key, char ret_text[TEXT])
+static void join_names(const struct cli_value *map, const char *key, char ret_text[TEXT])
 {
-    struct replica_pack_reader reader;
-    size_t n = cli_result_array(map, key, &reader), at = 0, size;
-    const char *name;
+    size_t at = 0;
     ret_text[0] = '\0';
-    for (size_t i = 0; i < n && at < TEXT && replica_pack_read_str(&reader, TEXT, &name, &size) == 0; i++)
-        at += (size_t)snprintf(ret_text + at, TEXT - at, "%s%.*s", i > 0 ? "," : "", (int)size, name);
+    CLI_EACH (name, map, key)
+        if (at < TEXT)
+            at += (size_t)snprintf(ret_text + at, TEXT - at, "%s%s", at > 0 ? "," : "",
+                                   cli_value_text(name, NULL));
 }
 
 /* In words, what a change is at; "": there is none. */
-static void describe_change(const struct replica_pack_reader *map, char ret_text[TEXT])
+static void describe_change(const struct cli_value *map, char ret_text[TEXT])
 {
-    char phase[TEXT], next[TEXT];
-    cli_result_text(map, "phase", phase, sizeof phase);
+    char next[TEXT];
     join_names(map, "next_voters", next);
     ret_text[0] = '\0';
-    if (strcmp(phase, "learning") == 0)
+    if (strcmp(cli_value_text(map, "phase"), "learning") == 0)
         snprintf(ret_text, TEXT, "changing to %.900s: the new voters are copying the volume", next);
     else if (next[0] != '\0')
         snprintf(ret_text, TEXT, "changing to %.900s: the new voters are taking over", next);
 }
 
-static void print_json(const struct cli_result *result)
+static void print_voters(const struct cli *cli, const struct cli_value *map)
 {
-    struct replica_pack_reader map;
-    struct cli_json json;
-    cli_result_reader(result, &map);
-    cli_json_init(&json, stdout);
-    cli_json_item(&json, &map);
-    cli_json_close(&json);
-}
-
-static void print_voters(const struct cli *cli, const struct cli_result *result)
-{
-    struct replica_pack_reader map;
     char voters[TEXT], change[TEXT];
     if (cli->json) {
-        print_json(result);
+        cli_print_answer(cli, map);
         return;
     }
-    cli_result_reader(result, &map);
-    join_names(&map, "voters", voters);
-    describe_change(&map, change);
+    join_names(map, "voters", voters);
+    describe_change(map, change);
     printf("%s%s%s\n", voters, change[0] != '\0' ? ", " : "", change);
 }
 
@@ -127,35 +108,33 @@ static int judge(const char *voters, const char *before, const char *wanted)
 
 /* Waits until the change that has begun ends; *result is the last state. If this is interrupted, the cluster goes on with the
  * change. */
-static int follow(struct cli *cli, struct cli_result *result)
+static int follow(struct cli *cli, struct cli_value **result)
 {
     char told[TEXT] = "", change[TEXT], voters[TEXT], before[TEXT], wanted[TEXT];
     uint64_t epoch = 0;
     for (int code = 0;; code = ask_voters(cli, NULL, result)) {
-        struct replica_pack_reader map;
+        const struct cli_value *map = *result;
         if (code != 0)
             return code;
-        cli_result_reader(result, &map);
-        describe_change(&map, change);
-        join_names(&map, "voters", voters);
-        if (epoch != 0 && cli_result_number(&map, "epoch") != epoch)
+        describe_change(map, change);
+        join_names(map, "voters", voters);
+        if (epoch != 0 && cli_value_number(map, "epoch") != epoch)
             return judge(voters, before, wanted);
         if (change[0] == '\0')
             return 0;
-        epoch = cli_result_number(&map, "epoch");
+        epoch = cli_value_number(map, "epoch");
         memcpy(before, voters, sizeof before);
-        join_names(&map, "next_voters", wanted);
+        join_names(map, "next_voters", wanted);
         tell(cli, told, change);
         if (!pause_a_little())
             return cli_fail(CLI_INTERRUPTED, "interrupted; the change continues in the background");
-        cli_result_close(result);
     }
 }
 
 int cli_verb_volume_voters(struct cli *cli)
 {
     const char *set = cli_text(cli, "set");
-    struct cli_result result = {0};
+    struct cli_value *result = NULL;
     int code = set != NULL ? cli_voters_check("--set", count_names(set)) : 0;
     if (code == 0)
         code = cli_connect(cli);
@@ -164,8 +143,8 @@ int cli_verb_volume_voters(struct cli *cli)
     if (code == 0 && set != NULL)
         code = follow(cli, &result);
     if (code == 0)
-        print_voters(cli, &result);
-    cli_result_close(&result);
+        print_voters(cli, result);
+    cli_value_destroy(&result);
     return code;
 }
 
@@ -174,21 +153,13 @@ int cli_verb_volume_voters(struct cli *cli)
 /* Asks once more. *ret_waiting: "" if this node has left; *ret_stuck: it waits for one that is not here. */
 static int ask_to_leave(struct cli *cli, char ret_waiting[TEXT], bool *ret_stuck)
 {
-    struct cli_result result = {0};
-    struct replica_pack_reader map;
-    struct replica_buffer params;
-    int code;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    code = cli_call(cli, "cluster.leave", &params, NULL, &result);
-    if (code == 0) {
-        cli_result_reader(&result, &map);
-        cli_result_text(&map, "waiting", ret_waiting, TEXT);
-        *ret_stuck = cli_result_bool(&map, "stuck");
-        if (ret_waiting[0] == '\0' && cli->json)
-            print_json(&result);
-    }
-    cli_result_close(&result);
+    struct cli_value *answer = NULL;
+    const int code = cli_call_method(cli, "cluster.leave", NULL, &answer);
+    snprintf(ret_waiting, TEXT, "%s", cli_value_text(answer, "waiting"));
+    *ret_stuck = cli_value_bool(answer, "stuck");
+    if (ret_waiting[0] == '\0')
+        cli_print_answer(cli, answer);
+    cli_value_destroy(&answer);
     return code;
 }
 

@@ -136,7 +136,8 @@ static void submit_s3(struct call *call, const json_t *spec)
                                    .done = s3_done};
     if (call->s3.operation == S3_PRESIGN_PUT) {
         const atomic_bool never = false;
-        const int rv = s3_digest_compute(&call->data, &never, &call->digest, &call->s3.error);
+        const int rv =
+            s3_digest_compute(&call->data, S3_CHECKSUMS_BOTH, &never, &call->digest, &call->s3.error);
         assert(rv == 0);
         call->s3.digest = &call->digest;
     }

@@ -83,7 +83,7 @@ spec:
             - { name: AWS_REGION, value: {{ quote . }} }
             {{- end }}
             {{- with .Values.bucket.endpoint }}
-            - { name: AWS_ENDPOINT_URL, value: {{ quote . }} }
+            - { name: AWS_ENDPOINT_URL_S3, value: {{ quote . }} }
             {{- end }}
           {{- with .Values.bucket.secret }}
           envFrom:

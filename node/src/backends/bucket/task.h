@@ -7,21 +7,18 @@
 
 #include "backends/bucket/decryptor.h"
 #include "backends/bucket/orders.h"
-#include "platform/s3/client.h"
+#include "platform/s3/negotiation.h"
 
 struct node_bucket_task;
 typedef void node_bucket_step_fn(struct node_bucket_task *task);
-
-/* Whether presigned uploads to a bucket need an MD5. The state only advances. */
-enum node_bucket_md5 { NODE_BUCKET_MD5_UNKNOWN, NODE_BUCKET_MD5_OMITTED, NODE_BUCKET_MD5_NEEDED };
 
 /* A bucket that this node has used. Requests share it, so that its region is discovered once. */
 struct node_bucket_site {
     struct node_bucket_site *next;
     struct s3_bucket bucket;
     bool is_probing;
-    bool has_answered;                /* a signed request, so its region is known */
-    _Atomic enum node_bucket_md5 md5; /* Hashers read it. */
+    bool has_answered;                 /* a signed request, so its region is known */
+    struct s3_negotiation negotiation; /* Hashers read it. */
 };
 
 struct node_bucket_orders {

@@ -7,7 +7,7 @@
  *
  * For an encrypted bucket, both stages encrypt the body with the same salt, so the digest is that of the ciphertext.
  *
- * Once the server has confirmed a SHA-256, DIGEST omits the MD5. A PUT without an MD5 succeeds only if it is confirmed too.
+ * DIGEST computes only the checksums that the server is known to need (platform/s3/negotiation.h).
  *
  * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
  * continues, and sending starts over. */
@@ -145,21 +145,14 @@ static int read_body(void *context, uint64_t at, void *ret_bytes, size_t n)
     return 0;
 }
 
-/* After MISMATCH or DENIED, the core uploads the data again with a new digest. DENIED may mean that the server
- * requires an MD5. */
-static void check_confirmation(struct node_bucket_task *task)
+/* After MISMATCH, the core uploads the data again with a new digest. That is no failure of the bucket. */
+static void check_upload(struct node_bucket_task *task)
 {
-    const struct bucket_upload *upload = task->state;
-    const bool is_confirmed = task->code == 0 && task->request.result.has_sha256;
-    if (is_confirmed && task->site->md5 == NODE_BUCKET_MD5_UNKNOWN)
-        task->site->md5 = NODE_BUCKET_MD5_OMITTED;
-    if (is_confirmed || s3_digest_has_md5(&upload->digest))
-        return;
-    if (task->code == 0)
-        node_bucket_task_fail(task, REPLICA_E_MISMATCH, S3_E_PROTOCOL,
-                              "the server did not confirm the checksum of the upload");
-    if (task->code == REPLICA_E_MISMATCH || task->code == REPLICA_E_DENIED || task->code == REPLICA_E_IO)
-        task->site->md5 = NODE_BUCKET_MD5_NEEDED;
+    struct s3_request *request = &task->request;
+    if (request->url != NULL && s3_negotiation_review(&task->site->negotiation, request))
+        node_bucket_task_fail(task, REPLICA_E_MISMATCH, S3_OK, "%s", request->error.message);
+    else
+        (void)node_bucket_task_check(task);
 }
 
 static void send_body(struct node_bucket_task *task);
@@ -170,8 +163,7 @@ static void body_sent(struct node_bucket_task *task)
     if (upload->code != 0) {
         fetch_base_or_end(task, send_body);
     } else {
-        (void)node_bucket_task_check(task);
-        check_confirmation(task);
+        check_upload(task);
         end_upload(task);
     }
 }
@@ -194,13 +186,13 @@ static void run_body_hashing(struct node_job *job)
 {
     struct node_bucket_task *task = (struct node_bucket_task *)job;
     struct bucket_upload *upload = task->state;
+    const enum s3_checksums checksums = task->order->operation == GOSSIP_BUCKET_DIGEST
+                                            ? s3_negotiation_choose(&task->site->negotiation)
+                                            : S3_CHECKSUMS_BOTH;
     struct s3_error error = {0};
     upload->code = 0;
     if (upload->hashing == NULL)
-        (void)s3_digest_new(&upload->hashing, &error);
-    if (error.cause == S3_OK && task->order->operation == GOSSIP_BUCKET_DIGEST &&
-        task->site->md5 == NODE_BUCKET_MD5_OMITTED)
-        s3_digest_omit_md5(upload->hashing);
+        (void)s3_digest_new(checksums, &upload->hashing, &error);
     while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->size) {
         const uint8_t *bytes;
         size_t n;

@@ -125,20 +125,35 @@ static void release_delayed(void *context)
     start_queued(client);
 }
 
+/* Whether the request may be sent once more, after the pause that the server asks for. */
+static bool take_attempt(const struct http_client *client, struct http_request *request, uint64_t after_s)
+{
+    struct http_internal *internal = &request->internal;
+    const uint64_t now_ms = node_now_ms(), until_ms = internal->trouble_ms + request->throttle_ms;
+    const unsigned status = request->response.status;
+    if (now_ms >= until_ms) {
+        internal->throttled = 0;
+    } else if ((status == 429 || status == 503) && after_s <= (until_ms - now_ms) / 1000) {
+        internal->throttled++;
+        return true;
+    }
+    return request->attempts - internal->throttled < client->options.attempts && after_s <= RETRY_AFTER_S_MAX;
+}
+
 /* Exponential backoff with full jitter, on top of the pause that the server asks for. False: no retry. */
 static bool delay_retry(struct http_client *client, struct http_request *request)
 {
     uint64_t limit_ms = client->options.backoff_ms;
     const uint64_t after_s = http_response_pause_s(&request->response);
-    if (request->attempts >= client->options.attempts || after_s > RETRY_AFTER_S_MAX)
+    if (request->attempts == 1)
+        request->internal.trouble_ms = request->internal.outcome.progress_ms;
+    if (!take_attempt(client, request, after_s))
         return false;
     for (unsigned i = 1; i < request->attempts && limit_ms < BACKOFF_MS_MAX; i++)
         limit_ms *= 2;
     request->internal.retry_at_ms =
         node_now_ms() + after_s * 1000 +
         randombytes_uniform(limit_ms < BACKOFF_MS_MAX ? (uint32_t)limit_ms : BACKOFF_MS_MAX);
-    if (request->attempts == 1)
-        request->internal.trouble_ms = request->internal.outcome.progress_ms;
     if (client->options.retry_ms != 0 &&
         request->internal.retry_at_ms >= request->internal.trouble_ms + client->options.retry_ms)
         return false;

@@ -82,6 +82,8 @@ struct http_request {
      * none of `headers` is sent. A redirect from https to http fails. */
     unsigned redirects_max;
     bool is_slow; /* The server works on it for long, so it may be silent for at least 30 s. */
+    /* For this long after the request's first trouble, a 429 or 503 is retried without counting as an attempt. */
+    uint32_t throttle_ms;
 
     /* Optional, on the loop before each attempt: may set the fields above, to sign them. False: out of memory. */
     bool (*prepare)(struct http_request *request);
@@ -106,7 +108,7 @@ struct http_request {
         TAILQ_ENTRY(http_request) link; /* in the client's list for that state */
         struct node_post post;
         atomic_bool is_cancelled;
-        unsigned lane, redirects;
+        unsigned lane, redirects, throttled;
         uint64_t retry_at_ms, trouble_ms; /* trouble_ms: when its first failed attempt last made progress */
         char *location;                   /* the URL after redirects */
         bool left_origin;                 /* through one of them */

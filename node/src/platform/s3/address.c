@@ -9,6 +9,13 @@
 #define LABEL_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define LABEL_MAX        63
 
+/* Such a bucket has its own endpoints and authentication, and a listing cannot start after a given key. */
+static bool is_directory_bucket(const char *name, size_t n)
+{
+    static const char SUFFIX[] = "--x-s3";
+    return n > strlen(SUFFIX) && memcmp(name + n - strlen(SUFFIX), SUFFIX, strlen(SUFFIX)) == 0;
+}
+
 int s3_address_parse(const char *text, struct s3_bucket *ret_bucket, const char **ret_key,
                      struct s3_error *ret_error)
 {
@@ -26,6 +33,10 @@ int s3_address_parse(const char *text, struct s3_bucket *ret_bucket, const char 
             ret_error, S3_E_INVALID,
             "s3:// must be followed by a bucket name of letters, digits, \".\", \"-\" and \"_\"; "
             "the server's address goes into AWS_ENDPOINT_URL");
+    if (is_directory_bucket(text, n))
+        return s3_error_set(
+            ret_error, S3_E_INVALID,
+            "directory buckets (S3 Express One Zone) are not supported; use a general purpose bucket");
     key = text + n + (text[n] == '/');
     if (strlen(key) > S3_KEY_MAX)
         return s3_error_set(ret_error, S3_E_INVALID, "the key or prefix is longer than %d bytes", S3_KEY_MAX);
@@ -53,10 +64,11 @@ bool s3_address_is_virtual(const struct s3_settings *settings, const struct s3_b
            !http_url_has_ip_address(&url) && strlen(url.host) + n + 1 < HTTP_HOST_MAX;
 }
 
-void s3_address_aws(const char *service, const char *region, struct replica_buffer *out)
+void s3_address_aws(const char *service, const char *region, bool uses_fips, struct replica_buffer *out)
 {
-    http_format(out, "https://%s.%s.amazonaws.com%s", service, region,
-                strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    const bool is_always_fips = strcmp(service, "sts") == 0 && strncmp(region, "us-gov-", 7) == 0;
+    http_format(out, "https://%s%s.%s.amazonaws.com%s", service, uses_fips && !is_always_fips ? "-fips" : "",
+                region, strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
 }
 
 void s3_address_endpoint(const struct s3_settings *settings, const struct s3_bucket *bucket,
@@ -65,7 +77,7 @@ void s3_address_endpoint(const struct s3_settings *settings, const struct s3_buc
     if (settings->endpoint[0] != '\0')
         http_format(out, "%s", settings->endpoint);
     else
-        s3_address_aws("s3", s3_address_region(settings, bucket), out);
+        s3_address_aws("s3", s3_address_region(settings, bucket), settings->uses_fips, out);
 }
 
 void s3_address_url(const struct s3_settings *settings, const struct s3_bucket *bucket, const char *key,

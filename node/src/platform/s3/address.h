@@ -14,7 +14,7 @@ struct s3_bucket {
 };
 
 /* "s3://BUCKET[/KEY]". As in AWS's tools, KEY is literal: "%", "?" and "#" are ordinary characters. ret_key is
- * borrowed from text, and may be empty. Cause: INVALID. */
+ * borrowed from text, and may be empty. Cause: INVALID, also for a directory bucket. */
 int s3_address_parse(const char *text, struct s3_bucket *ret_bucket, const char **ret_key,
                      struct s3_error *ret_error);
 
@@ -22,7 +22,7 @@ int s3_address_parse(const char *text, struct s3_bucket *ret_bucket, const char 
 const char *s3_address_region(const struct s3_settings *settings, const struct s3_bucket *bucket);
 bool s3_address_is_virtual(const struct s3_settings *settings, const struct s3_bucket *bucket);
 /* Appends AWS's endpoint for a service ("s3", "sts") in a region. */
-void s3_address_aws(const char *service, const char *region, struct replica_buffer *out);
+void s3_address_aws(const char *service, const char *region, bool uses_fips, struct replica_buffer *out);
 /* Appends the endpoint that serves the bucket: the configured one, or AWS's. */
 void s3_address_endpoint(const struct s3_settings *settings, const struct s3_bucket *bucket,
                          struct replica_buffer *out);

@@ -66,3 +66,8 @@ void s3_answer_parse(const void *data, size_t n, struct s3_answer *ret_answer)
     if (s3_xml_parse(data, n, read_answer_element, &reader) != 0 || ret_answer->kind == S3_ANSWER_UNKNOWN)
         *ret_answer = (struct s3_answer){0};
 }
+
+bool s3_answer_is_from_kms(const struct s3_answer *answer)
+{
+    return strncmp(answer->code, "KMS.", 4) == 0;
+}

@@ -19,7 +19,7 @@ struct s3_answer {
     } kind;
     char code[S3_CODE_MAX + 1]; /* of the error, or the first of a batch; only letters, digits and dots */
     /* The server's free text, cut. It may quote the request, so it is matched and never shown. */
-    char text[256];
+    char text[512];
     char region[S3_REGION_MAX + 1];       /* a valid name, or empty */
     char etag[S3_ETAG_MAX + 1];           /* of a copy */
     char upload_id[S3_UPLOAD_ID_MAX + 1]; /* of a new multipart upload */
@@ -28,5 +28,7 @@ struct s3_answer {
 
 /* Anything malformed is S3_ANSWER_UNKNOWN, with empty fields. */
 void s3_answer_parse(const void *data, size_t n, struct s3_answer *ret_answer);
+/* Whether S3 passes on an error of its key management service. */
+bool s3_answer_is_from_kms(const struct s3_answer *answer);
 
 #endif

@@ -16,7 +16,7 @@
 /* Each link sets the source's kind if it is configured, and returns 0 unless it is configured wrongly. */
 struct chooser {
     const struct s3_profile *profile;
-    const char *region;
+    const struct s3_settings *settings;
     struct s3_source *source;
     struct s3_error *error;
 };
@@ -85,7 +85,7 @@ static int try_role(const struct chooser *chooser)
     if (source->role == NULL)
         return s3_error_set(chooser->error, S3_E_INVALID,
                             "a web identity token is configured without a role; set AWS_ROLE_ARN");
-    s3_address_aws("sts", chooser->region, &aws);
+    s3_address_aws("sts", chooser->settings->region, chooser->settings->uses_fips, &aws);
     rv = s3_settings_copy_endpoint(endpoint != NULL ? endpoint : http_format_text(&aws),
                                    "the STS endpoint (AWS_ENDPOINT_URL_STS)", source->url, chooser->error);
     replica_buffer_close(&aws);
@@ -191,14 +191,14 @@ static int try_instance(const struct chooser *chooser)
                                    source->url);
 }
 
-int s3_chain_choose(const struct s3_profile *profile, const char *region, struct s3_source *source,
-                    struct s3_error *ret_error)
+int s3_chain_choose(const struct s3_profile *profile, const struct s3_settings *settings,
+                    struct s3_source *source, struct s3_error *ret_error)
 {
     static int (*const LINKS[])(const struct chooser *) = {
         try_environment, try_role,        try_sso,       try_credentials_file,
         try_process,     try_config_file, try_container, try_instance,
     };
-    const struct chooser chooser = {profile, region, source, ret_error};
+    const struct chooser chooser = {profile, settings, source, ret_error};
     *source = (struct s3_source){0};
     for (size_t i = 0; i < sizeof LINKS / sizeof LINKS[0]; i++) {
         const int rv = LINKS[i](&chooser);

@@ -35,9 +35,9 @@ struct s3_source {
 
 #define S3_CHAIN_ADVICE "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
 
-/* region is for STS. Causes: NO_CREDENTIALS, INVALID, LOCAL. */
-int s3_chain_choose(const struct s3_profile *profile, const char *region, struct s3_source *source,
-                    struct s3_error *ret_error);
+/* The settings select the endpoint of STS. Causes: NO_CREDENTIALS, INVALID, LOCAL. */
+int s3_chain_choose(const struct s3_profile *profile, const struct s3_settings *settings,
+                    struct s3_source *source, struct s3_error *ret_error);
 /* "environment", "web_identity" and so on, for JSON. */
 const char *s3_chain_name(enum s3_source_kind kind);
 

@@ -108,6 +108,15 @@ static void verify_read(const struct s3_check *check, struct s3_request *request
                      check->bucket->name, request->key);
 }
 
+static int compute_digest(struct s3_check *check, struct s3_error *error)
+{
+    const struct http_data data = {
+        .kind = HTTP_DATA_MEMORY, .memory = check->written, .size = sizeof check->written};
+    const atomic_bool never = false;
+    return s3_digest_compute(&data, s3_negotiation_choose(&check->negotiation), &never, &check->digest,
+                             error);
+}
+
 static void step_done(struct s3_request *request)
 {
     struct s3_check *check = request->context;
@@ -117,11 +126,14 @@ static void step_done(struct s3_request *request)
     if (step->operation == S3_GET && request->error.cause == S3_OK)
         verify_read(check, request);
     else if (step->operation == S3_PUT)
-        *may_exist = may_have_written(request->error.cause);
+        *may_exist |= may_have_written(request->error.cause);
     else if (step->operation == S3_DELETE)
         *may_exist = request->error.cause != S3_OK;
     probe->has_run = true;
-    if (request->error.cause != S3_OK) {
+    if (step->operation == S3_PUT && step->uses_url && s3_negotiation_review(&check->negotiation, request) &&
+        compute_digest(check, &request->error) == 0) {
+        check->step -= 2; /* Presign again, with other checksums. */
+    } else if (request->error.cause != S3_OK) {
         probe->error = request->error;
         check->is_cleaning_up |= request->error.cause != S3_E_NO_PERMISSION;
     }
@@ -134,10 +146,7 @@ static void step_done(struct s3_request *request)
 
 int s3_check_start(struct s3_check *check, const char *prefix, struct s3_error *ret_error)
 {
-    const struct http_data data = {
-        .kind = HTTP_DATA_MEMORY, .memory = check->written, .size = sizeof check->written};
     const size_t n = strlen(prefix);
-    const atomic_bool never = false;
     int rv;
     if (n > PREFIX_MAX)
         return s3_error_set(ret_error, S3_E_INVALID, "the prefix is longer than %zu bytes", PREFIX_MAX);
@@ -149,7 +158,7 @@ int s3_check_start(struct s3_check *check, const char *prefix, struct s3_error *
         sodium_bin2hex(end, 2 * sizeof id + 1, id, sizeof id);
     }
     randombytes_buf(check->written, sizeof check->written);
-    rv = s3_digest_compute(&data, &never, &check->digest, ret_error);
+    rv = compute_digest(check, ret_error);
     if (rv == 0)
         advance_check(check);
     return rv;

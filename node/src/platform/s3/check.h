@@ -6,7 +6,7 @@
 #ifndef S3_CHECK_H
 #define S3_CHECK_H
 
-#include "platform/s3/client.h"
+#include "platform/s3/negotiation.h"
 
 #define S3_CHECK_OBJECTS_N   2
 #define S3_CHECK_OBJECT_SIZE 4096
@@ -42,6 +42,7 @@ struct s3_check {
     size_t step;
     bool is_cleaning_up;
     uint8_t written[S3_CHECK_OBJECT_SIZE], read[S3_CHECK_OBJECT_SIZE];
+    struct s3_negotiation negotiation;
     struct s3_digest digest;
     struct replica_buffer url;
     struct s3_request request;
@@ -57,7 +58,7 @@ void s3_check_cancel(struct s3_check *check);
 const struct s3_error *s3_check_verdict(const struct s3_check *check);
 /* "list", "presigned_put" and so on. */
 const char *s3_check_probe_name(enum s3_probe probe);
-/* The IAM action that the probe needs. */
+/* The IAM action that the probe needs of S3. */
 const char *s3_check_probe_permission(enum s3_probe probe);
 
 #endif

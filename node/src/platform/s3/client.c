@@ -12,7 +12,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#define HASHERS_MAX 8 /* MD5 limits each to some hundred MB/s */
+#define THROTTLE_MS (5 * 60 * 1000) /* S3 scales a busy prefix gradually. */
+#define HASHERS_MAX 8               /* MD5 limits each to some hundred MB/s */
 
 struct s3_client {
     struct node_loop *loop;
@@ -71,6 +72,7 @@ static bool prepare_attempt(struct http_request *http)
     const struct s3_credentials *credentials = NULL;
     if (request->before_attempt != NULL)
         request->before_attempt(request);
+    http->throttle_ms = request->outlasts_throttling && client->settings.http.attempts == 0 ? THROTTLE_MS : 0;
     if (needs_credentials(request)) {
         (void)s3_provider_is_ready(client->provider); /* a long queue also keeps them renewed */
         credentials = s3_provider_credentials(client->provider);
@@ -188,8 +190,8 @@ static void run_hashing(struct node_job *job)
 {
     struct s3_request *request = request_of_job(job);
     const struct http_data body = s3_request_body(request);
-    (void)s3_digest_compute(&body, &request->internal.is_cancelled, &request->internal.digest,
-                            &request->error);
+    (void)s3_digest_compute(&body, S3_CHECKSUMS_BOTH, &request->internal.is_cancelled,
+                            &request->internal.digest, &request->error);
 }
 
 static void hashing_done(struct node_job *job)

@@ -91,6 +91,9 @@ struct s3_request {
     unsigned part;                  /* from 1 to S3_PARTS_MAX */
     char (*etags)[S3_ETAG_MAX + 1]; /* of all parts, in order */
     size_t etags_n;
+    /* Retry for minutes while the server throttles, unless the user has limited the attempts. The caller may clear
+     * it at any time. */
+    bool outlasts_throttling;
 
     /* Optional, on the loop before each attempt. It may change offset and data.size, to resume a download. */
     void (*before_attempt)(struct s3_request *request);

@@ -1,6 +1,7 @@
 #include "platform/s3/diagnose.h"
 
 #include "platform/http/format.h"
+#include "platform/s3/request.h"
 
 #include <stdlib.h>
 
@@ -20,6 +21,7 @@ static const struct {
     {"AccessDenied", "Invalid signature", S3_E_WRONG_CREDENTIALS}, /* Garage */
     {"AccessDenied", "No such key", S3_E_WRONG_CREDENTIALS},       /* Garage */
     {"ExpiredToken", NULL, S3_E_EXPIRED},
+    {"ExpiredRequest", NULL, S3_E_EXPIRED}, /* R2 */
     {"TokenRefreshRequired", NULL, S3_E_EXPIRED},
     {"AccessDenied", "has expired", S3_E_EXPIRED},
     {"InvalidRequest", "Date is too old", S3_E_EXPIRED}, /* Garage */
@@ -49,7 +51,19 @@ static const struct {
     {"SlowDown", NULL, S3_E_UNAVAILABLE},
     {"ServiceUnavailable", NULL, S3_E_UNAVAILABLE},
     {"RequestTimeout", NULL, S3_E_UNAVAILABLE},
+    {"ClientDisconnect", NULL, S3_E_UNAVAILABLE}, /* R2 */
+    {"KMS.ThrottlingException", NULL, S3_E_UNAVAILABLE},
     {"OperationAborted", NULL, S3_E_UNAVAILABLE},
+};
+
+/* Refusals that their cause alone would describe wrongly or vaguely. */
+static const struct {
+    const char *code, *explanation;
+} REFUSALS[] = {
+    {"InvalidObjectState",
+     "the object is archived, for example in Glacier; restore it first (aws s3api restore-object)"},
+    {"ObjectLockedByBucketPolicy",
+     "a lock rule of the bucket protects the object; exempt this prefix from the rule"},
 };
 
 static const struct {
@@ -73,6 +87,16 @@ static const struct {
 const char *s3_diagnose_permission(enum s3_operation operation)
 {
     return OPERATIONS[operation].permission;
+}
+
+/* S3 calls KMS in the requester's name, and only the text of its refusal tells the two services apart. */
+static const char *missing_permission(const struct s3_request *request)
+{
+    static const char *const KMS_ACTIONS[] = {"kms:GenerateDataKey", "kms:Decrypt"};
+    for (size_t i = 0; i < sizeof KMS_ACTIONS / sizeof KMS_ACTIONS[0]; i++)
+        if (strstr(request->internal.answer.text, KMS_ACTIONS[i]) != NULL)
+            return KMS_ACTIONS[i];
+    return s3_diagnose_permission(request->operation);
 }
 
 /* How far this machine's clock is ahead of the server's; 0 if the server does not say. */
@@ -152,7 +176,7 @@ static void explain_identity(const struct s3_request *request, const struct s3_o
                     "the presigned URL does not match the request, or was signed with wrong credentials");
     else if (request->url != NULL)
         http_format(out, "the signer lacks the permission %s, or the bucket's policy forbids presigned URLs",
-                    s3_diagnose_permission(request->operation));
+                    missing_permission(request));
     else if (origin == NULL)
         http_format(out, "the bucket does not allow anonymous access; " S3_CHAIN_ADVICE);
     else if (cause == S3_E_EXPIRED)
@@ -164,7 +188,7 @@ static void explain_identity(const struct s3_request *request, const struct s3_o
             origin->text);
     else
         http_format(out, "the credentials from %s lack the permission %s", origin->text,
-                    s3_diagnose_permission(request->operation));
+                    missing_permission(request));
 }
 
 static void explain_region(const struct s3_internal *internal, struct replica_buffer *out)
@@ -205,12 +229,37 @@ static const char *plain_explanation(const struct s3_request *request)
     }
 }
 
+/* NULL if the error code says no more than the cause. */
+static const char *specific_explanation(const struct s3_request *request)
+{
+    const struct s3_answer *answer = &request->internal.answer;
+    for (size_t i = 0; i < sizeof REFUSALS / sizeof REFUSALS[0]; i++)
+        if (strcmp(answer->code, REFUSALS[i].code) == 0)
+            return REFUSALS[i].explanation;
+    if (request->error.cause == S3_E_OTHER && s3_answer_is_from_kms(answer))
+        return "the server cannot use the KMS key; check that it is enabled and in the bucket's region";
+    return NULL;
+}
+
+/* A missing header is refused like a missing permission. */
+static const char *advice_on_denial(const struct s3_request *request)
+{
+    if (strncmp(missing_permission(request), "kms:", 4) == 0)
+        return "; grant it on the bucket's KMS key";
+    if (s3_request_creates_object(request) && strstr(request->internal.answer.text, "explicit deny") != NULL)
+        return "; if a policy requires encryption headers, set AWS_SERVER_SIDE_ENCRYPTION";
+    return request->operation == S3_LIST ? "; a requester-pays bucket needs AWS_REQUEST_PAYER=true" : "";
+}
+
 static void explain_response(const struct s3_request *request, const struct s3_origin *origin,
                              struct replica_buffer *out)
 {
     const struct s3_internal *internal = &request->internal;
     const enum s3_cause cause = request->error.cause;
-    if (cause == S3_E_WRONG_CREDENTIALS || cause == S3_E_EXPIRED || cause == S3_E_NO_PERMISSION)
+    const char *specific = specific_explanation(request);
+    if (specific != NULL)
+        http_format(out, "%s", specific);
+    else if (cause == S3_E_WRONG_CREDENTIALS || cause == S3_E_EXPIRED || cause == S3_E_NO_PERMISSION)
         explain_identity(request, origin, out);
     else if (cause == S3_E_CLOCK_SKEW)
         explain_clock(request, out);
@@ -220,6 +269,8 @@ static void explain_response(const struct s3_request *request, const struct s3_o
         http_format(out, "%s", plain_explanation(request));
     http_format(out, " (HTTP %u%s%s)", internal->http.response.status,
                 internal->answer.code[0] != '\0' ? " " : "", internal->answer.code);
+    if (cause == S3_E_NO_PERMISSION)
+        http_format(out, "%s", advice_on_denial(request));
 }
 
 void s3_diagnose_explain(struct s3_request *request, const struct s3_origin *origin)
@@ -245,5 +296,7 @@ void s3_diagnose_explain(struct s3_request *request, const struct s3_origin *ori
     s3_error_set(&request->error, http->failure == HTTP_OK ? request->error.cause : CAUSES[http->failure],
                  "%s", http_format_text(&text));
     request->error.local_errno = http->local_errno;
+    if (request->error.cause == S3_E_NO_PERMISSION)
+        request->error.permission = missing_permission(request);
     replica_buffer_close(&text);
 }

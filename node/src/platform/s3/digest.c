@@ -7,13 +7,14 @@
 #define PIECE_SIZE (64 * 1024) /* stays in the CPU's cache for the second hash */
 
 struct s3_digest_state {
-    EVP_MD_CTX *sha256;
-    EVP_MD_CTX *md5; /* NULL if it is omitted */
+    EVP_MD_CTX *sha256, *md5; /* NULL if it is omitted */
 };
 
-bool s3_digest_has_md5(const struct s3_digest *digest)
+enum s3_checksums s3_digest_checksums(const struct s3_digest *digest)
 {
-    return !sodium_is_zero(digest->md5, sizeof digest->md5);
+    if (sodium_is_zero(digest->md5, sizeof digest->md5))
+        return S3_CHECKSUMS_SHA256;
+    return sodium_is_zero(digest->sha256, sizeof digest->sha256) ? S3_CHECKSUMS_MD5 : S3_CHECKSUMS_BOTH;
 }
 
 static int fail_hashing(struct s3_error *error)
@@ -22,15 +23,17 @@ static int fail_hashing(struct s3_error *error)
                         "cannot compute checksums: OpenSSL is out of memory or does not allow MD5");
 }
 
-int s3_digest_new(struct s3_digest_state **ret_state, struct s3_error *ret_error)
+static bool start_hash(const EVP_MD *algorithm, EVP_MD_CTX **context)
 {
-    struct s3_digest_state *state = malloc(sizeof *state);
-    if (state == NULL)
-        return fail_hashing(ret_error);
-    *state = (struct s3_digest_state){EVP_MD_CTX_new(), EVP_MD_CTX_new()};
-    if (state->sha256 == NULL || state->md5 == NULL ||
-        !EVP_DigestInit_ex2(state->sha256, EVP_sha256(), NULL) ||
-        !EVP_DigestInit_ex2(state->md5, EVP_md5(), NULL)) {
+    *context = EVP_MD_CTX_new();
+    return *context != NULL && EVP_DigestInit_ex2(*context, algorithm, NULL);
+}
+
+int s3_digest_new(enum s3_checksums checksums, struct s3_digest_state **ret_state, struct s3_error *ret_error)
+{
+    struct s3_digest_state *state = calloc(1, sizeof *state);
+    if (state == NULL || (checksums != S3_CHECKSUMS_MD5 && !start_hash(EVP_sha256(), &state->sha256)) ||
+        (checksums != S3_CHECKSUMS_SHA256 && !start_hash(EVP_md5(), &state->md5))) {
         s3_digest_destroy(&state);
         return fail_hashing(ret_error);
     }
@@ -38,15 +41,9 @@ int s3_digest_new(struct s3_digest_state **ret_state, struct s3_error *ret_error
     return 0;
 }
 
-void s3_digest_omit_md5(struct s3_digest_state *state)
-{
-    EVP_MD_CTX_free(state->md5);
-    state->md5 = NULL;
-}
-
 int s3_digest_add(struct s3_digest_state *state, const void *bytes, size_t n, struct s3_error *ret_error)
 {
-    return EVP_DigestUpdate(state->sha256, bytes, n) &&
+    return (state->sha256 == NULL || EVP_DigestUpdate(state->sha256, bytes, n)) &&
                    (state->md5 == NULL || EVP_DigestUpdate(state->md5, bytes, n))
                ? 0
                : fail_hashing(ret_error);
@@ -55,7 +52,7 @@ int s3_digest_add(struct s3_digest_state *state, const void *bytes, size_t n, st
 int s3_digest_finish(struct s3_digest_state *state, struct s3_digest *ret_digest, struct s3_error *ret_error)
 {
     *ret_digest = (struct s3_digest){0};
-    return EVP_DigestFinal_ex(state->sha256, ret_digest->sha256, NULL) &&
+    return (state->sha256 == NULL || EVP_DigestFinal_ex(state->sha256, ret_digest->sha256, NULL)) &&
                    (state->md5 == NULL || EVP_DigestFinal_ex(state->md5, ret_digest->md5, NULL))
                ? 0
                : fail_hashing(ret_error);
@@ -90,11 +87,11 @@ static int hash_pieces(const struct http_data *data, const atomic_bool *stop, st
     return rv;
 }
 
-int s3_digest_compute(const struct http_data *data, const atomic_bool *stop, struct s3_digest *ret_digest,
-                      struct s3_error *ret_error)
+int s3_digest_compute(const struct http_data *data, enum s3_checksums checksums, const atomic_bool *stop,
+                      struct s3_digest *ret_digest, struct s3_error *ret_error)
 {
     struct s3_digest_state *state = NULL;
-    int rv = s3_digest_new(&state, ret_error);
+    int rv = s3_digest_new(checksums, &state, ret_error);
     if (rv == 0)
         rv = hash_pieces(data, stop, state, ret_error);
     if (rv == 0)

@@ -19,6 +19,7 @@ int s3_error_set(struct s3_error *error, enum s3_cause cause, const char *format
     va_list arguments;
     error->cause = cause;
     error->local_errno = 0;
+    error->permission = NULL;
     va_start(arguments, format);
     vsnprintf(error->message, sizeof error->message, format, arguments);
     va_end(arguments);

@@ -38,6 +38,7 @@ enum s3_cause {
 struct s3_error {
     enum s3_cause cause;
     int local_errno;              /* with LOCAL, if the caller's file failed during a transfer; else 0 */
+    const char *permission;       /* with NO_PERMISSION from a server: the missing IAM action (static) */
     char message[S3_MESSAGE_MAX]; /* what failed, why, and what to do */
 };
 

@@ -94,12 +94,23 @@ const char *s3_profile_in_file(const struct s3_profile *profile, enum s3_profile
     return unless_empty(find_key(profile, file, parent, key));
 }
 
-const char *s3_profile_setting(const struct s3_profile *profile, const char *variable, const char *key)
+static const char *find_setting(const struct s3_profile *profile, const char *variable, const char *parent,
+                                const char *key)
 {
     const char *value = variable != NULL ? s3_profile_variable(variable) : NULL;
     for (enum s3_profile_file file = 0; value == NULL && file < S3_FILES_N; file++)
-        value = s3_profile_in_file(profile, file, "", key);
+        value = s3_profile_in_file(profile, file, parent, key);
     return value;
+}
+
+const char *s3_profile_setting(const struct s3_profile *profile, const char *variable, const char *key)
+{
+    return find_setting(profile, variable, "", key);
+}
+
+const char *s3_profile_s3_setting(const struct s3_profile *profile, const char *variable, const char *key)
+{
+    return find_setting(profile, variable, "s3", key);
 }
 
 const char *s3_profile_endpoint(const struct s3_profile *profile, const char *variable, const char *service)

@@ -31,6 +31,8 @@ const char *s3_profile_in_file(const struct s3_profile *profile, enum s3_profile
                                const char *parent, const char *key);
 /* The variable (which may be NULL), else the key in the credentials file, else in the config file. */
 const char *s3_profile_setting(const struct s3_profile *profile, const char *variable, const char *key);
+/* The same for a key that is nested under "s3 =". */
+const char *s3_profile_s3_setting(const struct s3_profile *profile, const char *variable, const char *key);
 /* The endpoint of a service ("s3"): its own variable, AWS_ENDPOINT_URL, the [services] section, the profile. */
 const char *s3_profile_endpoint(const struct s3_profile *profile, const char *variable, const char *service);
 

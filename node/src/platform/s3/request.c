@@ -108,6 +108,12 @@ struct http_data s3_request_body(const struct s3_request *request)
                                                                                 : (struct http_data){0};
 }
 
+bool s3_request_creates_object(const struct s3_request *request)
+{
+    return request->operation == S3_PUT || request->operation == S3_COPY ||
+           request->operation == S3_UPLOAD_CREATE;
+}
+
 /* The URL */
 
 static void add_parameter(struct replica_buffer *url, const char *name, const char *value)
@@ -175,11 +181,14 @@ static void put_checksum(struct s3_internal *internal, const char *name, const u
 }
 
 /* A presigned URL does not sign the body. These headers bind it, as far as the server verifies them. */
-static void put_presigned_checksums(struct s3_internal *internal)
+static void put_presigned_checksums(struct s3_internal *internal, bool requires_sha256)
 {
-    if (s3_digest_has_md5(&internal->digest))
+    const enum s3_checksums checksums = s3_digest_checksums(&internal->digest);
+    if (checksums != S3_CHECKSUMS_SHA256)
         put_checksum(internal, "content-md5", internal->digest.md5, sizeof internal->digest.md5);
-    put_checksum(internal, "x-amz-checksum-sha256", internal->digest.sha256, sizeof internal->digest.sha256);
+    if (checksums != S3_CHECKSUMS_MD5 || requires_sha256)
+        put_checksum(internal, "x-amz-checksum-sha256", internal->digest.sha256,
+                     sizeof internal->digest.sha256);
 }
 
 /* AWS refuses x-amz- headers that are not signed, but MinIO obeys them. The holder of a URL could turn its upload into a copy of any
@@ -189,6 +198,44 @@ static void put_presigned_guards(struct s3_internal *internal)
 {
     put_header(internal, COPY_GUARD, "\"never\"");
     put_header(internal, "x-amz-meta-snowball-auto-extract", "false");
+}
+
+static void put_encryption(struct s3_internal *internal, const struct s3_encryption *encryption)
+{
+    if (encryption->algorithm[0] != '\0')
+        put_header(internal, "x-amz-server-side-encryption", encryption->algorithm);
+    if (encryption->kms_key[0] != '\0')
+        put_header(internal, "x-amz-server-side-encryption-aws-kms-key-id", encryption->kms_key);
+}
+
+/* A bucket policy sees the encryption only in headers, and the holder of a URL lacks the signer's settings. The URL
+ * therefore ends with the fragment "#ALGORITHM,KEY", which is never sent to the server. */
+static void append_encryption(struct replica_buffer *url, const struct s3_encryption *encryption)
+{
+    if (encryption->algorithm[0] != '\0')
+        http_format(url, "#%s,%s", encryption->algorithm, encryption->kms_key);
+}
+
+static struct s3_encryption encryption_of_url(const char *url)
+{
+    const char *fragment = strchr(url, '#'), *comma = fragment != NULL ? strchr(fragment, ',') : NULL;
+    struct s3_encryption encryption = {0};
+    if (comma != NULL) {
+        snprintf(encryption.algorithm, sizeof encryption.algorithm, "%.*s", (int)(comma - fragment - 1),
+                 fragment + 1);
+        snprintf(encryption.kms_key, sizeof encryption.kms_key, "%s", comma + 1);
+    }
+    return encryption;
+}
+
+/* Repeats the headers that s3_request_presign has signed. */
+static void put_presigned_headers(struct s3_request *request)
+{
+    const struct s3_encryption encryption = encryption_of_url(request->url);
+    put_presigned_checksums(&request->internal, false);
+    put_encryption(&request->internal, &encryption);
+    if (strstr(request->url, "%3B" COPY_GUARD) != NULL)
+        put_presigned_guards(&request->internal);
 }
 
 static void put_copy_source(struct s3_request *request)
@@ -234,20 +281,22 @@ static void put_signature(struct s3_request *request, const struct s3_credential
     http_format_wipe(&authorization);
 }
 
-static void put_operation_headers(struct s3_request *request)
+static void put_operation_headers(struct s3_request *request, const struct s3_settings *settings)
 {
+    const enum s3_operation operation = request->operation;
     struct s3_internal *internal = &request->internal;
     if (request->if_match != NULL)
         put_header(internal, "if-match", request->if_match);
     if (request->content != NULL)
         put_header(internal, S3_CONTENT_HEADER, request->content);
-    if (request->operation == S3_PUT && request->url != NULL &&
-        strstr(request->url, "%3B" COPY_GUARD) != NULL)
-        put_presigned_guards(internal);
-    if (request->operation == S3_COPY)
+    if (request->url == NULL && settings->is_payer)
+        put_header(internal, "x-amz-request-payer", "requester");
+    if (request->url == NULL && s3_request_creates_object(request))
+        put_encryption(internal, &settings->encryption);
+    if (operation == S3_COPY)
         put_copy_source(request);
-    else if (request->operation == S3_PUT && request->url != NULL)
-        put_presigned_checksums(internal);
+    else if (operation == S3_PUT && request->url != NULL)
+        put_presigned_headers(request);
     else if (s3_request_body(request).kind != HTTP_DATA_NONE)
         put_checksum(internal, "content-md5", internal->digest.md5, sizeof internal->digest.md5);
 }
@@ -283,7 +332,7 @@ int s3_request_build(struct s3_request *request, const struct s3_settings *setti
     internal->http.headers_n = 0;
     http_format_wipe(&internal->header_values);
     set_bodies(request);
-    put_operation_headers(request);
+    put_operation_headers(request, settings);
     if (credentials != NULL)
         put_signature(request, credentials);
     return internal->header_values.failed ? REPLICA_E_NOMEM : 0;
@@ -298,10 +347,13 @@ int s3_request_presign(struct s3_request *request, const struct s3_settings *set
     struct s3_sigv4_request signing;
     assert(request->valid_s > 0 && request->valid_s <= S3_PRESIGN_S_MAX);
     if (request->operation == S3_PRESIGN_PUT) {
+        const bool is_aws =
+            settings->endpoint[0] == '\0' || strstr(settings->endpoint, ".amazonaws.com") != NULL;
         snprintf(size, sizeof size, "%" PRIu64, request->data.size);
         put_header(internal, "content-length", size);
-        put_presigned_checksums(internal);
-        if (settings->endpoint[0] != '\0' && strstr(settings->endpoint, ".amazonaws.com") == NULL)
+        put_presigned_checksums(internal, is_aws);
+        put_encryption(internal, &settings->encryption);
+        if (!is_aws)
             put_presigned_guards(internal);
     }
     if (internal->header_values.failed || build_url(request, settings) != 0)
@@ -311,5 +363,10 @@ int s3_request_presign(struct s3_request *request, const struct s3_settings *set
         request->result.expires_ms = credentials->expires_ms;
     s3_sigv4_time(now_ms, time);
     signing = describe_for_signing(request, METHODS[request->operation], time);
-    return s3_sigv4_presign(&signing, request->valid_s, credentials, &request->result.url);
+    if (s3_sigv4_presign(&signing, request->valid_s, settings->is_payer, credentials, &request->result.url) !=
+        0)
+        return REPLICA_E_NOMEM;
+    if (request->operation == S3_PRESIGN_PUT)
+        append_encryption(&request->result.url, &settings->encryption);
+    return request->result.url.failed ? REPLICA_E_NOMEM : 0;
 }

@@ -10,6 +10,8 @@ int s3_request_init(struct s3_request *request);
 void s3_request_release(struct s3_request *request);
 /* The body that is uploaded; of kind HTTP_DATA_NONE if there is none. */
 struct http_data s3_request_body(const struct s3_request *request);
+/* Whether the request determines the properties of a new object, such as its encryption. */
+bool s3_request_creates_object(const struct s3_request *request);
 
 /* Fills in request->internal.http for the next attempt. credentials: NULL to leave it unsigned. Errors: NOMEM. */
 int s3_request_build(struct s3_request *request, const struct s3_settings *settings,

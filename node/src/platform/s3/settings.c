@@ -6,13 +6,15 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
-#define COUNT_MAX 100
+#define COUNT_MAX       100
+#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 bool s3_settings_is_region(const char *text)
 {
-    const size_t n = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
+    const size_t n = strspn(text, NAME_CHARACTERS);
     return n > 0 && n <= S3_REGION_MAX && text[n] == '\0';
 }
 
@@ -59,8 +61,7 @@ static int read_region(const struct s3_profile *profile, struct s3_settings *set
 
 static int read_style(const struct s3_profile *profile, struct s3_settings *settings, struct s3_error *error)
 {
-    const char *style = s3_profile_variable("AWS_S3_ADDRESSING_STYLE");
-    style = style != NULL ? style : s3_profile_in_file(profile, S3_CONFIG_FILE, "s3", "addressing_style");
+    const char *style = s3_profile_s3_setting(profile, "AWS_S3_ADDRESSING_STYLE", "addressing_style");
     if (style == NULL || strcmp(style, "auto") == 0)
         return 0;
     if (strcmp(style, "path") != 0 && strcmp(style, "virtual") != 0)
@@ -87,6 +88,50 @@ static int read_ca_file(const struct s3_profile *profile, struct s3_settings *se
     return 0;
 }
 
+static int parse_switch(const char *text, const char *what, bool *ret_is_on, struct s3_error *error)
+{
+    if (text != NULL && strcasecmp(text, "true") != 0 && strcasecmp(text, "false") != 0)
+        return s3_error_set(error, S3_E_INVALID, "%s must be true or false, not \"%s\"", what, text);
+    *ret_is_on = text != NULL && strcasecmp(text, "true") == 0;
+    return 0;
+}
+
+static int read_switches(const struct s3_profile *profile, struct s3_settings *settings,
+                         struct s3_error *error)
+{
+    const char *fips = s3_profile_setting(profile, "AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint");
+    const char *payer = s3_profile_s3_setting(profile, "AWS_REQUEST_PAYER", "request_payer");
+    const int rv =
+        parse_switch(fips, "AWS_USE_FIPS_ENDPOINT or use_fips_endpoint", &settings->uses_fips, error);
+    if (payer != NULL && strcasecmp(payer, "requester") == 0)
+        payer = "true";
+    return rv != 0 ? rv
+                   : parse_switch(payer, "AWS_REQUEST_PAYER or request_payer", &settings->is_payer, error);
+}
+
+static int read_encryption(const struct s3_profile *profile, struct s3_encryption *encryption,
+                           struct s3_error *error)
+{
+    const char *algorithm =
+        s3_profile_s3_setting(profile, "AWS_SERVER_SIDE_ENCRYPTION", "server_side_encryption");
+    const char *key = s3_profile_s3_setting(profile, "AWS_SSE_KMS_KEY_ID", "sse_kms_key_id");
+    bool uses_kms;
+    if (algorithm == NULL && key == NULL)
+        return 0;
+    algorithm = algorithm != NULL ? algorithm : "aws:kms";
+    uses_kms = strcmp(algorithm, "aws:kms") == 0 || strcmp(algorithm, "aws:kms:dsse") == 0;
+    if (!uses_kms && (strcmp(algorithm, "AES256") != 0 || key != NULL))
+        return s3_error_set(error, S3_E_INVALID,
+                            "AWS_SERVER_SIDE_ENCRYPTION or server_side_encryption must be aws:kms, "
+                            "aws:kms:dsse, or AES256 without a KMS key");
+    if (key != NULL && (strlen(key) > S3_KMS_KEY_MAX || key[strspn(key, NAME_CHARACTERS ":/.")] != '\0'))
+        return s3_error_set(error, S3_E_INVALID,
+                            "AWS_SSE_KMS_KEY_ID or sse_kms_key_id must be the id, alias or ARN of a key");
+    strcpy(encryption->algorithm, algorithm);
+    strcpy(encryption->kms_key, key != NULL ? key : "");
+    return 0;
+}
+
 static int read_settings(const struct s3_profile *profile, struct s3_settings *settings,
                          struct s3_error *error)
 {
@@ -101,6 +146,10 @@ static int read_settings(const struct s3_profile *profile, struct s3_settings *s
                                      error);
     if (rv == 0)
         rv = read_style(profile, settings, error);
+    if (rv == 0)
+        rv = read_switches(profile, settings, error);
+    if (rv == 0)
+        rv = read_encryption(profile, &settings->encryption, error);
     return rv != 0 ? rv : read_ca_file(profile, settings, error);
 }
 

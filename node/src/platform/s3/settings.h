@@ -10,6 +10,7 @@
 
 #define S3_REGION_MAX   63 /* it becomes a DNS label */
 #define S3_ENDPOINT_MAX 511
+#define S3_KMS_KEY_MAX  511 /* The ARN of a key or an alias is shorter. */
 
 enum s3_style {
     S3_STYLE_AUTO, /* virtual-host style at AWS, path style at a configured endpoint */
@@ -17,12 +18,21 @@ enum s3_style {
     S3_STYLE_VIRTUAL,
 };
 
+/* The server-side encryption that uploads request. An empty text leaves the choice to the bucket. */
+struct s3_encryption {
+    char algorithm[sizeof "aws:kms:dsse"];
+    char kms_key[S3_KMS_KEY_MAX + 1];
+};
+
 struct s3_settings {
     char endpoint[S3_ENDPOINT_MAX + 1]; /* a valid URL without a trailing "/"; empty: AWS */
     char region[S3_REGION_MAX + 1];
     enum s3_style style;
-    char ca_file[PATH_MAX];   /* empty: the system's certificates */
-    bool is_anonymous;        /* send unsigned requests, for public buckets */
+    char ca_file[PATH_MAX]; /* empty: the system's certificates */
+    bool is_anonymous;      /* send unsigned requests, for public buckets */
+    bool uses_fips;         /* AWS's FIPS endpoints, unless an endpoint is configured */
+    bool is_payer;          /* accept the charges of requester-pays buckets */
+    struct s3_encryption encryption;
     struct http_options http; /* its ca_file is ignored */
 };
 

@@ -133,7 +133,7 @@ int s3_sigv4_authorize(const struct s3_sigv4_request *request, const char *paylo
     return signer_close(&signer, out);
 }
 
-int s3_sigv4_presign(const struct s3_sigv4_request *request, uint32_t valid_s,
+int s3_sigv4_presign(const struct s3_sigv4_request *request, uint32_t valid_s, bool is_payer,
                      const struct s3_credentials *credentials, struct replica_buffer *out)
 {
     struct replica_buffer query = {0};
@@ -151,6 +151,8 @@ int s3_sigv4_presign(const struct s3_sigv4_request *request, uint32_t valid_s,
     }
     http_format(&query, "&X-Amz-SignedHeaders=");
     http_url_encode(&query, http_format_text(&signer.names));
+    if (is_payer)
+        http_format(&query, "&x-amz-request-payer=requester");
     http_format(out, "%s?%s&X-Amz-Signature=", request->url, http_format_text(&query));
     add_signature(&signer, http_format_text(&query), "UNSIGNED-PAYLOAD", credentials->secret, out);
     out->failed |= query.failed;

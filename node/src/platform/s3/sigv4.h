@@ -26,8 +26,8 @@ void s3_sigv4_time(uint64_t wall_ms, char ret_time[S3_SIGV4_TIME_SIZE]);
 int s3_sigv4_authorize(const struct s3_sigv4_request *request, const char *payload_hash,
                        const struct s3_credentials *credentials, struct replica_buffer *out);
 /* Appends a URL that allows this one request, with exactly these headers, for valid_s. request->url has no query.
- * Errors: NOMEM. */
-int s3_sigv4_presign(const struct s3_sigv4_request *request, uint32_t valid_s,
+ * With is_payer, the signer accepts the charges of a requester-pays bucket. Errors: NOMEM. */
+int s3_sigv4_presign(const struct s3_sigv4_request *request, uint32_t valid_s, bool is_payer,
                      const struct s3_credentials *credentials, struct replica_buffer *out);
 
 #endif

@@ -77,7 +77,7 @@ static int load(void)
     s3_profile_close(&profile);
     if (rv == 0)
         rv = s3_profile_load(&profile, &error);
-    return rv != 0 ? rv : s3_chain_choose(&profile, settings.region, &source, &error);
+    return rv != 0 ? rv : s3_chain_choose(&profile, &settings, &source, &error);
 }
 
 static void assert_source(enum s3_source_kind kind)
@@ -248,6 +248,48 @@ static void test_the_url_of_an_object(void **state)
     assert_url("http://[::1]:9000", S3_STYLE_VIRTUAL, "", "s3://b/k", "http://[::1]:9000/b/k");
 }
 
+static void assert_endpoints(const char *region, const char *s3, const char *sts)
+{
+    struct replica_buffer url = {0};
+    setenv("AWS_REGION", region, 1);
+    assert_source(S3_SOURCE_WEB_IDENTITY);
+    s3_address_endpoint(&settings, &(struct s3_bucket){.name = "b"}, &url);
+    assert_string_equal(http_format_text(&url), s3);
+    assert_string_equal(source.url, sts);
+    replica_buffer_close(&url);
+}
+
+/* The names are those of botocore's endpoints.json. */
+static void test_fips_endpoints(void **state)
+{
+    (void)state;
+    write_config("[default]\nuse_fips_endpoint = True\nrole_arn = role\nweb_identity_token_file = token\n");
+    assert_endpoints("us-east-2", "https://s3-fips.us-east-2.amazonaws.com",
+                     "https://sts-fips.us-east-2.amazonaws.com");
+    assert_endpoints("us-gov-west-1", "https://s3-fips.us-gov-west-1.amazonaws.com",
+                     "https://sts.us-gov-west-1.amazonaws.com");
+    setenv("AWS_ENDPOINT_URL_S3", "https://s3.test", 1);
+    assert_endpoints("us-east-2", "https://s3.test", "https://sts-fips.us-east-2.amazonaws.com");
+    setenv("AWS_USE_FIPS_ENDPOINT", "false", 1);
+    assert_endpoints("us-east-2", "https://s3.test", "https://sts.us-east-2.amazonaws.com");
+    setenv("AWS_USE_FIPS_ENDPOINT", "yes", 1);
+    assert_refused("true or false");
+}
+
+static void test_encryption_and_payer(void **state)
+{
+    (void)state;
+    write_config("[default]\n" KEYS "s3 =\n  sse_kms_key_id = alias/k\n  request_payer = requester\n");
+    assert_source(S3_SOURCE_PROFILE);
+    assert_true(settings.is_payer);
+    assert_string_equal(settings.encryption.algorithm, "aws:kms");
+    assert_string_equal(settings.encryption.kms_key, "alias/k");
+    setenv("AWS_SSE_KMS_KEY_ID", "two words", 1);
+    assert_refused("alias or ARN");
+    setenv("AWS_SERVER_SIDE_ENCRYPTION", "AES256", 1);
+    assert_refused("without a KMS key");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -260,6 +302,8 @@ int main(void)
         TEST(test_no_other_identity_replaces_an_unsupported_one),
         TEST(test_container_credentials_do_not_cross_a_network_in_clear),
         TEST(test_the_url_of_an_object),
+        TEST(test_fips_endpoints),
+        TEST(test_encryption_and_payer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

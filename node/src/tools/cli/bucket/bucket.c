@@ -148,7 +148,7 @@ static void print_check(struct session *session)
         const struct s3_probe_result *probe = &session->check.probes[which];
         printf("%-14s %s", s3_check_probe_name(which), status_of(probe));
         if (probe->error.cause == S3_E_NO_PERMISSION)
-            printf(": needs %s", s3_check_probe_permission(which));
+            printf(": needs %s", probe->error.permission);
         printf("\n");
     }
 }

@@ -63,6 +63,7 @@ static void fail_uploads(struct cli_uploader *uploader, int code)
     /* A cancelled CREATE could leave an upload whose id is unknown, and which cannot be aborted. */
     TAILQ_FOREACH(call, &uploader->calls, link)
     {
+        call->request.outlasts_throttling = false;
         if (call->request.operation != S3_UPLOAD_CREATE)
             s3_client_cancel(&call->request);
     }
@@ -83,6 +84,7 @@ static struct call *new_call(struct cli_uploader *uploader, struct object *objec
         (struct s3_request){.operation = operation,
                             .bucket = &uploader->bucket,
                             .data = {.kind = HTTP_DATA_MEMORY, .memory = call->body, .size = size},
+                            .outlasts_throttling = uploader->code == 0,
                             .done = on_response,
                             .context = call};
     if (object == NULL)

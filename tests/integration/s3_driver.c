@@ -1,6 +1,7 @@
 /* Drives the S3 and HTTP clients for the tests and benchmarks; buckets.py is its other end.
  *
  * usage: s3_driver OPTIONS_JSON
+ *        s3_driver --profile KEY...   prints one line with each value in AWS's files; "s3.KEY" is nested
  *
  * Each line of standard input is a JSON array of requests, which are submitted at once. When all are done, one line
  * of output has their results and the counters. An empty line in between cancels them. */
@@ -285,11 +286,29 @@ static void start_driver(const char *options_json)
     }
 }
 
+static int print_profile(char **keys)
+{
+    struct s3_profile profile;
+    struct s3_error error;
+    const int rv = s3_profile_load(&profile, &error);
+    if (rv != 0)
+        fprintf(stderr, "%s\n", error.message);
+    for (; rv == 0 && *keys != NULL; keys++) {
+        const char *value = strncmp(*keys, "s3.", 3) == 0 ? s3_profile_s3_setting(&profile, NULL, *keys + 3)
+                                                          : s3_profile_setting(&profile, NULL, *keys);
+        puts(value != NULL ? value : "");
+    }
+    s3_profile_close(&profile);
+    return rv != 0;
+}
+
 int main(int argc, char **argv)
 {
     struct node_watch *watch = NULL;
     char *line = NULL;
     size_t size = 0;
+    if (argc > 2 && strcmp(argv[1], "--profile") == 0)
+        return print_profile(argv + 2);
     assert(argc == 2);
     start_driver(argv[1]);
     if (node_loop_watch(driver.loop, STDIN_FILENO, EPOLLIN, cancel_all, NULL, &watch) != 0)

@@ -116,6 +116,8 @@ static int try_file(const struct chooser *chooser, enum s3_profile_file file)
                             profile->files[file].path,
                             source->key_id == NULL ? "aws_access_key_id" : "aws_secret_access_key");
     source->token = s3_profile_in_file(profile, file, "", "aws_session_token");
+    if (source->token == NULL) /* its older name */
+        source->token = s3_profile_in_file(profile, file, "", "aws_security_token");
     return select_source(source, S3_SOURCE_PROFILE, "profile %s in %s", profile->name,
                          profile->files[file].path);
 }

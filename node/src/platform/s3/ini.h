@@ -4,7 +4,11 @@
  *     region = eu-west-1   a key and its value; ":" works as well as "="
  *     s3 =                 a key without a value is the parent of the lines that are indented further
  *       addressing_style = path
+ *     credential_process = vault
+ *       --role lab         a line that is indented further continues the value, after a space
  *
+ * Unlike in botocore, an indented line that looks like a key or a header is one, because pasted text is often indented
+ * unevenly. Every section inherits from [DEFAULT].
  * Keys are case-insensitive. Quotes around a value and a comment after it are removed. */
 #ifndef S3_INI_H
 #define S3_INI_H
@@ -12,7 +16,7 @@
 #include <stddef.h>
 
 struct s3_ini_entry {
-    const char *type;    /* the first of two words in the section's header ("profile"), or "" */
+    const char *type;    /* the header's first word if it is "profile" or "services", or "" */
     const char *section; /* the rest of the header */
     const char *parent;  /* "" if there is none */
     const char *key;     /* "" in the entry that stands for the header itself */

@@ -119,6 +119,14 @@ static void test_files_as_people_save_them(void **state)
     write_credentials("[default]\naws_access_key_id = id\naws_secret_access_key = #pass#word;\n");
     assert_source(S3_SOURCE_PROFILE);
     assert_string_equal(source.secret, "#pass#word;");
+    write_credentials("[default]\n" KEYS "aws_security_token = old\n");
+    assert_source(S3_SOURCE_PROFILE);
+    assert_string_equal(source.token, "old");
+    write_credentials(
+        "[default]\ncredential_process = keys\\\n  --all\n  region = eu-west-1\n  [other]\n" KEYS);
+    assert_source(S3_SOURCE_PROCESS);
+    assert_string_equal(source.command, "keys --all");
+    assert_string_equal(settings.region, "eu-west-1");
 }
 
 static void test_a_broken_file_is_named_but_not_quoted(void **state)

@@ -86,7 +86,8 @@ static void read_statement(const uint8_t *data, size_t n)
     struct node_rights rights;
     uint8_t signature[NODE_SIGNATURE_SIZE], holder[NODE_PUBLIC_SIZE];
     size_t length;
-    node_chain_sign(&keyring->keys[0], "remora certificate 1", data, n, signature);
+    memcpy(signature, node_chain_sign(&keyring->keys[0], "remora certificate 1", data, n).signature,
+           sizeof signature);
     replica_buffer_init(&chain);
     replica_pack_array(&chain, 1);
     replica_pack_array(&chain, 2);
@@ -94,7 +95,7 @@ static void read_statement(const uint8_t *data, size_t n)
     replica_pack_bin(&chain, signature, sizeof signature);
     assert(!chain.failed);
     replica_pack_reader_init(&reader, chain.data, chain.size);
-    if (node_chain_check(keyring->keys[0].root, &reader, holder, &rights, &length) == 0) {
+    if (node_chain_check(keyring->keys[0].root, reader.data, reader.size, holder, &rights, &length) == 0) {
         assert(rights.principal.role >= GOSSIP_ROLE_CLIENT && rights.principal.role <= GOSSIP_ROLE_VOTER);
         assert(rights.principal.volumes_n <= GOSSIP_CREDENTIAL_VOLUMES_MAX);
     }
@@ -124,7 +125,8 @@ static void read_revocation(const uint8_t *data, size_t n)
 {
     struct replica_buffer list = {.size = 0};
     uint8_t signature[NODE_SIGNATURE_SIZE];
-    node_chain_sign(&keyring->keys[0], "remora revocation 1", data, n, signature);
+    memcpy(signature, node_chain_sign(&keyring->keys[0], "remora revocation 1", data, n).signature,
+           sizeof signature);
     replica_pack_array(&list, 1);
     replica_pack_array(&list, 3);
     replica_pack_bin(&list, keyring->keys[0].root, NODE_PUBLIC_SIZE);

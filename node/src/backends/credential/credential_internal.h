@@ -5,6 +5,7 @@
 
 #include "backends/credential/credential.h"
 #include "platform/process/complain.h"
+#include "replica/codec.h"
 
 #include <sodium.h>
 
@@ -45,6 +46,13 @@ struct node_keyring {
     struct node_key keys[NODE_KEYS_MAX];
 };
 
+/* An encoded record and its signature. */
+struct node_signed {
+    const uint8_t *statement; /* borrowed */
+    size_t size;
+    uint8_t signature[NODE_SIGNATURE_SIZE];
+};
+
 /* key.c */
 void node_key_close(struct node_key *key);
 /* The key of a new cluster. seed is copied. Errors: NOMEM. */
@@ -57,8 +65,12 @@ void node_key_format(const struct node_key *key, struct replica_buffer *out);
 /* chain.c */
 struct replica_id node_chain_id(const uint8_t public[NODE_PUBLIC_SIZE]);
 bool node_chain_name_is_valid(const char *text, size_t n);
-/* Reads one item. Anything but a valid name yields the empty name. */
-void node_chain_read_name(struct replica_pack_reader *reader, char ret_name[NODE_CREDENTIAL_NAME_MAX + 1]);
+/* Any item but a valid name is decoded as the empty name. */
+void node_chain_code_name(struct replica_codec *c, char name[NODE_CREDENTIAL_NAME_MAX + 1]);
+/* Two fields: a statement of at most max bytes, and its signature. */
+void node_chain_code_signed(struct replica_codec *c, struct node_signed *record, size_t max);
+/* Ends a record to which later versions may append, up to max fields in all. */
+void node_chain_code_end(struct replica_codec *c, size_t max);
 /* Appends a key that has these rights to their lineage. */
 void node_chain_add_key(struct node_rights *rights, const uint8_t public[NODE_PUBLIC_SIZE], const char *name);
 void node_chain_full_rights(struct node_rights *rights);
@@ -67,16 +79,14 @@ void node_chain_narrow_rights(struct node_rights *rights, const struct node_righ
 /* One more certificate, [statement, signature], signed by issuer for the key `subject`. */
 void node_chain_pack(const struct node_key *issuer, const uint8_t subject[NODE_PUBLIC_SIZE],
                      const struct node_rights *rights, struct replica_buffer *out);
-/* Reads and verifies a chain that begins at root. ret_public: who may sign under it; ret_rights: the
+/* Decodes and verifies a chain that begins at root. ret_public: who may sign under it; ret_rights: the
  * narrowest of all its certificates. Expiry is the caller's to compare. Errors: MALFORMED, DENIED. */
-int node_chain_check(const uint8_t root[NODE_PUBLIC_SIZE], struct replica_pack_reader *reader,
+int node_chain_check(const uint8_t root[NODE_PUBLIC_SIZE], const uint8_t *data, size_t n,
                      uint8_t ret_public[NODE_PUBLIC_SIZE], struct node_rights *ret_rights, size_t *ret_n);
-/* A bin of exactly that size. Errors: MALFORMED. */
-int node_chain_read_exactly(struct replica_pack_reader *reader, void *ret, size_t size);
 /* Signatures are over a purpose and the bytes, so that none can be taken for one of another purpose. */
-void node_chain_sign(const struct node_key *key, const char *purpose, const void *data, size_t n,
-                     uint8_t ret_signature[NODE_SIGNATURE_SIZE]);
-bool node_chain_verify(const uint8_t public[NODE_PUBLIC_SIZE], const char *purpose, const void *data,
-                       size_t n, const uint8_t signature[NODE_SIGNATURE_SIZE]);
+struct node_signed node_chain_sign(const struct node_key *key, const char *purpose, const void *data,
+                                   size_t n);
+bool node_chain_verify(const uint8_t public[NODE_PUBLIC_SIZE], const char *purpose,
+                       const struct node_signed *record);
 
 #endif

@@ -8,13 +8,12 @@
  *   remora-cluster-key-1   the seed
  *   remora-credential-1    MessagePack [cluster public key, gate seed, own seed, chain] */
 
-#define CLUSTER_WORD      "remora-cluster-key-1"
-#define CREDENTIAL_WORD   "remora-credential-1"
-#define GATE_PURPOSE      "remora gate 1"
-#define CHECK_SIZE        4
-#define PAYLOAD_SIZE_MAX  4096
-#define BASE64_VARIANT    sodium_base64_VARIANT_URLSAFE_NO_PADDING
-#define CREDENTIAL_FIELDS 4
+#define CLUSTER_WORD     "remora-cluster-key-1"
+#define CREDENTIAL_WORD  "remora-credential-1"
+#define GATE_PURPOSE     "remora gate 1"
+#define CHECK_SIZE       4
+#define PAYLOAD_SIZE_MAX 4096
+#define BASE64_VARIANT   sodium_base64_VARIANT_URLSAFE_NO_PADDING
 
 void node_key_close(struct node_key *key)
 {
@@ -56,39 +55,37 @@ static void checksum(const uint8_t *payload, size_t n, uint8_t ret_check[CHECK_S
     memcpy(ret_check, hash, CHECK_SIZE);
 }
 
-static int read_chain(struct replica_pack_reader *reader, struct node_key *key, const char **ret_reason)
+/* Decoding copies the chain into the key. */
+static void code_credential(struct replica_codec *c, struct node_key *key)
 {
-    size_t begin = reader->offset;
-    uint8_t holder[NODE_PUBLIC_SIZE];
-    int code = node_chain_check(key->root, reader, holder, &key->rights, &key->chain_n);
-    *ret_reason = "its chain of certificates is damaged";
-    if (code != 0)
-        return REPLICA_E_MALFORMED;
-    *ret_reason = "its chain of certificates belongs to another key";
-    if (memcmp(holder, key->public, sizeof holder) != 0)
-        return REPLICA_E_MALFORMED;
-    return replica_buffer_append(&key->chain, reader->data + begin, reader->offset - begin);
+    const uint8_t *chain = key->chain.data;
+    size_t size = key->chain.size;
+    replica_codec_begin(c);
+    replica_codec_bytes(c, key->root, sizeof key->root);
+    replica_codec_bytes(c, key->gate_seed, sizeof key->gate_seed);
+    replica_codec_bytes(c, key->seed, sizeof key->seed);
+    replica_codec_raw(c, &chain, &size);
+    replica_codec_end_exact(c);
+    if (replica_codec_is_decoding(c))
+        replica_buffer_append(&key->chain, chain, size);
 }
 
 static int parse_credential(const uint8_t *payload, size_t n, struct node_key *key, const char **ret_reason)
 {
-    struct replica_pack_reader reader;
-    size_t fields;
-    int code;
-    replica_pack_reader_init(&reader, payload, n);
+    uint8_t holder[NODE_PUBLIC_SIZE];
     *ret_reason = "the credential is damaged";
-    if (replica_pack_read_array(&reader, CREDENTIAL_FIELDS, &fields) != 0 || fields != CREDENTIAL_FIELDS ||
-        node_chain_read_exactly(&reader, key->root, sizeof key->root) != 0 ||
-        node_chain_read_exactly(&reader, key->gate_seed, sizeof key->gate_seed) != 0 ||
-        node_chain_read_exactly(&reader, key->seed, sizeof key->seed) != 0)
+    if (REPLICA_DECODE(payload, n, code_credential, key) != 0)
         return REPLICA_E_MALFORMED;
+    if (key->chain.failed)
+        return REPLICA_E_NOMEM;
+    *ret_reason = "its chain of certificates is damaged";
+    if (node_chain_check(key->root, key->chain.data, key->chain.size, holder, &key->rights, &key->chain_n) !=
+            0 ||
+        key->chain_n == 0)
+        return REPLICA_E_MALFORMED;
+    *ret_reason = "its chain of certificates belongs to another key";
     crypto_sign_seed_keypair(key->public, key->secret, key->seed);
-    code = read_chain(&reader, key, ret_reason);
-    if (code == 0 && (replica_pack_reader_finish(&reader) != 0 || key->chain_n == 0)) {
-        *ret_reason = "the credential is damaged";
-        code = REPLICA_E_MALFORMED;
-    }
-    return code;
+    return memcmp(holder, key->public, sizeof holder) == 0 ? 0 : REPLICA_E_MALFORMED;
 }
 
 static int parse_payload(bool cluster, const uint8_t *payload, size_t n, struct node_key *ret_key,
@@ -172,11 +169,7 @@ void node_key_format(const struct node_key *key, struct replica_buffer *out)
         replica_buffer_append(&payload, key->seed, sizeof key->seed);
         format_payload(CLUSTER_WORD, &payload, out);
     } else {
-        replica_pack_array(&payload, CREDENTIAL_FIELDS);
-        replica_pack_bin(&payload, key->root, sizeof key->root);
-        replica_pack_bin(&payload, key->gate_seed, sizeof key->gate_seed);
-        replica_pack_bin(&payload, key->seed, sizeof key->seed);
-        replica_buffer_append(&payload, key->chain.data, key->chain.size);
+        REPLICA_ENCODE(&payload, code_credential, key);
         format_payload(CREDENTIAL_WORD, &payload, out);
     }
     if (payload.data != NULL)

@@ -1,22 +1,22 @@
 #include "backends/credential/revoked.h"
 
 #include "backends/credential/credential_internal.h"
+#include "replica/array.h"
 
 #include <assert.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PURPOSE          "remora revocation 1"
-#define RECORD_FIELDS    3 /* cluster public key, statement, signature */
-#define STATEMENT_FIELDS 3 /* id, name, time; later versions may append */
-#define STATEMENT_MAX    160
+#define PURPOSE       "remora revocation 1"
+#define STATEMENT_MAX 160
 
 struct record {
     struct node_revocation revocation;
-    uint8_t root[NODE_PUBLIC_SIZE], signature[NODE_SIGNATURE_SIZE], statement[STATEMENT_MAX];
-    size_t statement_size;
+    uint8_t root[NODE_PUBLIC_SIZE];
+    struct node_signed proof; /* A record in the set owns the statement. */
 };
 _Static_assert((NODE_PUBLIC_SIZE + STATEMENT_MAX + NODE_SIGNATURE_SIZE + 8) * NODE_REVOKED_MAX <
                    GOSSIP_MESSAGE_SIZE_MAX,
@@ -45,6 +45,8 @@ void node_revoked_destroy(struct node_revoked **revoked)
     if (*revoked == NULL)
         return;
     pthread_mutex_destroy(&(*revoked)->lock);
+    for (size_t i = 0; i < (*revoked)->n; i++)
+        free((void *)(*revoked)->records[i].proof.statement);
     free((*revoked)->records);
     free(*revoked);
     *revoked = NULL;
@@ -68,24 +70,22 @@ static size_t count_records(const struct node_revoked *revoked, const struct rep
     return n;
 }
 
+/* The key is an id and a cluster key, which may be NULL. */
+static int compare_record(const void *key, const void *record)
+{
+    const struct replica_id *const *ids = key;
+    const struct node_revocation *other = &((const struct record *)record)->revocation;
+    const int order = replica_id_compare(ids[0], &other->id);
+    return order != 0 || ids[1] == NULL ? order : replica_id_compare(ids[1], &other->cluster_key);
+}
+
 /* *ret_at is the record's index, or the index at which it belongs. cluster_key may be NULL. */
 static bool search_record(const struct node_revoked *revoked, const struct replica_id *cluster_key,
                           const struct replica_id *id, size_t *ret_at)
 {
-    size_t low = 0, high = revoked->n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct node_revocation *other = &revoked->records[middle].revocation;
-        int order = replica_id_compare(&other->id, id);
-        if (order == 0 && cluster_key != NULL)
-            order = replica_id_compare(&other->cluster_key, cluster_key);
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_at = low;
-    return low < revoked->n && record_matches(&revoked->records[low], cluster_key, id);
+    const struct replica_id *key[] = {id, cluster_key};
+    return replica_array_find(revoked->records, revoked->n, sizeof(struct record), key, compare_record,
+                              ret_at);
 }
 
 size_t node_revoked_count(const struct node_revoked *revoked)
@@ -131,37 +131,43 @@ struct replica_id node_revoked_digest(const struct node_revoked *revoked,
     return digest;
 }
 
-/* Writing lists */
+/* Lists */
 
-static void pack_signed(const uint8_t root[NODE_PUBLIC_SIZE], const uint8_t *statement, size_t size,
-                        const uint8_t signature[NODE_SIGNATURE_SIZE], struct replica_buffer *out)
+static void code_revocation(struct replica_codec *c, struct node_revocation *revocation)
 {
-    replica_pack_array(out, RECORD_FIELDS);
-    replica_pack_bin(out, root, NODE_PUBLIC_SIZE);
-    replica_pack_bin(out, statement, size);
-    replica_pack_bin(out, signature, NODE_SIGNATURE_SIZE);
+    replica_codec_begin(c);
+    replica_codec_id(c, &revocation->id);
+    node_chain_code_name(c, revocation->name);
+    replica_codec_uint(c, &revocation->time_ms, INT64_MAX);
+    replica_codec_end(c);
+}
+
+static void code_signed_revocation(struct replica_codec *c, struct record *record)
+{
+    replica_codec_begin(c);
+    replica_codec_bytes(c, record->root, sizeof record->root);
+    node_chain_code_signed(c, &record->proof, STATEMENT_MAX);
+    replica_codec_end_exact(c);
 }
 
 size_t node_revoked_sign(const struct node_keyring *keyring, const struct replica_id *id, const char *name,
                          uint64_t time_ms, struct replica_buffer *out)
 {
-    struct replica_buffer statement;
+    struct record record = {.revocation = {.id = *id, .time_ms = time_ms}};
+    struct replica_buffer statement = {0};
     size_t n = 0;
-    replica_buffer_init(&statement);
-    replica_pack_array(&statement, STATEMENT_FIELDS);
-    replica_pack_id(&statement, id);
-    replica_pack_cstr(&statement, name);
-    replica_pack_uint(&statement, time_ms);
+    snprintf(record.revocation.name, sizeof record.revocation.name, "%s", name);
+    REPLICA_ENCODE(&statement, code_revocation, &record.revocation);
     out->failed = out->failed || statement.failed;
     for (size_t i = 0; i < keyring->n; i++)
         n += keyring->keys[i].chain_n == 0;
     replica_pack_array(out, n);
     for (const struct node_key *key = keyring->keys; key < keyring->keys + keyring->n; key++) {
-        uint8_t signature[NODE_SIGNATURE_SIZE];
         if (key->chain_n > 0)
             continue;
-        node_chain_sign(key, PURPOSE, statement.data, statement.size, signature);
-        pack_signed(key->root, statement.data, statement.size, signature, out);
+        memcpy(record.root, key->root, sizeof record.root);
+        record.proof = node_chain_sign(key, PURPOSE, statement.data, statement.size);
+        REPLICA_ENCODE(out, code_signed_revocation, &record);
     }
     replica_buffer_close(&statement);
     return n;
@@ -172,55 +178,43 @@ size_t node_revoked_pack(const struct node_revoked *revoked, const struct replic
 {
     const size_t n = count_records(revoked, cluster_key, id);
     replica_pack_array(out, n);
-    for (size_t i = 0; i < revoked->n; i++) {
-        const struct record *record = &revoked->records[i];
-        if (record_matches(record, cluster_key, id))
-            pack_signed(record->root, record->statement, record->statement_size, record->signature, out);
-    }
+    for (size_t i = 0; i < revoked->n; i++)
+        if (record_matches(&revoked->records[i], cluster_key, id))
+            REPLICA_ENCODE(out, code_signed_revocation, &revoked->records[i]);
     return n;
 }
 
-/* Reading lists */
-
 static int read_signed(struct replica_pack_reader *reader, struct record *record)
 {
-    struct replica_pack_reader inner;
-    const uint8_t *statement;
-    size_t fields;
-    if (replica_pack_read_array(reader, RECORD_FIELDS, &fields) != 0 || fields != RECORD_FIELDS ||
-        node_chain_read_exactly(reader, record->root, sizeof record->root) != 0 ||
-        replica_pack_read_bin(reader, STATEMENT_MAX, &statement, &record->statement_size) != 0 ||
-        node_chain_read_exactly(reader, record->signature, sizeof record->signature) != 0)
+    struct replica_pack_reader statement;
+    if (REPLICA_READ(reader, code_signed_revocation, record) != 0)
         return REPLICA_E_MALFORMED;
-    memcpy(record->statement, statement, record->statement_size);
     record->revocation.cluster_key = node_chain_id(record->root);
-    replica_pack_reader_init(&inner, statement, record->statement_size);
-    replica_pack_read_array(&inner, STATEMENT_MAX, &fields);
-    replica_pack_read_id(&inner, &record->revocation.id);
-    node_chain_read_name(&inner, record->revocation.name);
-    replica_pack_read_uint(&inner, INT64_MAX, &record->revocation.time_ms);
-    return inner.failed || fields < STATEMENT_FIELDS ? REPLICA_E_MALFORMED : 0;
+    replica_pack_reader_init(&statement, record->proof.statement, record->proof.size);
+    return REPLICA_READ(&statement, code_revocation, &record->revocation);
 }
 
-static int insert_record(struct node_revoked *revoked, const struct record *record)
+static int insert_record(struct node_revoked *revoked, struct record *record)
 {
-    size_t at;
+    size_t at, n = revoked->n;
+    uint8_t *statement;
     int rv;
     if (search_record(revoked, &record->revocation.cluster_key, &record->revocation.id, &at))
         return 0;
-    if (!node_chain_verify(record->root, PURPOSE, record->statement, record->statement_size,
-                           record->signature))
+    if (!node_chain_verify(record->root, PURPOSE, &record->proof))
         return REPLICA_E_DENIED;
     if (count_records(revoked, &record->revocation.cluster_key, NULL) == NODE_REVOKED_MAX)
         return REPLICA_E_LIMIT;
+    if ((statement = malloc(record->proof.size)) == NULL)
+        return REPLICA_E_NOMEM;
+    record->proof.statement = memcpy(statement, record->proof.statement, record->proof.size);
+    record->revocation.arrival = n;
     pthread_mutex_lock(&revoked->lock);
-    rv = replica_grow(&revoked->records, revoked->n, &revoked->capacity, sizeof *record);
-    if (rv == 0) {
-        memmove(&revoked->records[at + 1], &revoked->records[at], (revoked->n - at) * sizeof *record);
-        revoked->records[at] = *record;
-        revoked->records[at].revocation.arrival = revoked->n++;
-    }
+    rv = replica_array_insert(&revoked->records, &n, &revoked->capacity, sizeof *record, at, record);
+    revoked->n = n;
     pthread_mutex_unlock(&revoked->lock);
+    if (rv != 0)
+        free(statement);
     return rv;
 }
 
@@ -230,7 +224,7 @@ int node_revoked_merge(struct node_revoked *revoked, const struct node_keyring *
     size_t n = 0;
     int rv = replica_pack_read_array(reader, SIZE_MAX, &n);
     for (; rv == 0 && n > 0; n--) {
-        struct record record;
+        struct record record = {0};
         rv = read_signed(reader, &record);
         if (rv == 0 && (keyring == NULL || node_keyring_accepts(keyring, &record.revocation.cluster_key)))
             rv = insert_record(revoked, &record);

@@ -44,7 +44,6 @@
 #define IDLE_MS           120000 /* two minutes unused */
 #define BACKOFF_MS        500    /* after a refusal, doubled … */
 #define BACKOFF_DOUBLINGS 5      /* … up to 16 s */
-#define REASON_MAX        100    /* bytes of a refusal that are logged */
 #define PARTS_MAX         2
 
 static void drop_queue(struct node_channel_actor *channel, struct node_link *link)
@@ -259,7 +258,7 @@ static void on_answer(struct node_channel_actor *channel, struct node_link *link
 }
 
 /* The peer's text, as far as a log line may carry it. */
-static void read_reason(const char *reason, size_t n, char ret_text[REASON_MAX + 1])
+static void read_reason(const char *reason, size_t n, char ret_text[NODE_REFUSED_REASON_MAX + 1])
 {
     for (size_t i = 0; i < n; i++)
         ret_text[i] = reason[i];
@@ -271,19 +270,13 @@ static void read_reason(const char *reason, size_t n, char ret_text[REASON_MAX +
 
 static void on_refused(struct node_channel_actor *channel, struct node_link *link, zmq_msg_t *body)
 {
-    struct replica_pack_reader reader;
-    struct replica_id cluster;
-    char text[REASON_MAX + 1] = "no reason given", name[33] = "", said[NODE_REASON_MAX + 1];
-    const char *reason;
-    int64_t code;
-    size_t n;
-    replica_pack_reader_init(&reader, zmq_msg_data(body), zmq_msg_size(body));
-    replica_pack_read_array(&reader, 16 /* later versions may append */, &n);
-    replica_pack_read_int(&reader, &code);
-    if (replica_pack_read_str(&reader, REASON_MAX, &reason, &n) == 0)
-        read_reason(reason, n, text);
-    if (replica_pack_read_id(&reader, &cluster) == 0 && !replica_id_is_zero(&cluster))
-        replica_id_format(&cluster, name);
+    struct node_refused_frame frame = {0};
+    char text[NODE_REFUSED_REASON_MAX + 1] = "no reason given", name[33] = "", said[NODE_REASON_MAX + 1];
+    (void)REPLICA_DECODE(zmq_msg_data(body), zmq_msg_size(body), node_listener_code_refusal, &frame);
+    if (frame.reason_n > 0)
+        read_reason(frame.reason, frame.reason_n, text);
+    if (!replica_id_is_zero(&frame.cluster))
+        replica_id_format(&frame.cluster, name);
     snprintf(said, sizeof said, "%s%s%s%s", text, name[0] != '\0' ? ", its cluster is " : "", name,
              name[0] != '\0' ? "; a store stays in the cluster of its first start" : "");
     node_transport_log(channel, 2, "%s refuses this node: %s", link->endpoint, said);

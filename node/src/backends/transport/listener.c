@@ -46,16 +46,22 @@ static void reply_kind(struct node_channel_actor *channel, struct inbound *inbou
     reply(channel, inbound, &header, 1, NULL);
 }
 
+void node_listener_code_refusal(struct replica_codec *c, struct node_refused_frame *frame)
+{
+    replica_codec_begin(c);
+    replica_codec_int(c, &frame->code);
+    replica_codec_str(c, &frame->reason, &frame->reason_n, NODE_REFUSED_REASON_MAX);
+    replica_codec_id(c, &frame->cluster);
+    replica_codec_end(c);
+}
+
 static void refuse(struct node_channel_actor *channel, struct inbound *inbound, int code, const char *reason,
                    const struct replica_id *cluster)
 {
     const uint8_t header = NODE_FRAME_REFUSED;
-    struct replica_buffer body;
-    replica_buffer_init(&body);
-    replica_pack_array(&body, 3);
-    replica_pack_int(&body, code);
-    replica_pack_cstr(&body, reason);
-    replica_pack_id(&body, cluster);
+    const struct node_refused_frame frame = {code, reason, strlen(reason), *cluster};
+    struct replica_buffer body = {0};
+    REPLICA_ENCODE(&body, node_listener_code_refusal, &frame);
     reply(channel, inbound, &header, 1, &body);
     replica_buffer_close(&body);
     atomic_fetch_add(&channel->transport->refused, 1);

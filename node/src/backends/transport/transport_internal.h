@@ -7,6 +7,7 @@
 #include "backends/credential/revoked.h"
 #include "backends/transport/transport.h"
 #include "gossip/endpoint.h"
+#include "replica/codec.h"
 
 #include <czmq.h>
 #include <pthread.h>
@@ -38,7 +39,7 @@ enum node_frame_kind {
     NODE_FRAME_WHO = 3,        /* listener: a new connection, say hello */
     NODE_FRAME_STRANGER = 4,   /* listener: dropped a message of somebody unknown, say hello */
     NODE_FRAME_ANSWER = 5,     /* listener: proof (32), token (16); second frame: its hello */
-    NODE_FRAME_REFUSED = 6,    /* listener: second frame: MessagePack [code, reason, cluster or zero] */
+    NODE_FRAME_REFUSED = 6,    /* listener: second frame: a node_refused_frame */
     NODE_FRAME_ASK_TICKET = 7, /* control link: may I open a bulk connection? */
     NODE_FRAME_TICKET = 8,     /* listener: a ticket (48) for one */
     NODE_FRAME_PING = 9,       /* control link: a heartbeat */
@@ -331,6 +332,14 @@ int node_channel_watch(struct node_channel_actor *channel, struct node_source *s
 void node_channel_unwatch(struct node_channel_actor *channel, zsock_t *socket);
 
 /* listener.c */
+#define NODE_REFUSED_REASON_MAX 100 /* bytes of a refusal that are logged */
+struct node_refused_frame {
+    int64_t code;
+    const char *reason; /* borrowed */
+    size_t reason_n;
+    struct replica_id cluster; /* the listener's, or zero */
+};
+void node_listener_code_refusal(struct replica_codec *c, struct node_refused_frame *frame);
 void node_listener_service(struct node_channel_actor *channel);
 /* 0 if a peer with that hello may talk to us. Errors: VERSION, MISMATCH (another cluster). */
 int node_listener_check_peer(struct node_transport *transport, const struct node_hello *hello,

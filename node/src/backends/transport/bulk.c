@@ -9,6 +9,7 @@
 #include "platform/process/loop.h"
 #include "platform/process/resources.h"
 #include "platform/process/thread.h"
+#include "replica/array.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -43,9 +44,7 @@ static void forget(struct listener *listener, size_t i, bool closes)
     assert(i < listener->n);
     if (closes)
         close(listener->greetings[i].fd);
-    listener->n--;
-    memmove(&listener->greetings[i], &listener->greetings[i + 1],
-            (listener->n - i) * sizeof listener->greetings[0]);
+    replica_array_remove(listener->greetings, &listener->n, sizeof listener->greetings[0], i);
 }
 
 static void add(struct listener *listener, int fd)
@@ -186,7 +185,7 @@ int node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk)
 static void end_streams(struct node_bulk *bulk)
 {
     pthread_mutex_lock(&bulk->lock);
-    for (const struct node_bulk_stream *stream = bulk->streams; stream != NULL; stream = stream->next) {
+    REPLICA_LIST_EACH (const struct node_bulk_stream, stream, &bulk->streams, link) {
         if (stream->fd >= 0)
             shutdown(stream->fd, SHUT_RDWR);
         if (stream->turn != NULL)
@@ -210,7 +209,7 @@ void node_bulk_destroy(struct node_bulk **bulk)
         pthread_join(closed->thread, NULL); /* from now on there are no new streams */
     }
     end_streams(closed);
-    assert(closed->streams == NULL && closed->inbound_n + closed->outbound_n == 0);
+    assert(closed->streams.n == 0 && closed->inbound_n + closed->outbound_n == 0);
     node_bulk_peer_close_all(closed);
     node_bulk_port_close(closed);
     if (closed->wake_fd >= 0)

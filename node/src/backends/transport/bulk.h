@@ -50,12 +50,11 @@
 /* Whom we send to, and what waits for him. Under the lock. Parcels only wait while there is a stream, or one
  * is being opened: the last stream that ends gives them back. */
 struct node_bulk_peer {
-    struct node_bulk_peer *next;
+    struct replica_link link;
     char endpoint[GOSSIP_ENDPOINT_MAX + 1];
     struct node_bulk_listener listener; /* as its last hello says */
     pthread_cond_t changed;
-    struct node_parcel *queue, **queue_end;
-    size_t queue_n;
+    struct replica_list queue;
     atomic_size_t singles_n; /* Queued parcels of one piece. Streams also read this without the lock. */
     unsigned streams_n;      /* also the one that is being opened */
     unsigned idle_n;         /* of them, those that wait for a parcel */
@@ -104,7 +103,7 @@ struct node_bulk_unreported {
 
 struct node_bulk_stream {
     struct node_bulk *bulk;
-    struct node_bulk_stream *next;
+    struct replica_link link;
     pthread_t thread;
     struct node_bulk_peer *peer;      /* of those that we opened */
     uint8_t key[NODE_CURVE_KEY_SIZE]; /* of the other end */
@@ -144,9 +143,9 @@ struct node_bulk {
     size_t shared_max; /* Connections in each direction up to which a peer may get an additional one. */
 
     pthread_mutex_t lock; /* what follows; whoever holds it takes no other */
-    struct node_bulk_stream *streams;
+    struct replica_list streams;
     size_t inbound_n, outbound_n;
-    struct node_bulk_peer *peers;
+    struct replica_list peers;
     struct node_bulk_ticket *tickets;
 };
 
@@ -206,11 +205,11 @@ struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk,
 /* Until something of it may have changed. False: not within that time. */
 bool node_bulk_peer_wait(struct node_bulk *bulk, struct node_bulk_peer *peer, uint64_t ms);
 void node_bulk_peer_append(struct node_bulk_peer *peer, struct node_parcel *parcel);
-/* Removes the parcel that *at points to from the queue, and returns it. */
-struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel **at);
-struct node_parcel *node_bulk_peer_take_all(struct node_bulk_peer *peer);
+/* Removes the parcel from the queue, and returns it. */
+struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel *parcel);
+struct replica_list node_bulk_peer_take_all(struct node_bulk_peer *peer);
 /* … and without it: */
-void node_bulk_peer_give_back(struct node_parcel *parcels);
+void node_bulk_peer_give_back(struct replica_list parcels);
 /* The control link to that address was given a ticket for that port. */
 void node_bulk_peer_on_ticket(struct node_bulk *bulk, const char *endpoint, uint16_t port,
                               const uint8_t ticket[NODE_BULK_TICKET_SIZE]);

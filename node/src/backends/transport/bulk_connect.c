@@ -31,7 +31,7 @@ static int may_wait(const struct opening *opening)
 {
     struct node_bulk *bulk = opening->stream->bulk;
     uint64_t took_ms = node_now_ms() - opening->began_ms;
-    struct node_parcel *late = NULL;
+    struct replica_list late = {0};
     if (took_ms > LATE_MS) {
         pthread_mutex_lock(&bulk->lock);
         if (opening->stream->peer->streams_n == 1) { /* else the others carry them */

@@ -11,15 +11,16 @@
 
 static struct node_bulk_peer *find(const struct node_bulk *bulk, const char *endpoint)
 {
-    struct node_bulk_peer *peer = bulk->peers;
-    while (peer != NULL && strcmp(peer->endpoint, endpoint) != 0)
-        peer = peer->next;
-    return peer;
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
+        if (strcmp(peer->endpoint, endpoint) == 0)
+            return peer;
+    return NULL;
 }
 
-static void free_peer(struct node_bulk_peer *peer)
+static void free_peer(struct node_bulk *bulk, struct node_bulk_peer *peer)
 {
-    assert(peer->streams_n == 0 && peer->queue == NULL);
+    assert(peer->streams_n == 0 && peer->queue.n == 0);
+    replica_list_remove(&bulk->peers, &peer->link);
     sodium_memzero(peer->ticket, sizeof peer->ticket);
     pthread_cond_destroy(&peer->changed);
     free(peer);
@@ -28,16 +29,12 @@ static void free_peer(struct node_bulk_peer *peer)
 /* The one unused longest, if there are too many. */
 static void drop_oldest(struct node_bulk *bulk)
 {
-    struct node_bulk_peer **oldest = NULL, *gone;
-    size_t n = 0;
-    for (struct node_bulk_peer **at = &bulk->peers; *at != NULL; at = &(*at)->next, n++)
-        if ((*at)->streams_n == 0 && (oldest == NULL || (*at)->used_ms < (*oldest)->used_ms))
-            oldest = at;
-    if (n < PEERS_MAX || oldest == NULL)
-        return;
-    gone = *oldest;
-    *oldest = gone->next;
-    free_peer(gone);
+    struct node_bulk_peer *oldest = NULL;
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
+        if (peer->streams_n == 0 && (oldest == NULL || peer->used_ms < oldest->used_ms))
+            oldest = peer;
+    if (bulk->peers.n >= PEERS_MAX && oldest != NULL)
+        free_peer(bulk, oldest);
 }
 
 struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk, const char *endpoint)
@@ -52,13 +49,11 @@ struct node_bulk_peer *node_bulk_peer_obtain(struct node_bulk *bulk, const char 
     if (peer == NULL)
         return NULL;
     snprintf(peer->endpoint, sizeof peer->endpoint, "%s", endpoint);
-    peer->queue_end = &peer->queue;
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
     pthread_cond_init(&peer->changed, &attributes);
     pthread_condattr_destroy(&attributes);
-    peer->next = bulk->peers;
-    bulk->peers = peer;
+    replica_list_prepend(&bulk->peers, &peer->link);
     return peer;
 }
 
@@ -72,53 +67,42 @@ bool node_bulk_peer_wait(struct node_bulk *bulk, struct node_bulk_peer *peer, ui
 
 void node_bulk_peer_append(struct node_bulk_peer *peer, struct node_parcel *parcel)
 {
-    parcel->next = NULL;
-    *peer->queue_end = parcel;
-    peer->queue_end = &parcel->next;
-    peer->queue_n++;
+    parcel->link = (struct replica_link){0};
+    replica_list_append(&peer->queue, &parcel->link);
     if (parcel->run.following == 0)
         atomic_fetch_add(&peer->singles_n, 1);
 }
 
-struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel **at)
+struct node_parcel *node_bulk_peer_take(struct node_bulk_peer *peer, struct node_parcel *parcel)
 {
-    struct node_parcel *parcel = *at;
-    assert(peer->queue_n > 0);
-    *at = parcel->next;
-    if (*at == NULL)
-        peer->queue_end = at;
-    peer->queue_n--;
+    assert(replica_list_is_linked(&parcel->link));
+    replica_list_remove(&peer->queue, &parcel->link);
     if (parcel->run.following == 0)
         atomic_fetch_sub(&peer->singles_n, 1);
     return parcel;
 }
 
-struct node_parcel *node_bulk_peer_take_all(struct node_bulk_peer *peer)
+struct replica_list node_bulk_peer_take_all(struct node_bulk_peer *peer)
 {
-    struct node_parcel *parcels = peer->queue;
-    peer->queue = NULL;
-    peer->queue_end = &peer->queue;
-    peer->queue_n = 0;
+    const struct replica_list parcels = peer->queue;
+    peer->queue = (struct replica_list){0};
     atomic_store(&peer->singles_n, 0);
     return parcels;
 }
 
-void node_bulk_peer_give_back(struct node_parcel *parcels)
+void node_bulk_peer_give_back(struct replica_list parcels)
 {
-    while (parcels != NULL) {
-        struct node_parcel *parcel = parcels;
-        parcels = parcel->next;
+    REPLICA_LIST_EACH (struct node_parcel, parcel, &parcels, link)
         parcel->sent(parcel, REPLICA_E_UNAVAILABLE);
-    }
 }
 
 /* Returns whether the parcel was queued. The lock is held. */
 static bool unqueue(struct node_bulk *bulk, const struct node_parcel *parcel)
 {
-    for (struct node_bulk_peer *peer = bulk->peers; peer != NULL; peer = peer->next)
-        for (struct node_parcel **at = &peer->queue; *at != NULL; at = &(*at)->next)
-            if (*at == parcel) {
-                node_bulk_peer_take(peer, at);
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
+        REPLICA_LIST_EACH (struct node_parcel, queued, &peer->queue, link)
+            if (queued == parcel) {
+                node_bulk_peer_take(peer, queued);
                 return true;
             }
     return false;
@@ -141,7 +125,7 @@ void node_transport_recall(struct node_transport *transport, struct node_parcel 
 void node_bulk_peer_disconnect(struct node_bulk *bulk, const uint8_t key[NODE_CURVE_KEY_SIZE])
 {
     pthread_mutex_lock(&bulk->lock);
-    for (const struct node_bulk_stream *stream = bulk->streams; stream != NULL; stream = stream->next)
+    REPLICA_LIST_EACH (const struct node_bulk_stream, stream, &bulk->streams, link)
         if (stream->fd >= 0 && memcmp(stream->key, key, NODE_CURVE_KEY_SIZE) == 0)
             shutdown(stream->fd, SHUT_RDWR);
     pthread_mutex_unlock(&bulk->lock);
@@ -150,18 +134,15 @@ void node_bulk_peer_disconnect(struct node_bulk *bulk, const uint8_t key[NODE_CU
 void node_bulk_peer_stop_all(struct node_bulk *bulk)
 {
     pthread_mutex_lock(&bulk->lock);
-    for (struct node_bulk_peer *peer = bulk->peers; peer != NULL; peer = peer->next)
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
         pthread_cond_broadcast(&peer->changed);
     pthread_mutex_unlock(&bulk->lock);
 }
 
 void node_bulk_peer_close_all(struct node_bulk *bulk)
 {
-    while (bulk->peers != NULL) {
-        struct node_bulk_peer *peer = bulk->peers;
-        bulk->peers = peer->next;
-        free_peer(peer);
-    }
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
+        free_peer(bulk, peer);
 }
 
 void node_bulk_peer_on_ticket(struct node_bulk *bulk, const char *endpoint, uint16_t port,

@@ -174,7 +174,7 @@ static struct node_turn *new_turn(void)
 static size_t count_of(const struct node_bulk *bulk, const uint8_t *key)
 {
     size_t n = 0;
-    for (const struct node_bulk_stream *stream = bulk->streams; stream != NULL; stream = stream->next)
+    REPLICA_LIST_EACH (const struct node_bulk_stream, stream, &bulk->streams, link)
         n += stream->peer == NULL && !stream->ended && memcmp(stream->key, key, sizeof stream->key) == 0;
     return n;
 }

@@ -68,10 +68,11 @@ static unsigned streams_max(const struct node_bulk *bulk, const struct node_bulk
 static void grow(struct node_bulk *bulk, struct node_bulk_peer *peer)
 {
     assert(node_lock_is_held(&bulk->lock));
-    if (peer->opening || peer->queue_n <= peer->idle_n || node_now_ms() < peer->retry_ms ||
+    if (peer->opening || peer->queue.n <= peer->idle_n || node_now_ms() < peer->retry_ms ||
         atomic_load(&bulk->stopping) || peer->streams_n >= streams_max(bulk, peer))
         return;
-    if (peer->streams_n == 0 || peer->fast || peer->queue->run.following > 0)
+    if (peer->streams_n == 0 || peer->fast ||
+        REPLICA_ITEM(peer->queue.first, struct node_parcel, link)->run.following > 0)
         start_stream(bulk, peer);
 }
 
@@ -83,13 +84,13 @@ static struct node_parcel *take_parcel(struct node_bulk_stream *stream)
     struct node_parcel *parcel = NULL;
     bool in_time = true;
     pthread_mutex_lock(&bulk->lock);
-    while (peer->queue == NULL && in_time && !atomic_load(&bulk->stopping)) {
+    while (peer->queue.n == 0 && in_time && !atomic_load(&bulk->stopping)) {
         peer->idle_n++;
         in_time = node_bulk_peer_wait(bulk, peer, HEAR_MS);
         peer->idle_n--;
     }
-    if (peer->queue != NULL && !atomic_load(&bulk->stopping)) {
-        parcel = node_bulk_peer_take(peer, &peer->queue);
+    if (peer->queue.n > 0 && !atomic_load(&bulk->stopping)) {
+        parcel = node_bulk_peer_take(peer, REPLICA_ITEM(peer->queue.first, struct node_parcel, link));
         grow(bulk, peer);
     }
     pthread_mutex_unlock(&bulk->lock);
@@ -100,14 +101,15 @@ static struct node_parcel *take_parcel(struct node_bulk_stream *stream)
 static struct node_parcel *take_single(struct node_bulk_stream *stream)
 {
     struct node_bulk_peer *peer = stream->peer;
-    struct node_parcel **at = &peer->queue, *parcel = NULL;
+    struct node_parcel *parcel = NULL;
     if (atomic_load(&peer->singles_n) == 0)
         return NULL;
     pthread_mutex_lock(&stream->bulk->lock);
-    while (*at != NULL && (*at)->run.following > 0)
-        at = &(*at)->next;
-    if (*at != NULL && peer->queue_n > peer->idle_n)
-        parcel = node_bulk_peer_take(peer, at);
+    REPLICA_LIST_EACH (struct node_parcel, queued, &peer->queue, link)
+        if (queued->run.following == 0 && peer->queue.n > peer->idle_n) {
+            parcel = node_bulk_peer_take(peer, queued);
+            break;
+        }
     pthread_mutex_unlock(&stream->bulk->lock);
     return parcel;
 }
@@ -302,7 +304,7 @@ static void end_sibling_streams(const struct node_bulk_stream *failed)
 {
     struct node_bulk *bulk = failed->bulk;
     pthread_mutex_lock(&bulk->lock);
-    for (const struct node_bulk_stream *stream = bulk->streams; stream != NULL; stream = stream->next)
+    REPLICA_LIST_EACH (const struct node_bulk_stream, stream, &bulk->streams, link)
         if (stream != failed && stream->peer == failed->peer && stream->fd >= 0)
             shutdown(stream->fd, SHUT_RDWR);
     pthread_mutex_unlock(&bulk->lock);
@@ -312,7 +314,7 @@ static void leave(struct node_bulk_stream *stream, int code)
 {
     struct node_bulk *bulk = stream->bulk;
     struct node_bulk_peer *peer = stream->peer;
-    struct node_parcel *left = NULL;
+    struct replica_list left = {0};
     pthread_mutex_lock(&bulk->lock);
     assert(peer->streams_n > 0);
     if (code != 0) {
@@ -368,7 +370,7 @@ static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer)
 static int push(struct node_bulk *bulk, struct node_bulk_peer *peer, struct node_parcel *parcel)
 {
     peer->used_ms = node_now_ms();
-    if (atomic_load(&bulk->stopping) || peer->late || peer->queue_n >= PARCELS_MAX ||
+    if (atomic_load(&bulk->stopping) || peer->late || peer->queue.n >= PARCELS_MAX ||
         (peer->streams_n == 0 && peer->used_ms < peer->retry_ms))
         return REPLICA_E_UNAVAILABLE;
     node_bulk_peer_append(peer, parcel);

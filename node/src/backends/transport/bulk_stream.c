@@ -49,8 +49,7 @@ int node_bulk_stream_start(struct node_bulk *bulk, struct node_bulk_stream *stre
     code = node_thread_start(stream->peer != NULL ? "bulk-out" : "bulk-in", run, stream, &stream->thread);
     if (code != 0)
         return code;
-    stream->next = bulk->streams;
-    bulk->streams = stream;
+    replica_list_prepend(&bulk->streams, &stream->link);
     ++*n;
     return 0;
 }
@@ -103,12 +102,11 @@ static struct node_bulk_stream *take(struct node_bulk *bulk, bool all)
 {
     struct node_bulk_stream *taken = NULL;
     pthread_mutex_lock(&bulk->lock);
-    for (struct node_bulk_stream **at = &bulk->streams; *at != NULL && taken == NULL;)
-        if (all || (*at)->ended) {
-            taken = *at;
-            *at = taken->next;
-        } else
-            at = &(*at)->next;
+    REPLICA_LIST_EACH (struct node_bulk_stream, stream, &bulk->streams, link)
+        if (taken == NULL && (all || stream->ended)) {
+            taken = stream;
+            replica_list_remove(&bulk->streams, &stream->link);
+        }
     pthread_mutex_unlock(&bulk->lock);
     return taken;
 }

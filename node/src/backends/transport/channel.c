@@ -56,26 +56,21 @@ void node_channel_wake_locked(struct node_channel_actor *channel)
         ;
 }
 
-/* A link's messages from the senders' hands into the actor's. */
-static void take_arrived(struct node_link *link, bool *ret_listed)
+/* Serves the first dirty link, whose messages pass from the senders' hands into the actor's. */
+static void take_dirty(struct node_channel_actor *channel)
 {
-    struct node_outgoing *outgoing;
-    assert(link->dirty);
-    link->dirty = false;
-    *ret_listed = link->listed;
-    while ((outgoing = node_queue_pop(&link->arrived)) != NULL)
-        node_queue_push(&link->queue, outgoing);
-}
-
-static void take_dirty(struct node_channel_actor *channel, struct node_link *link)
-{
+    struct node_link *link;
     bool listed, lost;
     pthread_mutex_lock(&channel->lock);
-    take_arrived(link, &listed);
+    assert(channel->dirty.n > 0);
+    link = REPLICA_ITEM(replica_list_pop(&channel->dirty), struct node_link, in_dirty);
+    while (link->arrived.n > 0)
+        replica_list_append(&link->queue, replica_list_pop(&link->arrived));
+    listed = replica_list_is_linked(&link->in_use);
     lost = link->state == NODE_LINK_READY && channel->which == NODE_CHANNEL_CONTROL && !link->has_token;
     pthread_mutex_unlock(&channel->lock);
-    if (!link->adopted)
-        node_link_adopt(channel, link);
+    if (!replica_list_is_linked(&link->in_known))
+        replica_list_prepend(&channel->known, &link->in_known);
     if (lost)
         node_link_greet(link);
     if (listed)
@@ -86,7 +81,7 @@ static void take_dirty(struct node_channel_actor *channel, struct node_link *lin
 
 static void greet_all(struct node_channel_actor *channel)
 {
-    for (struct node_link *link = channel->known; link != NULL; link = link->next) {
+    REPLICA_LIST_EACH (struct node_link, link, &channel->known, in_known) {
         node_link_greet(link);
         node_link_service(channel, link);
     }
@@ -94,27 +89,25 @@ static void greet_all(struct node_channel_actor *channel)
 
 static void on_wake(struct node_channel_actor *channel)
 {
-    struct node_link *dirty, *next;
+    size_t dirty_n;
     bool greet, tokens;
     uint64_t count;
     while (read(channel->wake_fd, &count, sizeof count) < 0 && errno == EINTR)
         ;
     pthread_mutex_lock(&channel->lock);
-    dirty = channel->dirty;
-    channel->dirty = NULL;
+    dirty_n = channel->dirty.n; /* Links that are marked later wake the actor again. */
     greet = channel->greet_all;
     tokens = channel->tokens_changed;
     channel->woken = channel->greet_all = channel->tokens_changed = false;
     pthread_mutex_unlock(&channel->lock);
     if (greet)
         greet_all(channel);
-    for (struct node_link *link = channel->known; tokens && link != NULL; link = link->next)
-        if (link->state == NODE_LINK_WAITING)
-            node_link_service(channel, link);
-    for (; dirty != NULL; dirty = next) {
-        next = dirty->next_dirty; /* read first: once it was taken, it may be marked again */
-        take_dirty(channel, dirty);
-    }
+    if (tokens)
+        REPLICA_LIST_EACH (struct node_link, link, &channel->known, in_known)
+            if (link->state == NODE_LINK_WAITING)
+                node_link_service(channel, link);
+    for (; dirty_n > 0; dirty_n--)
+        take_dirty(channel);
 }
 
 static void on_pipe(struct node_channel_actor *channel)
@@ -207,7 +200,7 @@ static bool is_listed(struct node_channel_actor *channel, const struct node_link
 {
     bool listed;
     pthread_mutex_lock(&channel->lock);
-    listed = link->listed || link->dirty;
+    listed = replica_list_is_linked(&link->in_use) || replica_list_is_linked(&link->in_dirty);
     pthread_mutex_unlock(&channel->lock);
     return listed;
 }
@@ -216,14 +209,11 @@ static bool is_listed(struct node_channel_actor *channel, const struct node_link
  * since these may name a link that has just been taken out. */
 static void sweep(struct node_channel_actor *channel, uint64_t now_ms)
 {
-    for (struct node_link **at = &channel->known; *at != NULL;) {
-        struct node_link *link = *at;
+    REPLICA_LIST_EACH (struct node_link, link, &channel->known, in_known) {
         node_link_tick(channel, link, now_ms);
-        if (is_listed(channel, link)) {
-            at = &link->next;
+        if (is_listed(channel, link))
             continue;
-        }
-        *at = link->next;
+        replica_list_remove(&channel->known, &link->in_known);
         node_link_close(channel, link);
         node_link_free(link);
     }
@@ -239,7 +229,7 @@ static bool run_again(struct node_channel_actor *channel)
     if (!channel->links_again)
         return again;
     channel->links_again = false;
-    for (struct node_link *link = channel->known; link != NULL; link = link->next)
+    REPLICA_LIST_EACH (struct node_link, link, &channel->known, in_known)
         if (link->again)
             node_link_service(channel, link);
     return again || channel->links_again;
@@ -268,9 +258,8 @@ static void turn(struct node_channel_actor *channel, bool again)
 
 static void close_all(struct node_channel_actor *channel)
 {
-    while (channel->known != NULL) {
-        struct node_link *link = channel->known;
-        channel->known = link->next;
+    REPLICA_LIST_EACH (struct node_link, link, &channel->known, in_known) {
+        replica_list_remove(&channel->known, &link->in_known);
         node_link_close(channel, link);
         if (!is_listed(channel, link))
             node_link_free(link); /* the others are the table's, freed with it */

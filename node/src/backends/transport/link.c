@@ -46,13 +46,15 @@
 #define BACKOFF_DOUBLINGS 5      /* … up to 16 s */
 #define PARTS_MAX         2
 
-static void drop_queue(struct node_channel_actor *channel, struct node_link *link)
+static struct node_outgoing *first_queued(const struct node_link *link)
 {
-    struct node_outgoing *outgoing;
-    while ((outgoing = node_queue_pop(&link->queue)) != NULL) {
-        node_queue_outgoing_free(outgoing);
-        node_transport_count_dropped(channel->transport);
-    }
+    return REPLICA_ITEM(link->queue.first, struct node_outgoing, in_queue);
+}
+
+static void drop_first(struct node_channel_actor *channel, struct node_link *link)
+{
+    node_queue_outgoing_free(REPLICA_ITEM(replica_list_pop(&link->queue), struct node_outgoing, in_queue));
+    node_transport_count_dropped(channel->transport);
 }
 
 static void close_socket(struct node_channel_actor *channel, struct node_link *link)
@@ -68,28 +70,20 @@ static void close_socket(struct node_channel_actor *channel, struct node_link *l
 void node_link_close(struct node_channel_actor *channel, struct node_link *link)
 {
     close_socket(channel, link);
-    drop_queue(channel, link);
+    while (link->queue.n > 0)
+        drop_first(channel, link);
 }
 
 void node_link_free(struct node_link *link)
 {
-    struct node_outgoing *outgoing;
     assert(link->socket == NULL);
-    while ((outgoing = node_queue_pop(&link->arrived)) != NULL)
+    REPLICA_LIST_EACH (struct node_outgoing, outgoing, &link->arrived, in_queue)
         node_queue_outgoing_free(outgoing);
-    while ((outgoing = node_queue_pop(&link->queue)) != NULL)
+    REPLICA_LIST_EACH (struct node_outgoing, outgoing, &link->queue, in_queue)
         node_queue_outgoing_free(outgoing);
     node_resolve_release(&link->lookup);
     node_queue_account_release(link->account);
     free(link);
-}
-
-void node_link_adopt(struct node_channel_actor *channel, struct node_link *link)
-{
-    assert(!link->adopted); /* else the list of those that are known would lead in a circle */
-    link->adopted = true;
-    link->next = channel->known;
-    channel->known = link;
 }
 
 /* Not at once, and not all at the same time: a refusal will hardly be taken back within a second. */
@@ -153,7 +147,7 @@ static void open_link(struct node_channel_actor *channel, struct node_link *link
 void node_link_use_gate(struct node_channel_actor *channel, const struct node_hello *peer)
 {
     struct node_link *link = node_link_table_find(channel, peer->endpoint);
-    if (link == NULL || !link->adopted || link->gate == peer->gate ||
+    if (link == NULL || !replica_list_is_linked(&link->in_known) || link->gate == peer->gate ||
         (!replica_id_is_zero(&link->peer) && !replica_id_equal(&link->peer, &peer->store)))
         return; /* the last: another store was at that address before, and may be so again */
     close_socket(channel, link);
@@ -401,18 +395,17 @@ static void try_token(struct node_channel_actor *channel, struct node_link *link
 static void flush(struct node_channel_actor *channel, struct node_link *link)
 {
     assert(link->state == NODE_LINK_READY); /* before that it is not known who would get them */
-    for (unsigned i = 0; i < MESSAGES_PER_ROUND && link->queue.head != NULL; i++) {
-        struct node_outgoing *outgoing = link->queue.head;
+    for (unsigned i = 0; i < MESSAGES_PER_ROUND && link->queue.n > 0; i++) {
+        struct node_outgoing *outgoing = first_queued(link);
         if (!is_for_peer(link, outgoing) && channel->plain)
             try_token(channel, link);       /* the control channel may know by now who has that address */
         if (!is_for_peer(link, outgoing)) { /* somebody else has it */
-            node_queue_outgoing_free(node_queue_pop(&link->queue));
-            node_transport_count_dropped(channel->transport);
+            drop_first(channel, link);
             continue;
         }
-        node_queue_pop(&link->queue);
+        replica_list_pop(&link->queue);
         if (send_one(channel, link, outgoing) != 0) {
-            node_queue_put_back(&link->queue, outgoing);
+            replica_list_prepend(&link->queue, &outgoing->in_queue);
             return;
         }
         link->progress_ms = node_now_ms();
@@ -435,14 +428,14 @@ static void ask_ticket(struct node_channel_actor *channel, struct node_link *lin
 static bool wants_out(const struct node_link *link)
 {
     return link->state == NODE_LINK_GREETING ? link->hello_due
-                                             : link->state == NODE_LINK_READY && link->queue.head != NULL;
+                                             : link->state == NODE_LINK_READY && link->queue.n > 0;
 }
 
 /* Whether there is a reason to be connected: something to send, or what the data and bulk channels wait to
  * hear from its hello. */
 static bool wants_socket(struct node_channel_actor *channel, struct node_link *link)
 {
-    bool wants = link->queue.head != NULL;
+    bool wants = link->queue.n > 0;
     if (wants || channel->which != NODE_CHANNEL_CONTROL)
         return wants;
     pthread_mutex_lock(&channel->lock);
@@ -483,16 +476,14 @@ void node_link_service(struct node_channel_actor *channel, struct node_link *lin
     assert(node_channel_is_here(channel));
     assert((link->socket == NULL) == (link->state == NODE_LINK_CLOSED));
     serve(channel, link);
-    channel->unsettled |= link->state != NODE_LINK_READY || link->queue.head != NULL;
+    channel->unsettled |= link->state != NODE_LINK_READY || link->queue.n > 0;
 }
 
 /* What waited too long for a link that is not there. */
 static void drop_stale(struct node_channel_actor *channel, struct node_link *link, uint64_t now_ms)
 {
-    while (link->queue.head != NULL && now_ms - link->queue.head->queued_ms > UNSENT_MS) {
-        node_queue_outgoing_free(node_queue_pop(&link->queue));
-        node_transport_count_dropped(channel->transport);
-    }
+    while (link->queue.n > 0 && now_ms - first_queued(link)->queued_ms > UNSENT_MS)
+        drop_first(channel, link);
 }
 
 static void tick_unanswered(struct node_channel_actor *channel, struct node_link *link, uint64_t now_ms)
@@ -518,7 +509,7 @@ static void tick_ready(struct node_channel_actor *channel, struct node_link *lin
         back_off(channel, link);
         return;
     }
-    if (freed != link->freed_seen || link->queue.head == NULL) {
+    if (freed != link->freed_seen || link->queue.n == 0) {
         link->freed_seen = freed;
         link->progress_ms = now_ms;
         return;
@@ -556,7 +547,7 @@ void node_link_tick(struct node_channel_actor *channel, struct node_link *link, 
         tick_unanswered(channel, link, now_ms);
     if (link->state == NODE_LINK_READY)
         tick_heartbeat(channel, link, now_ms);
-    if (now_ms > IDLE_MS && link->queue.head == NULL &&
+    if (now_ms > IDLE_MS && link->queue.n == 0 &&
         node_link_table_remove_idle(channel, link, now_ms - IDLE_MS))
         return;
     node_link_service(channel, link);

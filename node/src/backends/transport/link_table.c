@@ -11,43 +11,31 @@
 
 #include <assert.h>
 
+static uint64_t hash_endpoint(const struct node_channel_actor *channel, const char *endpoint)
+{
+    return replica_table_hash(channel->transport->hash_seed, endpoint, strlen(endpoint));
+}
+
+struct node_link *node_link_table_find_locked(const struct node_channel_actor *channel, const char *endpoint)
+{
+    REPLICA_TABLE_MATCHES (struct node_link, link, &channel->links, slot, hash_endpoint(channel, endpoint))
+        if (strcmp(link->endpoint, endpoint) == 0)
+            return link;
+    return NULL;
+}
+
 static void unlist(struct node_channel_actor *channel, struct node_link *link)
 {
-    assert(link->listed);
-    zhashx_delete(channel->links, link->endpoint);
-    *(link->older != NULL ? &link->older->newer : &channel->oldest) = link->newer;
-    *(link->newer != NULL ? &link->newer->older : &channel->newest) = link->older;
-    link->listed = false;
+    replica_table_remove(&channel->links, &link->slot);
+    replica_list_remove(&channel->by_use, &link->in_use);
     atomic_fetch_sub(&channel->transport->links, 1);
-}
-
-static void list_newest(struct node_channel_actor *channel, struct node_link *link)
-{
-    link->older = channel->newest;
-    link->newer = NULL;
-    *(channel->newest != NULL ? &channel->newest->newer : &channel->oldest) = link;
-    channel->newest = link;
-}
-
-static void touch(struct node_channel_actor *channel, struct node_link *link)
-{
-    assert(link->listed);
-    link->used_ms = node_now_ms();
-    if (link == channel->newest)
-        return;
-    *(link->older != NULL ? &link->older->newer : &channel->oldest) = link->newer;
-    link->newer->older = link->older;
-    list_newest(channel, link);
 }
 
 static void mark_dirty(struct node_channel_actor *channel, struct node_link *link)
 {
     assert(node_lock_is_held(&channel->lock));
-    if (!link->dirty) {
-        link->dirty = true;
-        link->next_dirty = channel->dirty;
-        channel->dirty = link;
-    }
+    if (!replica_list_is_linked(&link->in_dirty))
+        replica_list_append(&channel->dirty, &link->in_dirty);
     node_channel_wake_locked(channel);
 }
 
@@ -70,10 +58,9 @@ static struct node_link *new_link(struct node_channel_actor *channel, const char
     link->source.kind = NODE_SOURCE_LINK;
     link->gate = atomic_load(&channel->transport->gate);
     memcpy(link->endpoint, endpoint, strlen(endpoint) + 1);
-    node_queue_init(&link->arrived);
-    node_queue_init(&link->queue);
     link->account = node_queue_account_new(channel->transport->total);
-    if (link->account == NULL || zhashx_insert(channel->links, link->endpoint, link) != 0) {
+    if (link->account == NULL ||
+        replica_table_add(&channel->links, &link->slot, hash_endpoint(channel, endpoint)) != 0) {
         node_queue_account_release(link->account);
         free(link);
         return NULL;
@@ -85,7 +72,7 @@ static struct node_link *new_link(struct node_channel_actor *channel, const char
  * NOMEM. */
 static int obtain(struct node_channel_actor *channel, const char *endpoint, struct node_link **ret_link)
 {
-    struct node_link *link = zhashx_lookup(channel->links, endpoint);
+    struct node_link *link = node_link_table_find_locked(channel, endpoint);
     assert(node_lock_is_held(&channel->lock));
     if (link == NULL) {
         int code = check_endpoint(channel, endpoint);
@@ -94,17 +81,18 @@ static int obtain(struct node_channel_actor *channel, const char *endpoint, stru
         link = new_link(channel, endpoint);
         if (link == NULL)
             return REPLICA_E_NOMEM;
-        link->listed = true;
-        list_newest(channel, link);
         atomic_fetch_add(&channel->transport->links, 1);
-        if (zhashx_size(channel->links) > channel->transport->links_max) {
-            struct node_link *victim = channel->oldest;
+        if (channel->links.n > channel->transport->links_max) {
+            struct node_link *victim =
+                REPLICA_ITEM(replica_list_last(&channel->by_use), struct node_link, in_use);
             unlist(channel, victim);
             mark_dirty(channel, victim);
         }
         mark_dirty(channel, link);
     }
-    touch(channel, link);
+    link->used_ms = node_now_ms();
+    replica_list_remove(&channel->by_use, &link->in_use);
+    replica_list_prepend(&channel->by_use, &link->in_use);
     *ret_link = link;
     return 0;
 }
@@ -126,7 +114,7 @@ static int push_locked(struct node_channel_actor *channel, const char *endpoint,
     atomic_fetch_add(&link->account->references, 1);
     atomic_fetch_add(&link->account->bytes, outgoing->n);
     atomic_fetch_add(&total->bytes, outgoing->n);
-    node_queue_push(&link->arrived, outgoing);
+    replica_list_append(&link->arrived, &outgoing->in_queue);
     mark_dirty(channel, link);
     return 0;
 }
@@ -145,7 +133,7 @@ struct node_link *node_link_table_find(struct node_channel_actor *channel, const
 {
     struct node_link *link;
     pthread_mutex_lock(&channel->lock);
-    link = zhashx_lookup(channel->links, endpoint);
+    link = node_link_table_find_locked(channel, endpoint);
     pthread_mutex_unlock(&channel->lock);
     return link;
 }
@@ -155,7 +143,7 @@ size_t node_link_table_queued(struct node_channel_actor *channel, const char *en
     const struct node_link *link;
     size_t bytes;
     pthread_mutex_lock(&channel->lock);
-    link = zhashx_lookup(channel->links, endpoint);
+    link = node_link_table_find_locked(channel, endpoint);
     bytes = link == NULL ? 0 : atomic_load(&link->account->bytes);
     pthread_mutex_unlock(&channel->lock);
     return bytes;
@@ -243,7 +231,7 @@ uint16_t node_transport_bulk_port(struct node_transport *transport, const char *
         port = transport->hello.bulk_port;
     pthread_mutex_unlock(&transport->lock);
     pthread_mutex_lock(&control->lock);
-    link = zhashx_lookup(control->links, endpoint);
+    link = node_link_table_find_locked(control, endpoint);
     if (port == 0 && link != NULL && link->has_token)
         port = link->bulk.port;
     pthread_mutex_unlock(&control->lock);
@@ -259,8 +247,8 @@ size_t node_transport_refusals(struct node_transport *transport, struct node_ref
         return 0;
     control = &transport->channels[NODE_CHANNEL_CONTROL];
     pthread_mutex_lock(&control->lock);
-    for (const struct node_link *link = control->newest; link != NULL && n < max; link = link->older) {
-        if (link->has_token && link->refusal[0] == '\0')
+    REPLICA_LIST_EACH (const struct node_link, link, &control->by_use, in_use) {
+        if (n == max || (link->has_token && link->refusal[0] == '\0'))
             continue;
         memcpy(ret_refusals[n].endpoint, link->endpoint, sizeof link->endpoint);
         memcpy(ret_refusals[n++].reason, link->refusal, sizeof link->refusal);
@@ -275,7 +263,8 @@ bool node_link_table_remove_idle(struct node_channel_actor *channel, struct node
     bool idle;
     assert(node_channel_is_here(channel)); /* the link is not marked dirty: the caller has to free it */
     pthread_mutex_lock(&channel->lock);
-    idle = link->listed && !link->dirty && link->used_ms < before_ms && link->arrived.head == NULL;
+    idle = replica_list_is_linked(&link->in_use) && !replica_list_is_linked(&link->in_dirty) &&
+           link->used_ms < before_ms && link->arrived.n == 0;
     if (idle)
         unlist(channel, link);
     pthread_mutex_unlock(&channel->lock);

@@ -1,4 +1,4 @@
-/* Messages that wait for a link, in their order, and accounts of how many bytes they are: node_account, in
+/* Messages that wait for a link, and accounts of how many bytes they are: node_account, in
  * transport_internal.h. */
 #include "backends/transport/transport_internal.h"
 
@@ -25,38 +25,6 @@ void node_queue_account_release(struct node_account *account)
     total = account->total;
     free(account);
     node_queue_account_release(total);
-}
-
-void node_queue_init(struct node_queue *queue)
-{
-    queue->head = NULL;
-    queue->tail = &queue->head;
-}
-
-void node_queue_push(struct node_queue *queue, struct node_outgoing *outgoing)
-{
-    outgoing->next = NULL;
-    *queue->tail = outgoing;
-    queue->tail = &outgoing->next;
-}
-
-void node_queue_put_back(struct node_queue *queue, struct node_outgoing *outgoing)
-{
-    outgoing->next = queue->head;
-    if (queue->head == NULL)
-        queue->tail = &outgoing->next;
-    queue->head = outgoing;
-}
-
-struct node_outgoing *node_queue_pop(struct node_queue *queue)
-{
-    struct node_outgoing *outgoing = queue->head;
-    if (outgoing == NULL)
-        return NULL;
-    queue->head = outgoing->next;
-    if (queue->head == NULL)
-        queue->tail = &queue->head;
-    return outgoing;
 }
 
 void node_queue_outgoing_free(struct node_outgoing *outgoing)

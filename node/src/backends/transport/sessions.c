@@ -14,7 +14,8 @@ struct node_session {
     struct replica_id cluster; /* zero: not begun */
     uint64_t expires_ms;       /* 0: never */
     bool outdated;             /* our hello has changed since it heard one */
-    struct node_session *older, *newer;
+    struct replica_slot key_slot, token_slot;
+    struct replica_link in_use;
 };
 
 /* Keys and tokens are random, so their first bytes are as good as a hash of them. Only members of the cluster
@@ -26,70 +27,29 @@ static size_t hash_prefix(const void *bytes)
     return value;
 }
 
-static int compare_keys(const void *a, const void *b)
+static struct node_session *session_of_key(const struct node_sessions *sessions, const uint8_t *key)
 {
-    return memcmp(a, b, NODE_CURVE_KEY_SIZE);
-}
-
-static int compare_tokens(const void *a, const void *b)
-{
-    return memcmp(a, b, NODE_TOKEN_SIZE);
-}
-
-/* A table whose keys lie inside its items. */
-static zhashx_t *new_table(zhashx_comparator_fn *compare)
-{
-    zhashx_t *table = zhashx_new();
-    if (table == NULL)
-        return NULL;
-    zhashx_set_key_hasher(table, hash_prefix);
-    zhashx_set_key_comparator(table, compare);
-    zhashx_set_key_duplicator(table, NULL);
-    zhashx_set_key_destructor(table, NULL);
-    return table;
-}
-
-int node_sessions_init(struct node_sessions *sessions)
-{
-    memset(sessions, 0, sizeof *sessions);
-    sessions->by_key = new_table(compare_keys);
-    sessions->by_token = new_table(compare_tokens);
-    if (sessions->by_key != NULL && sessions->by_token != NULL)
-        return 0;
-    node_sessions_close(sessions);
-    return REPLICA_E_NOMEM;
-}
-
-static void unlink_session(struct node_sessions *sessions, struct node_session *session)
-{
-    *(session->older != NULL ? &session->older->newer : &sessions->oldest) = session->newer;
-    *(session->newer != NULL ? &session->newer->older : &sessions->newest) = session->older;
-}
-
-static void link_newest(struct node_sessions *sessions, struct node_session *session)
-{
-    session->older = sessions->newest;
-    session->newer = NULL;
-    *(sessions->newest != NULL ? &sessions->newest->newer : &sessions->oldest) = session;
-    sessions->newest = session;
+    REPLICA_TABLE_MATCHES (struct node_session, session, &sessions->by_key, key_slot, hash_prefix(key))
+        if (memcmp(session->key, key, sizeof session->key) == 0)
+            return session;
+    return NULL;
 }
 
 static void forget(struct node_sessions *sessions, struct node_session *session)
 {
-    assert(sessions->oldest != NULL);
-    zhashx_delete(sessions->by_key, session->key);
-    zhashx_delete(sessions->by_token, session->token);
-    unlink_session(sessions, session);
+    replica_table_remove(&sessions->by_key, &session->key_slot);
+    replica_table_remove(&sessions->by_token, &session->token_slot);
+    replica_list_remove(&sessions->by_use, &session->in_use);
     free(session);
 }
 
 void node_sessions_close(struct node_sessions *sessions)
 {
-    while (sessions->oldest != NULL)
-        forget(sessions, sessions->oldest);
-    assert(sessions->newest == NULL);
-    zhashx_destroy(&sessions->by_key);
-    zhashx_destroy(&sessions->by_token);
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
+        forget(sessions, session);
+    assert(sessions->by_key.n == 0);
+    replica_table_close(&sessions->by_key);
+    replica_table_close(&sessions->by_token);
 }
 
 static struct node_session *add(struct node_sessions *sessions, const uint8_t *key)
@@ -97,24 +57,26 @@ static struct node_session *add(struct node_sessions *sessions, const uint8_t *k
     struct node_session *session = calloc(1, sizeof *session);
     if (session == NULL)
         return NULL;
-    if (zhashx_size(sessions->by_key) >= NODE_SESSIONS_MAX)
-        forget(sessions, sessions->oldest);
+    if (sessions->by_use.n >= NODE_SESSIONS_MAX)
+        forget(sessions, REPLICA_ITEM(replica_list_last(&sessions->by_use), struct node_session, in_use));
     memcpy(session->key, key, sizeof session->key);
     randombytes_buf(session->token, sizeof session->token);
-    link_newest(sessions, session);
-    if (zhashx_insert(sessions->by_key, session->key, session) != 0 ||
-        zhashx_insert(sessions->by_token, session->token, session) != 0) {
-        forget(sessions, session);
-        return NULL;
+    if (replica_table_add(&sessions->by_key, &session->key_slot, hash_prefix(key)) == 0) {
+        if (replica_table_add(&sessions->by_token, &session->token_slot, hash_prefix(session->token)) == 0) {
+            replica_list_prepend(&sessions->by_use, &session->in_use);
+            return session;
+        }
+        replica_table_remove(&sessions->by_key, &session->key_slot);
     }
-    return session;
+    free(session);
+    return NULL;
 }
 
 int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE],
                       const struct node_hello *hello, const struct gossip_principal *principal,
                       uint8_t ret_token[NODE_TOKEN_SIZE])
 {
-    struct node_session *session = zhashx_lookup(sessions->by_key, key);
+    struct node_session *session = session_of_key(sessions, key);
     if (session == NULL)
         session = add(sessions, key);
     if (session == NULL)
@@ -138,8 +100,8 @@ static int use(struct node_sessions *sessions, struct node_session *session, uin
         forget(sessions, session);
         return REPLICA_E_EXPIRED;
     }
-    unlink_session(sessions, session);
-    link_newest(sessions, session);
+    replica_list_remove(&sessions->by_use, &session->in_use);
+    replica_list_prepend(&sessions->by_use, &session->in_use);
     *ret_principal = session->principal;
     return 0;
 }
@@ -147,19 +109,22 @@ static int use(struct node_sessions *sessions, struct node_session *session, uin
 int node_sessions_find_key(struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE],
                            uint64_t wall_ms, struct gossip_principal *ret_principal)
 {
-    return use(sessions, zhashx_lookup(sessions->by_key, key), wall_ms, ret_principal);
+    return use(sessions, session_of_key(sessions, key), wall_ms, ret_principal);
 }
 
 int node_sessions_find_token(struct node_sessions *sessions, const uint8_t token[NODE_TOKEN_SIZE],
                              uint64_t wall_ms, struct gossip_principal *ret_principal)
 {
-    return use(sessions, zhashx_lookup(sessions->by_token, token), wall_ms, ret_principal);
+    REPLICA_TABLE_MATCHES (struct node_session, session, &sessions->by_token, token_slot, hash_prefix(token))
+        if (memcmp(session->token, token, sizeof session->token) == 0)
+            return use(sessions, session, wall_ms, ret_principal);
+    return REPLICA_E_NOTFOUND;
 }
 
 bool node_sessions_find_store(const struct node_sessions *sessions, const struct replica_id *store,
                               struct node_transport_peer *ret_peer)
 {
-    for (const struct node_session *session = sessions->newest; session != NULL; session = session->older)
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
         if (replica_id_equal(&session->principal.store, store)) {
             *ret_peer = session->peer;
             return true;
@@ -170,7 +135,7 @@ bool node_sessions_find_store(const struct node_sessions *sessions, const struct
 bool node_sessions_take_revoked(struct node_sessions *sessions, struct node_revoked *revoked,
                                 uint8_t ret_key[NODE_CURVE_KEY_SIZE])
 {
-    for (struct node_session *session = sessions->newest; session != NULL; session = session->older)
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
         if (node_revoked_covers(revoked, &session->peer.lineage)) {
             memcpy(ret_key, session->key, NODE_CURVE_KEY_SIZE);
             forget(sessions, session);
@@ -181,22 +146,19 @@ bool node_sessions_take_revoked(struct node_sessions *sessions, struct node_revo
 
 void node_sessions_outdate(struct node_sessions *sessions)
 {
-    for (struct node_session *session = sessions->oldest; session != NULL; session = session->newer)
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
         session->outdated = true;
 }
 
 bool node_sessions_is_outdated(const struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE])
 {
-    const struct node_session *session = zhashx_lookup(sessions->by_key, key);
+    const struct node_session *session = session_of_key(sessions, key);
     return session != NULL && session->outdated;
 }
 
 void node_sessions_keep_cluster(struct node_sessions *sessions, const struct replica_id *cluster)
 {
-    struct node_session *session = sessions->oldest, *next;
-    for (; session != NULL; session = next) {
-        next = session->newer;
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
         if (!replica_id_is_zero(&session->cluster) && !replica_id_equal(&session->cluster, cluster))
             forget(sessions, session);
-    }
 }

@@ -44,32 +44,22 @@ static int channel_init(struct node_transport *transport, enum node_channel whic
     channel->router_source.kind = NODE_SOURCE_ROUTER;
     channel->monitor_source.kind = NODE_SOURCE_MONITOR;
     pthread_mutex_init(&channel->lock, NULL);
-    channel->links = zhashx_new();
-    if (channel->links != NULL) {
-        zhashx_set_key_duplicator(channel->links, NULL); /* the key lies inside the link */
-        zhashx_set_key_destructor(channel->links, NULL);
-    }
     channel->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     channel->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    return channel->links != NULL && channel->wake_fd >= 0 && channel->epoll_fd >= 0 ? 0 : REPLICA_E_NOMEM;
+    return channel->wake_fd >= 0 && channel->epoll_fd >= 0 ? 0 : REPLICA_E_NOMEM;
 }
 
 static void channel_close(struct node_channel_actor *channel)
 {
-    struct node_link *link, *next;
     zactor_destroy(&channel->actor); /* waits until the actor has closed its sockets */
     assert(!atomic_load(&channel->started));
     node_socket_close_listener(channel); /* of a channel whose actor never ran */
-    for (link = channel->dirty; link != NULL; link = next) {
-        next = link->next_dirty;
-        if (!link->listed)
+    REPLICA_LIST_EACH (struct node_link, link, &channel->dirty, in_dirty)
+        if (!replica_list_is_linked(&link->in_use))
             node_link_free(link);
-    }
-    while ((link = channel->oldest) != NULL) {
-        channel->oldest = link->newer;
+    REPLICA_LIST_EACH (struct node_link, link, &channel->by_use, in_use)
         node_link_free(link);
-    }
-    zhashx_destroy(&channel->links);
+    replica_table_close(&channel->links);
     close(channel->wake_fd);
     close(channel->epoll_fd);
     pthread_mutex_destroy(&channel->lock);
@@ -166,7 +156,8 @@ static size_t links_max(void)
 
 static int transport_init(struct node_transport *transport, const struct node_transport_options *options)
 {
-    int code = node_sessions_init(&transport->sessions);
+    int code = 0;
+    randombytes_buf(&transport->hash_seed, sizeof transport->hash_seed);
     transport->handler = options->handler;
     transport->keyring = options->keyring;
     transport->revoked = options->revoked;
@@ -304,7 +295,7 @@ void node_transport_find_peer(struct node_transport *transport, const struct rep
         return;
     control = &transport->channels[NODE_CHANNEL_CONTROL];
     pthread_mutex_lock(&control->lock);
-    link = zhashx_lookup(control->links, endpoint);
+    link = node_link_table_find_locked(control, endpoint);
     if (link != NULL && replica_id_equal(&link->proved_store, store))
         *ret_peer = link->proved;
     pthread_mutex_unlock(&control->lock);

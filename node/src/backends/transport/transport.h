@@ -13,6 +13,7 @@
 #define NODE_TRANSPORT_TRANSPORT_H
 
 #include "backends/credential/credential.h"
+#include "replica/list.h"
 
 #include <stdatomic.h>
 
@@ -169,7 +170,7 @@ struct node_parcel {
      * the caller has to send the rest over the data channel. */
     void (*sent)(struct node_parcel *parcel, int code);
     atomic_bool is_recalled;  /* Set by node_transport_recall. */
-    struct node_parcel *next; /* private */
+    struct replica_link link; /* private */
     struct replica_id to;     /* private */
 };
 /* Errors: UNAVAILABLE (the bulk channel does not reach that store, for the moment or at all; nothing is

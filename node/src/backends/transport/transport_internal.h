@@ -8,6 +8,7 @@
 #include "backends/transport/transport.h"
 #include "gossip/endpoint.h"
 #include "replica/codec.h"
+#include "replica/table.h"
 
 #include <czmq.h>
 #include <pthread.h>
@@ -65,7 +66,7 @@ void node_queue_account_release(struct node_account *account);
 
 /* One message on its way out. */
 struct node_outgoing {
-    struct node_outgoing *next;
+    struct replica_link in_queue;
     struct node_account *account;
     struct replica_id to;
     uint64_t queued_ms;
@@ -73,22 +74,13 @@ struct node_outgoing {
     size_t n;
     _Atomic bool handed; /* to libzmq, whose thread frees it */
 };
-struct node_queue {
-    struct node_outgoing *head, **tail;
-};
-void node_queue_init(struct node_queue *queue);
-void node_queue_push(struct node_queue *queue, struct node_outgoing *outgoing);
-void node_queue_put_back(struct node_queue *queue, struct node_outgoing *outgoing); /* it comes first again */
-struct node_outgoing *node_queue_pop(struct node_queue *queue);                     /* NULL if empty */
 void node_queue_outgoing_free(struct node_outgoing *outgoing);
 
-/* Peers whose hello was accepted. Callers hold the transport's lock. */
-struct node_session;
+/* Peers whose hello was accepted. Callers hold the transport's lock. It starts zeroed. */
 struct node_sessions {
-    zhashx_t *by_key, *by_token;
-    struct node_session *oldest, *newest;
+    struct replica_table by_key, by_token;
+    struct replica_list by_use; /* the most recently used first */
 };
-int node_sessions_init(struct node_sessions *sessions);
 void node_sessions_close(struct node_sessions *sessions);
 /* Replaces what was known of that key, but keeps its token. Errors: NOMEM. */
 int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE],
@@ -143,12 +135,12 @@ struct node_link {
     struct node_account *account;
 
     /* Under the channel's lock. */
-    struct node_link *older, *newer; /* by last use */
-    struct node_link *next_dirty;
-    struct node_queue arrived; /* from senders, not yet seen by the actor */
+    struct replica_slot slot;
+    struct replica_link
+        in_use; /* Linked while it is in the table. Afterwards, the actor closes and frees it. */
+    struct replica_link in_dirty; /* Linked until the actor has seen a change. */
+    struct replica_list arrived;  /* from senders, not yet seen by the actor */
     uint64_t used_ms;
-    bool dirty;  /* in the channel's list of links that the actor is to look at */
-    bool listed; /* in the table; when it is taken out, the actor closes and frees it */
     /* Control channel: the listener has answered a hello, and what follows is of that answer */
     bool has_token;
     uint8_t token[NODE_TOKEN_SIZE];
@@ -161,13 +153,12 @@ struct node_link {
     char refusal[NODE_REASON_MAX + 1]; /* control channel: why we are not let in; "" if nobody said */
 
     /* The actor's. */
-    struct node_link *next; /* in the actor's list of all that it knows */
-    bool adopted;           /* in that list */
-    bool again;             /* its last turn was not enough for all that there was to do */
-    bool hello_due;         /* GREETING: hello is still to be said, as the queue was full */
+    struct replica_link in_known;
+    bool again;     /* its last turn was not enough for all that there was to do */
+    bool hello_due; /* GREETING: hello is still to be said, as the queue was full */
     enum node_link_state state;
     zsock_t *socket;
-    struct node_queue queue;
+    struct replica_list queue;
     struct replica_id peer; /* READY: who answered */
     uint16_t peer_port;     /* … its bulk port, and its CURVE key */
     uint8_t peer_key[NODE_CURVE_KEY_SIZE];
@@ -209,9 +200,10 @@ struct node_channel_actor {
     bool plain;
     size_t message_max;
 
-    pthread_mutex_t lock; /* what follows, up to the empty line */
-    zhashx_t *links;      /* by endpoint */
-    struct node_link *oldest, *newest, *dirty;
+    pthread_mutex_t lock;       /* what follows, up to the empty line */
+    struct replica_table links; /* by endpoint */
+    struct replica_list by_use; /* the most recently used first */
+    struct replica_list dirty;
     bool woken;          /* the actor has been told that there is something to do here */
     bool greet_all;      /* our hello has changed: all links say it again */
     bool tokens_changed; /* plain data channel: the control channel was given one */
@@ -221,7 +213,7 @@ struct node_channel_actor {
     zsock_t *pipe, *router, *monitor;
     char bound[GOSSIP_ENDPOINT_MAX + 1];
     struct node_source pipe_source, wake_source, router_source, monitor_source;
-    struct node_link *known;
+    struct replica_list known;                /* all links that the actor has seen */
     atomic_bool started;                      /* the actor runs; others read it, too */
     bool router_again, links_again, stopping; /* again: a turn was not enough */
     bool unsettled; /* a link is not there yet, or has something to send: its deadlines are looked at often */
@@ -243,6 +235,7 @@ struct node_transport {
     uint8_t curve_secret[NODE_CURVE_KEY_SIZE];
     char endpoint[GOSSIP_ENDPOINT_MAX + 1];
     struct node_account *total;
+    uint64_t hash_seed;  /* Peers choose their endpoints. */
     size_t links_max;    /* per channel */
     _Atomic size_t gate; /* which was let in last, by whomever: the first to be tried at the next */
     struct node_channel_actor channels[NODE_CHANNELS];
@@ -346,8 +339,6 @@ int node_listener_check_peer(struct node_transport *transport, const struct node
                              const char **ret_reason, struct replica_id *ret_own_cluster);
 
 /* link.c: the actor's side */
-void node_link_adopt(struct node_channel_actor *channel,
-                     struct node_link *link); /* once, when it first sees it */
 /* Does what can be done now: opens, reads, greets, sends. */
 void node_link_service(struct node_channel_actor *channel, struct node_link *link);
 void node_link_greet(struct node_link *link); /* says hello (again) at the next service */
@@ -380,6 +371,8 @@ void node_link_table_refused(struct node_channel_actor *channel, struct node_lin
 void node_link_table_token_lost(struct node_channel_actor *control, const char *endpoint);
 /* NULL: there is none to that address. For the channel's actor, which frees them. */
 struct node_link *node_link_table_find(struct node_channel_actor *channel, const char *endpoint);
+/* The same for any thread that holds the channel's lock. */
+struct node_link *node_link_table_find_locked(const struct node_channel_actor *channel, const char *endpoint);
 /* Takes a link out if nobody used it since before_ms. */
 bool node_link_table_remove_idle(struct node_channel_actor *channel, struct node_link *link,
                                  uint64_t before_ms);

@@ -227,8 +227,8 @@ static int stream_fd(struct end *end)
     struct node_bulk *bulk = end->transport->bulk;
     int fd;
     pthread_mutex_lock(&bulk->lock);
-    assert_null(bulk->streams->next);
-    fd = bulk->streams->fd;
+    assert_int_equal(bulk->streams.n, 1);
+    fd = REPLICA_ITEM(bulk->streams.first, struct node_bulk_stream, link)->fd;
     pthread_mutex_unlock(&bulk->lock);
     return fd;
 }

@@ -287,8 +287,8 @@ static int write_then_break(void *context, const struct gossip_principal *from,
 {
     struct node_bulk *bulk = source.end.transport->bulk;
     pthread_mutex_lock(&bulk->lock);
-    if (head[NODE_PIECE_HEAD_SIZE - 1] == 2 && bulk->streams != NULL)
-        shutdown(bulk->streams->fd, SHUT_WR);
+    if (head[NODE_PIECE_HEAD_SIZE - 1] == 2 && bulk->streams.n > 0)
+        shutdown(REPLICA_ITEM(bulk->streams.first, struct node_bulk_stream, link)->fd, SHUT_WR);
     pthread_mutex_unlock(&bulk->lock);
     return node_arrivals_write(context, from, head, bytes, n);
 }
@@ -384,7 +384,7 @@ static bool was_declined(struct shell *shell)
     struct node_bulk *bulk = shell->end.transport->bulk;
     bool declined;
     pthread_mutex_lock(&bulk->lock);
-    declined = bulk->peers->retry_ms != 0;
+    declined = REPLICA_ITEM(bulk->peers.first, struct node_bulk_peer, link)->retry_ms != 0;
     pthread_mutex_unlock(&bulk->lock);
     return declined;
 }
@@ -600,7 +600,7 @@ static void an_undelivered_run_is_resent(void **state)
     (void)state;
     source.end.options.handler.on_undelivered = note_resend;
     stall_in_a_run(1);
-    stream = source.end.transport->bulk->streams;
+    stream = REPLICA_ITEM(source.end.transport->bulk->streams.first, struct node_bulk_stream, link);
     assert_int_equal(setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent), 0);
     upload(&target, 1, 2);
     RUN_UNTIL(source.node.uploads.n == 0);

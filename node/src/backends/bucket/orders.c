@@ -36,8 +36,7 @@ static node_bucket_step_fn *const FIRST_STEPS[GOSSIP_BUCKET_OPERATIONS_N] = {
 void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
                                const struct s3_error *error)
 {
-    for (struct node_bucket_task *task = TAILQ_FIRST(&orders->tasks); task != NULL;
-         task = TAILQ_NEXT(task, link)) {
+    REPLICA_LIST_EACH (struct node_bucket_task, task, &orders->tasks, link) {
         if (!task->is_parked || (site != NULL && task->site != site))
             continue;
         task->is_parked = false;
@@ -96,13 +95,15 @@ static void await_client(struct node_bucket_task *task)
 /* NULL without memory. */
 static struct node_bucket_site *find_site(struct node_bucket_orders *orders, const struct s3_bucket *bucket)
 {
-    struct node_bucket_site *site = orders->sites;
-    while (site != NULL && strcmp(site->bucket.name, bucket->name) != 0)
-        site = site->next;
-    if (site != NULL || (site = malloc(sizeof *site)) == NULL)
-        return site;
-    *site = (struct node_bucket_site){.next = orders->sites, .bucket = *bucket};
-    return orders->sites = site;
+    struct node_bucket_site *site;
+    REPLICA_LIST_EACH (struct node_bucket_site, known, &orders->sites, link)
+        if (strcmp(known->bucket.name, bucket->name) == 0)
+            return known;
+    if ((site = calloc(1, sizeof *site)) == NULL)
+        return NULL;
+    site->bucket = *bucket;
+    replica_list_append(&orders->sites, &site->link);
+    return site;
 }
 
 static void locate_object(struct node_bucket_task *task)
@@ -147,8 +148,7 @@ static void cancel_task(struct node_bucket_task *task)
 /* token: NULL stands for all. */
 static void cancel_tasks(struct node_bucket_orders *orders, const uint64_t *token)
 {
-    for (struct node_bucket_task *task = TAILQ_FIRST(&orders->tasks); task != NULL;
-         task = TAILQ_NEXT(task, link))
+    REPLICA_LIST_EACH (struct node_bucket_task, task, &orders->tasks, link)
         if (token == NULL || task->order->token == *token)
             cancel_task(task);
 }
@@ -174,7 +174,7 @@ int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bu
     }
     task->orders = orders;
     task->order = order;
-    TAILQ_INSERT_TAIL(&orders->tasks, task, link);
+    replica_list_append(&orders->tasks, &task->link);
     locate_object(task);
     find_secret(task);
     if (task->code != 0)
@@ -202,7 +202,6 @@ int node_bucket_orders_new(const struct node_bucket_orders_host *host, struct no
     if (orders == NULL)
         return REPLICA_E_NOMEM;
     orders->host = *host;
-    TAILQ_INIT(&orders->tasks);
     *ret_orders = orders;
     return 0;
 }
@@ -220,18 +219,15 @@ void node_bucket_orders_destroy(struct node_bucket_orders **orders)
     if (gone == NULL)
         return;
     node_bucket_orders_cancel_all(gone);
-    while (!TAILQ_EMPTY(&gone->tasks) || gone->is_starting) {
+    while (gone->tasks.n > 0 || gone->is_starting) {
         run_only_posts(gone->host.loop);
         usleep(DRAIN_US);
     }
     s3_client_destroy(&gone->client);
     node_workers_destroy(&gone->hashers);
     run_only_posts(gone->host.loop); /* for a renewal of the credentials that was under way */
-    while (gone->sites != NULL) {
-        struct node_bucket_site *site = gone->sites;
-        gone->sites = site->next;
+    REPLICA_LIST_EACH (struct node_bucket_site, site, &gone->sites, link)
         free(site);
-    }
     node_bucket_ledger_close(&gone->ledger);
     node_key_file_close(&gone->keys);
     free(gone);

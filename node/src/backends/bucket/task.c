@@ -140,7 +140,7 @@ static void report_result(void *context)
     const struct node_bucket_orders_host *host = &task->orders->host;
     struct gossip_bucket_result result = {.token = task->order->token, .reason = task->error.message};
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_BUCKET, .result = &result};
-    TAILQ_REMOVE(&task->orders->tasks, task, link);
+    replica_list_remove(&task->orders->tasks, &task->link);
     if (atomic_load(&task->is_cancelled)) {
         task->code = 0;
         node_bucket_task_fail_locally(task, REPLICA_E_CANCELLED);

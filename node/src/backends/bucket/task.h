@@ -14,7 +14,7 @@ typedef void node_bucket_step_fn(struct node_bucket_task *task);
 
 /* A bucket that this node has used. Requests share it, so that its region is discovered once. */
 struct node_bucket_site {
-    struct node_bucket_site *next;
+    struct replica_link link;
     struct s3_bucket bucket;
     bool is_probing;
     bool has_answered;                 /* a signed request, so its region is known */
@@ -24,13 +24,13 @@ struct node_bucket_site {
 struct node_bucket_orders {
     struct node_job start; /* first */
     struct node_bucket_orders_host host;
-    TAILQ_HEAD(, node_bucket_task) tasks;
+    struct replica_list tasks;
     struct s3_client *client; /* NULL until it has started */
     struct node_workers *hashers;
     bool is_starting;
     struct s3_settings settings; /* The job `start` writes these two. */
     struct s3_error start_error;
-    struct node_bucket_site *sites; /* at most one for each bucket that the registry has named */
+    struct replica_list sites; /* at most one for each bucket that the registry has named */
     struct node_bucket_ledger ledger;
     struct node_key_file keys;
 };
@@ -43,7 +43,7 @@ struct node_bucket_receiver {
 
 struct node_bucket_task {
     struct node_job job; /* first */
-    TAILQ_ENTRY(node_bucket_task) link;
+    struct replica_link link;
     struct node_bucket_orders *orders;
     struct gossip_bucket_order *order;
     atomic_bool is_cancelled;

@@ -19,13 +19,11 @@
 #define BACKOFF_MS_MAX      20000 /* as in AWS's SDKs */
 #define RETRY_AFTER_S_MAX   60    /* if the server asks for a longer pause, the caller gets the response */
 
-TAILQ_HEAD(request_list, http_request);
-
 struct http_client {
     struct node_loop *loop;
     struct http_options options;
     char *ca_file;
-    struct request_list queued, delayed;
+    struct replica_list queued, delayed;
     struct node_timer *timer; /* for the first of `delayed` that is due */
     size_t requests_n;        /* not done yet */
     unsigned active_n;        /* RUNNING or DELAYED */
@@ -95,9 +93,9 @@ static void start_attempt(struct http_client *client, struct http_request *reque
 
 static void start_queued(struct http_client *client)
 {
-    while (client->active_n < client->options.connections && !TAILQ_EMPTY(&client->queued)) {
-        struct http_request *request = TAILQ_FIRST(&client->queued);
-        TAILQ_REMOVE(&client->queued, request, internal.link);
+    while (client->active_n < client->options.connections && client->queued.n > 0) {
+        struct http_request *request =
+            REPLICA_ITEM(replica_list_pop(&client->queued), struct http_request, internal.link);
         client->active_n++;
         start_attempt(client, request);
     }
@@ -108,11 +106,9 @@ static void release_delayed(void *context)
     struct http_client *client = context;
     const uint64_t now_ms = node_now_ms();
     uint64_t next_ms = UINT64_MAX;
-    for (struct http_request *request = TAILQ_FIRST(&client->delayed), *next; request != NULL;
-         request = next) {
-        next = TAILQ_NEXT(request, internal.link);
+    REPLICA_LIST_EACH (struct http_request, request, &client->delayed, internal.link) {
         if (request->internal.retry_at_ms <= now_ms) {
-            TAILQ_REMOVE(&client->delayed, request, internal.link);
+            replica_list_remove(&client->delayed, &request->internal.link);
             request->attempts++;
             request->traffic.retries++;
             client->counters.retries++;
@@ -158,7 +154,7 @@ static bool delay_retry(struct http_client *client, struct http_request *request
         request->internal.retry_at_ms >= request->internal.trouble_ms + client->options.retry_ms)
         return false;
     request->internal.state = HTTP_DELAYED;
-    TAILQ_INSERT_TAIL(&client->delayed, request, internal.link);
+    replica_list_append(&client->delayed, &request->internal.link);
     node_loop_timer_set(client->timer, 0);
     return true;
 }
@@ -231,7 +227,7 @@ void http_client_submit(struct http_client *client, struct http_request *request
     request->attempts = 1;
     request->traffic = (struct http_counters){0};
     client->requests_n++;
-    TAILQ_INSERT_TAIL(&client->queued, request, internal.link);
+    replica_list_append(&client->queued, &request->internal.link);
     start_queued(client);
 }
 
@@ -245,10 +241,10 @@ void http_client_cancel(struct http_request *request)
     if (request->internal.state == HTTP_RUNNING) {
         http_lane_wake(client->lanes[request->internal.lane]);
     } else if (request->internal.state == HTTP_QUEUED) {
-        TAILQ_REMOVE(&client->queued, request, internal.link);
+        replica_list_remove(&client->queued, &request->internal.link);
         finish_request(request);
     } else if (request->internal.state == HTTP_DELAYED) {
-        TAILQ_REMOVE(&client->delayed, request, internal.link);
+        replica_list_remove(&client->delayed, &request->internal.link);
         client->active_n--;
         finish_request(request);
         /* The next request starts later, so that a caller who cancels all of them sends none. */
@@ -274,8 +270,6 @@ static struct http_options with_defaults(struct http_options options)
 static int start_client(struct http_client *client)
 {
     int rv;
-    TAILQ_INIT(&client->queued);
-    TAILQ_INIT(&client->delayed);
     if (client->options.ca_file != NULL && (client->ca_file = strdup(client->options.ca_file)) == NULL)
         return REPLICA_E_NOMEM;
     client->options.ca_file = client->ca_file;

@@ -21,7 +21,6 @@
 #include "platform/process/loop.h"
 
 #include <stdatomic.h>
-#include <sys/queue.h>
 
 #define HTTP_MESSAGE_MAX 768
 #define HTTP_THREADS_MAX 16
@@ -105,7 +104,7 @@ struct http_request {
     struct http_internal {
         struct http_client *client;
         enum { HTTP_IDLE, HTTP_QUEUED, HTTP_RUNNING, HTTP_DELAYED, HTTP_FINISHING } state;
-        TAILQ_ENTRY(http_request) link; /* in the client's list for that state */
+        struct replica_link link; /* in the client's list for that state */
         struct node_post post;
         atomic_bool is_cancelled;
         unsigned lane, redirects, throttled;
@@ -113,7 +112,7 @@ struct http_request {
         char *location;                   /* the URL after redirects */
         bool left_origin;                 /* through one of them */
         /* Written by the lane while RUNNING. */
-        struct http_request *next_in_lane;
+        struct replica_link in_lane;
         struct http_transfer *transfer;
         struct http_outcome {
             bool is_transient;

@@ -15,32 +15,28 @@ struct http_lane {
     const struct http_options *options;
     CURLM *multi;
     pthread_t thread;
-    struct http_request *running; /* the thread's own */
-    pthread_mutex_t mutex;        /* for what follows */
-    struct http_request *added, **added_tail;
+    struct replica_list running; /* the thread's own */
+    pthread_mutex_t mutex;       /* for what follows */
+    struct replica_list added;
     bool stop;
 };
 
 /* False: the lane is to stop. */
 static bool start_added(struct http_lane *lane)
 {
-    struct http_request *added;
+    struct replica_list added;
     bool stop;
     pthread_mutex_lock(&lane->mutex);
     added = lane->added;
-    lane->added = NULL;
-    lane->added_tail = &lane->added;
+    lane->added = (struct replica_list){0};
     stop = lane->stop;
     pthread_mutex_unlock(&lane->mutex);
-    while (added != NULL) {
-        struct http_request *request = added;
-        added = request->internal.next_in_lane;
-        if (http_transfer_start(request, lane->options, lane->multi)) {
-            request->internal.next_in_lane = lane->running;
-            lane->running = request;
-        } else {
+    REPLICA_LIST_EACH (struct http_request, request, &added, internal.in_lane) {
+        replica_list_remove(&added, &request->internal.in_lane);
+        if (http_transfer_start(request, lane->options, lane->multi))
+            replica_list_prepend(&lane->running, &request->internal.in_lane);
+        else
             node_loop_post(lane->loop, &request->internal.post);
-        }
     }
     return !stop;
 }
@@ -54,15 +50,11 @@ static void return_ended(struct http_lane *lane, uint64_t now_ms)
     while ((message = http_libcurl.multi_info_read(lane->multi, &left)) != NULL)
         if (message->msg == CURLMSG_DONE)
             http_transfer_set_result(message->easy_handle, message->data.result);
-    for (struct http_request **at = &lane->running; *at != NULL;) {
-        struct http_request *request = *at;
+    REPLICA_LIST_EACH (struct http_request, request, &lane->running, internal.in_lane)
         if (http_transfer_end_if_due(request, lane->multi, now_ms)) {
-            *at = request->internal.next_in_lane;
+            replica_list_remove(&lane->running, &request->internal.in_lane);
             node_loop_post(lane->loop, &request->internal.post);
-        } else {
-            at = &request->internal.next_in_lane;
         }
-    }
 }
 
 static void *run_lane(void *context)
@@ -73,10 +65,10 @@ static void *run_lane(void *context)
         int running_n;
         http_libcurl.multi_perform(lane->multi, &running_n);
         return_ended(lane, now_ms);
-        http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running != NULL ? BUSY_POLL_MS : IDLE_POLL_MS,
+        http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running.n > 0 ? BUSY_POLL_MS : IDLE_POLL_MS,
                                 NULL);
     }
-    assert(lane->running == NULL);
+    assert(lane->running.n == 0);
     /* Closing TLS connections writes to them, and this thread has SIGPIPE blocked. */
     http_libcurl.multi_cleanup(lane->multi);
     return NULL;
@@ -90,8 +82,7 @@ int http_lane_new(struct node_loop *loop, const struct http_options *options, st
     *lane = (struct http_lane){.loop = loop,
                                .options = options,
                                .multi = http_libcurl.multi_init(),
-                               .mutex = PTHREAD_MUTEX_INITIALIZER,
-                               .added_tail = &lane->added};
+                               .mutex = PTHREAD_MUTEX_INITIALIZER};
     /* By default the pool shrinks with the number of running transfers. */
     if (lane->multi == NULL ||
         http_libcurl.multi_setopt(lane->multi, CURLMOPT_MAXCONNECTS, (long)options->connections) !=
@@ -121,10 +112,8 @@ void http_lane_destroy(struct http_lane **lane)
 
 void http_lane_add(struct http_lane *lane, struct http_request *request)
 {
-    request->internal.next_in_lane = NULL;
     pthread_mutex_lock(&lane->mutex);
-    *lane->added_tail = request;
-    lane->added_tail = &request->internal.next_in_lane;
+    replica_list_append(&lane->added, &request->internal.in_lane);
     pthread_mutex_unlock(&lane->mutex);
     http_lane_wake(lane);
 }

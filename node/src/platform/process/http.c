@@ -235,7 +235,7 @@ void node_http_destroy(struct node_http **http)
     if (*http == NULL)
         return;
     (*http)->serving = true; /* no timer is set any more */
-    for (struct node_http_request *request = (*http)->first; request != NULL; request = request->next)
+    REPLICA_LIST_EACH (struct node_http_request, request, &(*http)->requests, link)
         http_request_resume(request); /* the daemon cannot end while it has laid some aside */
     node_loop_watch_destroy(&(*http)->watch);
     node_loop_timer_destroy(&(*http)->timer);

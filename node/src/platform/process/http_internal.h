@@ -24,7 +24,7 @@ struct node_http {
     struct http_guest *guests; /* limits.connections */
     bool serving;              /* inside of serve: it ends by looking at what was woken */
     bool woken;                /* a request goes on that the daemon had laid aside */
-    struct node_http_request *first;
+    struct replica_list requests;
 };
 
 struct node_http_request {
@@ -45,7 +45,7 @@ struct node_http_request {
     void *read_context;
     void (*over)(void *context);
     void *over_context;
-    struct node_http_request *next, **at; /* of the server's */
+    struct replica_link link; /* of the server's */
 };
 
 /* http_request.c: what the daemon calls. */

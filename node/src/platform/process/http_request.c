@@ -206,11 +206,7 @@ static struct node_http_request *new_request(struct node_http *http, struct MHD_
     request->connection = connection;
     request->method = method;
     request->path = path;
-    request->next = http->first;
-    request->at = &http->first;
-    if (http->first != NULL)
-        http->first->at = &request->next;
-    http->first = request;
+    replica_list_prepend(&http->requests, &request->link);
     return request;
 }
 
@@ -254,9 +250,7 @@ void http_request_on_completed(void *context, struct MHD_Connection *connection,
     set_life(request, life_from_now(request)); /* for the next one */
     if (request->response != NULL)
         MHD_destroy_response(request->response);
-    *request->at = request->next;
-    if (request->next != NULL)
-        request->next->at = request->at;
+    replica_list_remove(&request->http->requests, &request->link);
     for (size_t i = 0; i < request->headers_n; i++) {
         free(request->headers[i].name);
         free(request->headers[i].value);

@@ -20,11 +20,10 @@
 struct node_watch {
     struct node_loop *loop;
     int fd;
-    /* Destroyed, and freed after this round, whose events may still name it. */
-    bool dead;
     void (*ready)(void *context, uint32_t events);
     void *context;
-    struct node_watch *next_dead;
+    /* Linked once it is destroyed. It is freed after this round, whose events may still name it. */
+    struct replica_link in_dead;
 };
 
 struct node_timer {
@@ -35,7 +34,7 @@ struct node_timer {
     uint64_t round;
     void (*expired)(void *context);
     void *context;
-    struct node_timer *next;
+    struct replica_link link;
 };
 
 /* The loop that this thread runs or has borrowed: it needs no waking to see what it posts itself. */
@@ -50,10 +49,10 @@ struct node_loop {
     atomic_bool is_idle; /* Cleared before the loop waits for its turn, so that borrowers cannot starve it. */
     uint64_t idle_until_ms;
     uint64_t round;
-    struct node_timer *timers;
-    struct node_watch *dead;
+    struct replica_list timers;
+    struct replica_list dead;
     pthread_mutex_t mutex; /* posts */
-    struct node_post *posts, **posts_tail;
+    struct replica_list posts;
 };
 
 uint64_t node_now_us(void)
@@ -81,7 +80,6 @@ int node_loop_new(struct node_loop **ret_loop)
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
     if (loop == NULL)
         return REPLICA_E_NOMEM;
-    loop->posts_tail = &loop->posts;
     pthread_mutex_init(&loop->mutex, NULL);
     pthread_mutex_init(&loop->turn, NULL);
     loop->wake_fd = -1;
@@ -98,11 +96,8 @@ int node_loop_new(struct node_loop **ret_loop)
 
 static void free_dead(struct node_loop *loop)
 {
-    while (loop->dead != NULL) {
-        struct node_watch *watch = loop->dead;
-        loop->dead = watch->next_dead;
-        free(watch);
-    }
+    while (loop->dead.n > 0)
+        free(REPLICA_ITEM(replica_list_pop(&loop->dead), struct node_watch, in_dead));
 }
 
 void node_loop_destroy(struct node_loop **loop)
@@ -144,11 +139,10 @@ void node_loop_post(struct node_loop *loop, struct node_post *post)
 {
     bool first;
     assert(post->call != NULL);
-    post->next = NULL;
+    post->link = (struct replica_link){0};
     pthread_mutex_lock(&loop->mutex);
-    first = loop->posts == NULL;
-    *loop->posts_tail = post;
-    loop->posts_tail = &post->next;
+    first = loop->posts.n == 0;
+    replica_list_append(&loop->posts, &post->link);
     pthread_mutex_unlock(&loop->mutex);
     if (first && running != loop)
         wake(loop);
@@ -158,7 +152,7 @@ static bool has_posts(struct node_loop *loop)
 {
     bool any;
     pthread_mutex_lock(&loop->mutex);
-    any = loop->posts != NULL;
+    any = loop->posts.n > 0;
     pthread_mutex_unlock(&loop->mutex);
     return any;
 }
@@ -166,23 +160,19 @@ static bool has_posts(struct node_loop *loop)
 /* What was posted so far; what these post in turn waits for the next round. */
 static void run_posts(struct node_loop *loop)
 {
-    struct node_post *post;
+    struct replica_list posts;
     pthread_mutex_lock(&loop->mutex);
-    post = loop->posts;
-    loop->posts = NULL;
-    loop->posts_tail = &loop->posts;
+    posts = loop->posts;
+    loop->posts = (struct replica_list){0};
     pthread_mutex_unlock(&loop->mutex);
-    while (post != NULL) {
-        struct node_post *next = post->next; /* read first: the call may free the post, or post it again */
-        post->call(post->context);
-        post = next;
-    }
+    REPLICA_LIST_EACH (struct node_post, post, &posts, link)
+        post->call(post->context); /* It may free the post, or post it again. */
 }
 
 static struct node_timer *next_due(const struct node_loop *loop, uint64_t now_ms)
 {
     struct node_timer *due = NULL;
-    for (struct node_timer *timer = loop->timers; timer != NULL; timer = timer->next)
+    REPLICA_LIST_EACH (struct node_timer, timer, &loop->timers, link)
         if (timer->at_ms <= now_ms && timer->round != loop->round &&
             (due == NULL || timer->at_ms < due->at_ms))
             due = timer;
@@ -208,7 +198,7 @@ static uint64_t next_work_ms(struct node_loop *loop)
     uint64_t at_ms = UINT64_MAX;
     if (has_posts(loop))
         return 0;
-    for (const struct node_timer *timer = loop->timers; timer != NULL; timer = timer->next)
+    REPLICA_LIST_EACH (const struct node_timer, timer, &loop->timers, link)
         if (timer->at_ms < at_ms)
             at_ms = timer->at_ms;
     return at_ms;
@@ -270,7 +260,7 @@ static void dispatch(struct node_loop *loop, const struct epoll_event *events, i
             uint64_t count;
             if (read(loop->wake_fd, &count, sizeof count) < 0)
                 assert(errno == EAGAIN);
-        } else if (!watch->dead) {
+        } else if (!replica_list_is_linked(&watch->in_dead)) {
             watch->ready(watch->context, events[i].events);
         }
     }
@@ -336,9 +326,7 @@ void node_loop_watch_destroy(struct node_watch **watch)
         return;
     assert(node_loop_is_here(gone->loop));
     epoll_ctl(gone->loop->epoll_fd, EPOLL_CTL_DEL, gone->fd, NULL);
-    gone->dead = true;
-    gone->next_dead = gone->loop->dead;
-    gone->loop->dead = gone;
+    replica_list_append(&gone->loop->dead, &gone->in_dead);
     *watch = NULL;
 }
 
@@ -349,13 +337,9 @@ int node_loop_timer_new(struct node_loop *loop, void (*expired)(void *context), 
     assert(node_loop_is_here(loop));
     if (timer == NULL)
         return REPLICA_E_NOMEM;
-    *timer = (struct node_timer){.loop = loop,
-                                 .at_ms = UINT64_MAX,
-                                 .round = loop->round,
-                                 .expired = expired,
-                                 .context = context,
-                                 .next = loop->timers};
-    loop->timers = timer;
+    *timer = (struct node_timer){
+        .loop = loop, .at_ms = UINT64_MAX, .round = loop->round, .expired = expired, .context = context};
+    replica_list_prepend(&loop->timers, &timer->link);
     *ret_timer = timer;
     return 0;
 }
@@ -368,13 +352,10 @@ void node_loop_timer_set(struct node_timer *timer, uint64_t at_ms)
 
 void node_loop_timer_destroy(struct node_timer **timer)
 {
-    struct node_timer **at;
     if (*timer == NULL)
         return;
     assert(node_loop_is_here((*timer)->loop));
-    for (at = &(*timer)->loop->timers; *at != *timer; at = &(*at)->next)
-        ;
-    *at = (*timer)->next;
+    replica_list_remove(&(*timer)->loop->timers, &(*timer)->link);
     free(*timer);
     *timer = NULL;
 }

@@ -6,6 +6,8 @@
 #ifndef NODE_LOOP_H
 #define NODE_LOOP_H
 
+#include "replica/list.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -34,7 +36,7 @@ void node_loop_watch_destroy(struct node_watch **watch); /* safe inside its own 
 struct node_post {
     void (*call)(void *context);
     void *context;
-    struct node_post *next;
+    struct replica_link link; /* private */
 };
 void node_loop_post(struct node_loop *loop, struct node_post *post); /* post is borrowed until it is called */
 

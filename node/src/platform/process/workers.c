@@ -14,7 +14,7 @@ struct node_workers {
     struct node_loop *loop;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    struct node_job *jobs, **jobs_tail;
+    struct replica_list jobs;
     bool stop; /* no more will come: end when the queue is empty */
     unsigned threads_n;
     pthread_t threads[];
@@ -30,14 +30,9 @@ static struct node_job *take(struct node_workers *workers)
 {
     struct node_job *job;
     pthread_mutex_lock(&workers->mutex);
-    while (workers->jobs == NULL && !workers->stop)
+    while (workers->jobs.n == 0 && !workers->stop)
         pthread_cond_wait(&workers->changed, &workers->mutex);
-    job = workers->jobs;
-    if (job != NULL) {
-        workers->jobs = job->next;
-        if (workers->jobs == NULL)
-            workers->jobs_tail = &workers->jobs;
-    }
+    job = REPLICA_ITEM(replica_list_pop(&workers->jobs), struct node_job, link);
     pthread_mutex_unlock(&workers->mutex);
     return job;
 }
@@ -64,7 +59,6 @@ int node_workers_new(struct node_loop *loop, const char *name, unsigned threads,
     if (workers == NULL)
         return REPLICA_E_NOMEM;
     workers->loop = loop;
-    workers->jobs_tail = &workers->jobs;
     pthread_mutex_init(&workers->mutex, NULL);
     pthread_cond_init(&workers->changed, NULL);
     sigfillset(&all);
@@ -84,10 +78,9 @@ int node_workers_new(struct node_loop *loop, const char *name, unsigned threads,
 void node_workers_submit(struct node_workers *workers, struct node_job *job)
 {
     assert(job->run != NULL && job->done != NULL);
-    job->next = NULL;
+    job->link = (struct replica_link){0};
     pthread_mutex_lock(&workers->mutex);
-    *workers->jobs_tail = job;
-    workers->jobs_tail = &job->next;
+    replica_list_append(&workers->jobs, &job->link);
     pthread_cond_signal(&workers->changed);
     pthread_mutex_unlock(&workers->mutex);
 }

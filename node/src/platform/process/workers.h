@@ -11,7 +11,7 @@ struct node_job {
     void (*run)(struct node_job *job);  /* on a worker */
     void (*done)(struct node_job *job); /* on the loop; may free the job */
     struct node_post post;              /* private */
-    struct node_job *next;              /* private */
+    struct replica_link link;           /* private */
 };
 
 struct node_workers;

@@ -21,7 +21,7 @@ struct s3_client {
     struct http_client *http;
     struct s3_provider *provider;
     struct node_workers *hashers;
-    TAILQ_HEAD(, s3_request) waiting;
+    struct replica_list waiting;
     size_t requests_n; /* not done yet */
     struct s3_counters counters;
 };
@@ -160,16 +160,16 @@ static void authorize_request(struct s3_request *request)
         send_request(request);
     } else {
         request->internal.stage = S3_WAITING;
-        TAILQ_INSERT_TAIL(&client->waiting, request, internal.link);
+        replica_list_append(&client->waiting, &request->internal.link);
     }
 }
 
 static void credentials_fetched(void *context, const struct s3_error *error)
 {
     struct s3_client *client = context;
-    while (!TAILQ_EMPTY(&client->waiting)) {
-        struct s3_request *request = TAILQ_FIRST(&client->waiting);
-        TAILQ_REMOVE(&client->waiting, request, internal.link);
+    while (client->waiting.n > 0) {
+        struct s3_request *request =
+            REPLICA_ITEM(replica_list_pop(&client->waiting), struct s3_request, internal.link);
         if (error == NULL) {
             send_request(request);
         } else {
@@ -231,7 +231,7 @@ void s3_client_cancel(struct s3_request *request)
     if (request->internal.stage == S3_SENDING) {
         http_client_cancel(&request->internal.http);
     } else if (request->internal.stage == S3_WAITING) {
-        TAILQ_REMOVE(&request->internal.client->waiting, request, internal.link);
+        replica_list_remove(&request->internal.client->waiting, &request->internal.link);
         complete_request(request);
     }
 }
@@ -265,7 +265,6 @@ int s3_client_new(struct node_loop *loop, const struct s3_settings *settings, st
     client->loop = loop;
     client->settings = *settings;
     client->settings.http.ca_file = settings->ca_file[0] != '\0' ? client->settings.ca_file : NULL;
-    TAILQ_INIT(&client->waiting);
     if (http_client_new(loop, &client->settings.http, &client->http, message) != 0 ||
         s3_provider_new(loop, &client->settings, credentials_fetched, client, &client->provider) != 0 ||
         node_workers_new(loop, "s3-hasher", cpus < HASHERS_MAX ? cpus : HASHERS_MAX, &client->hashers) != 0) {

@@ -109,7 +109,7 @@ struct s3_request {
     struct s3_internal {
         struct s3_client *client;
         enum { S3_IDLE, S3_HASHING, S3_WAITING, S3_SENDING, S3_FINISHING } stage;
-        TAILQ_ENTRY(s3_request) link; /* while WAITING */
+        struct replica_link link; /* while WAITING */
         struct node_job job;
         struct node_post post;
         atomic_bool is_cancelled;

@@ -17,7 +17,7 @@
 #define POLL_MS        100        /* between checks for an interrupt */
 
 struct object {
-    TAILQ_ENTRY(object) link;
+    struct replica_link link;
     char path[REPLICA_PATH_MAX + 1], key[S3_KEY_MAX + 1], content[S3_CONTENT_MAX + 1];
     uint64_t size, part_size;
     unsigned parts_n, parts_sent, calls_n;
@@ -29,7 +29,7 @@ struct object {
 
 struct call {
     struct s3_request request;
-    TAILQ_ENTRY(call) link;
+    struct replica_link link;
     struct cli_uploader *uploader;
     struct object *object; /* NULL for the listing */
     uint8_t body[];
@@ -42,9 +42,9 @@ struct cli_uploader {
     struct s3_client *client;
     struct s3_bucket bucket;
     bool was_empty; /* the prefix had no objects, so there is nothing to compare */
-    TAILQ_HEAD(, object) objects;
-    TAILQ_HEAD(, call) calls;
-    unsigned objects_n, ahead_n;
+    struct replica_list objects;
+    struct replica_list calls;
+    unsigned ahead_n;
     uint64_t buffered;
     struct cli_uploader_totals totals;
     int code; /* of the first failure */
@@ -56,13 +56,11 @@ static void on_response(struct s3_request *request);
 
 static void fail_uploads(struct cli_uploader *uploader, int code)
 {
-    struct call *call;
     if (code == 0 || uploader->code != 0)
         return;
     uploader->code = code;
     /* A cancelled CREATE could leave an upload whose id is unknown, and which cannot be aborted. */
-    TAILQ_FOREACH(call, &uploader->calls, link)
-    {
+    REPLICA_LIST_EACH (struct call, call, &uploader->calls, link) {
         call->request.outlasts_throttling = false;
         if (call->request.operation != S3_UPLOAD_CREATE)
             s3_client_cancel(&call->request);
@@ -103,7 +101,7 @@ static void submit_call(struct call *call)
     if (call->object != NULL)
         call->object->calls_n++;
     call->uploader->buffered += call->request.data.size;
-    TAILQ_INSERT_TAIL(&call->uploader->calls, call, link);
+    replica_list_append(&call->uploader->calls, &call->link);
     s3_client_submit(call->uploader->client, &call->request);
 }
 
@@ -133,7 +131,8 @@ static int read_file_range(struct cli *cli, const char *path, uint64_t offset, u
 /* Lets a cold node fetch the next small files together, instead of one per round trip. */
 static void read_small_files_ahead(struct cli_uploader *uploader, struct object *object)
 {
-    for (; object != NULL && uploader->ahead_n < CLI_WALK_AHEAD; object = TAILQ_NEXT(object, link)) {
+    for (; object != NULL && uploader->ahead_n < CLI_WALK_AHEAD;
+         object = REPLICA_ITEM(object->link.next, struct object, link)) {
         if (!object->is_sending || object->is_read_ahead || object->size == 0 ||
             object->size > AHEAD_SIZE_MAX)
             continue;
@@ -150,7 +149,7 @@ static void send_next_part(struct cli_uploader *uploader, struct object *object)
     struct call *call = new_call(uploader, object, object->parts_n > 1 ? S3_UPLOAD_PART : S3_PUT, size);
     if (call == NULL)
         return;
-    read_small_files_ahead(uploader, TAILQ_NEXT(object, link));
+    read_small_files_ahead(uploader, REPLICA_ITEM(object->link.next, struct object, link));
     uploader->ahead_n -= object->is_read_ahead;
     fail_uploads(uploader, read_file_range(uploader->cli, object->path, offset, size, call->body));
     if (uploader->code != 0) {
@@ -219,7 +218,7 @@ static void on_response(struct s3_request *request)
     struct call *call = request->context;
     struct cli_uploader *uploader = call->uploader;
     const struct s3_error *error = &request->error;
-    TAILQ_REMOVE(&uploader->calls, call, link);
+    replica_list_remove(&uploader->calls, &call->link);
     uploader->buffered -= request->data.size;
     if (call->object != NULL)
         call->object->calls_n--;
@@ -253,8 +252,7 @@ static bool advance_object(struct cli_uploader *uploader, struct object *object)
     if (object->upload_id[0] != '\0')
         submit_without_data(uploader, object, uploader->code == 0 ? S3_UPLOAD_COMPLETE : S3_UPLOAD_ABORT);
     if (object->calls_n == 0) {
-        TAILQ_REMOVE(&uploader->objects, object, link);
-        uploader->objects_n--;
+        replica_list_remove(&uploader->objects, &object->link);
         free(object);
     }
     return true;
@@ -269,9 +267,9 @@ static void stop_waiting(void *loop)
 static void drive_uploads(struct cli_uploader *uploader)
 {
     bool has_advanced = false;
-    struct object *object = TAILQ_FIRST(&uploader->objects);
-    while (object != NULL && !(has_advanced = advance_object(uploader, object)))
-        object = TAILQ_NEXT(object, link);
+    REPLICA_LIST_EACH (struct object, object, &uploader->objects, link)
+        if ((has_advanced = advance_object(uploader, object)))
+            break;
     node_loop_timer_set(uploader->timer, node_now_ms() + (has_advanced ? 0 : POLL_MS));
     (void)node_loop_run(uploader->loop);
     if (cli_interrupted() && uploader->code == 0) {
@@ -312,8 +310,7 @@ int cli_uploader_add(struct cli_uploader *uploader, const char *path, const stru
     object->size = entry->size;
     object->part_size = part_size;
     object->parts_n = parts_n;
-    TAILQ_INSERT_TAIL(&uploader->objects, object, link);
-    uploader->objects_n++;
+    replica_list_append(&uploader->objects, &object->link);
     fail_uploads(uploader, identify_content(uploader->cli, entry, object));
     if (uploader->code != 0)
         return uploader->code;
@@ -321,7 +318,7 @@ int cli_uploader_add(struct cli_uploader *uploader, const char *path, const stru
         start_writing(uploader, object);
     else
         submit_without_data(uploader, object, S3_HEAD);
-    while (uploader->objects_n >= OBJECTS_MAX)
+    while (uploader->objects.n >= OBJECTS_MAX)
         drive_uploads(uploader);
     return uploader->code;
 }
@@ -349,7 +346,7 @@ static void list_prefix(struct cli_uploader *uploader, const char *prefix)
     call->request.key = prefix;
     call->request.page_size = 1;
     submit_call(call);
-    while (!TAILQ_EMPTY(&uploader->calls))
+    while (uploader->calls.n > 0)
         drive_uploads(uploader);
 }
 
@@ -361,8 +358,6 @@ int cli_uploader_new(struct cli *cli, const struct s3_bucket *bucket, const char
         return cli_no_memory();
     uploader->cli = cli;
     uploader->bucket = *bucket;
-    TAILQ_INIT(&uploader->objects);
-    TAILQ_INIT(&uploader->calls);
     uploader->code = start_client(uploader);
     if (uploader->code == 0)
         list_prefix(uploader, prefix);
@@ -376,7 +371,7 @@ int cli_uploader_finish(struct cli_uploader **uploader, int code, struct cli_upl
 {
     struct cli_uploader *self = *uploader;
     fail_uploads(self, code);
-    while (self->objects_n > 0)
+    while (self->objects.n > 0)
         drive_uploads(self);
     code = self->code;
     if (code == 0)

@@ -1,4 +1,10 @@
 """remora:// URLs for whatever reads by fsspec."""
+import concurrent.futures
+import multiprocessing
+import operator
+import os
+import pickle
+
 import pytest
 
 import remora
@@ -120,3 +126,31 @@ else:
     # Every class of the suite runs, including those that later versions add.
     globals().update({f"Test{name}": type(f"Test{name}", (suite, Fixtures), {})
                       for name, suite in vars(abstract).items() if name.startswith("Abstract") and name.endswith("Tests")})
+
+
+@pytest.mark.parametrize("size", [10, 3 << 20])
+def test_an_open_file_can_be_sent_to_another_process(fs, volume, size):
+    path, data = f"{volume.name}/f", os.urandom(size)
+    fs.pipe(path, data)
+    with fs.open(path) as file, concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as workers:
+        file.read(3)
+        assert workers.submit(operator.methodcaller("read"), file).result() == data[3:]
+        pickled = pickle.dumps(file)
+        assert file.read() == data[3:]
+    fs.pipe(f"{volume.name}/other", b"1")
+    with pickle.loads(pickled) as copy:
+        assert (copy.size, copy.read()) == (size, data[3:])
+    fs.pipe(path, data[::-1])
+    with pytest.raises(remora.Error, match="was changed"):
+        pickle.loads(pickled)
+
+
+def test_other_handles_can_be_pickled_unless_they_write(fs, volume):
+    fs.pipe(f"{volume.name}/f", b"text")
+    assert pickle.loads(pickle.dumps(fs.get_mapper(volume.name)))["f"] == b"text"
+    with pickle.loads(pickle.dumps(fsspec.open(f"remora://{volume.name}/f", "r"))) as file:
+        assert file.read() == "text"
+        file.seek(0)
+        assert pickle.loads(pickle.dumps(file)).read() == "text"
+    with fs.open(f"{volume.name}/new", "wb") as file, pytest.raises(TypeError):
+        pickle.dumps(file)

@@ -26,7 +26,7 @@ from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
-from .streams import Reader, open_reader
+from .streams import InPlace, Reader, open_local
 from .view import View, call, list_volumes
 from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
@@ -48,6 +48,27 @@ def _is_for_block_cache() -> bool:
     """`blockcache::` replaces the cache of a file, which must therefore be one of fsspec's own class."""
     names = ((frame.f_globals.get("__name__"), frame.f_code.co_name) for frame in callers())
     return ("fsspec.implementations.cached", "_open") in names
+
+
+class _PicklableReader(Reader):
+    """Dask and xarray send open files to their workers. A copy opens the path again, at the same position."""
+
+    def __init__(self, fs: RemoraFileSystem, path: str, version: str | None = None) -> None:
+        view, found, entry = fs._find(path, follow=True)
+        if entry["kind"] == "directory":
+            raise error_at(errno.EISDIR, fs._place(path))
+        current = entry.get("content") or entry["stamp"]  # An inline file has no content id.
+        if version not in (None, current):  # The workers of one job must not read different versions.
+            raise Error(errno.ESTALE, f"{path} was changed after it was opened; open it again")
+        # A program that reads a few columns of a large table does not need the rest of it on this node.
+        super().__init__(open_local(view, found) if entry["complete"] else InPlace(view, found, False))
+        self._origin = (fs, path, current)
+
+    def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
+        return type(self), self._origin, self.tell()
+
+    def __setstate__(self, position: int) -> None:
+        self.seek(position)
 
 
 class _BlockReader(AbstractBufferedFile):  # type: ignore[misc]  # fsspec has no types
@@ -290,11 +311,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             joins = self._intrans and not autocommit
             publication = self.transaction.publication if joins else Publication(self._socket, autocommit)
             return publication.open(self._place(path), parsed)
-        view, found, entry = self._find(path, follow=True)
-        if entry["kind"] == "directory":
-            raise error_at(errno.EISDIR, self._place(path))
-        # A program that reads a few columns of a large table does not need the rest of it on this node.
-        reader = open_reader(view, found, whole=entry["complete"])
+        reader = _PicklableReader(self, path)
         if options.get("cache_type") == "none" and _is_for_block_cache():
             return _BlockReader(self, path, reader, block_size)
         return reader

@@ -429,6 +429,22 @@ class Writing(unittest.TestCase):
                 node.cli("umount", top)
                 node.cli("mount", "v", top)
 
+    def test_times_beyond_64_bits_become_the_nearest_that_fits(self):
+        year_2300, year_1600 = 10_413_792_000, -11_676_096_000
+        with alone() as (node, top):
+            small, large, link, directory = paths = [os.path.join(top, name) for name in ("small", "large", "link", "directory")]
+            write(small, b"1")
+            write(large, os.urandom(2 << 20))
+            os.symlink("small", link)
+            os.mkdir(directory)
+            for seconds, nearest in (year_2300, 2**63 - 1), (year_1600, -2**63):
+                for path in paths:
+                    os.utime(path, (seconds, seconds), follow_symlinks=False)
+                    self.assertEqual((os.lstat(path).st_atime_ns, os.lstat(path).st_mtime_ns), (nearest, nearest), path)
+                node.cli("umount", top)
+                node.cli("mount", "v", top)
+                self.assertEqual([os.lstat(path).st_mtime_ns for path in paths], [nearest] * len(paths))
+
     def test_the_name_of_the_view_is_the_mounts_to_say(self):
         with alone() as (_, top):
             name = "user.remora.view"

@@ -234,3 +234,11 @@ def test_a_directory_of_many_files(volume):
             batch.put_file(io.BytesIO(b"%d" % i), f"/many/{i}")
     assert len(volume.listdir("/many")) == 2500
     assert volume.open("many/2499").read() == "2499"
+
+
+def test_an_upload_from_after_2262_gets_the_last_time_that_fits(volume, tmp_path):
+    (tmp_path / "f").write_bytes(b"1")
+    os.utime(tmp_path / "f", (0, 10_413_792_000))  # 2300
+    with volume.batch_upload() as batch:
+        batch.put_file(tmp_path / "f", "f")
+    assert volume.listdir()[0].mtime_ns == min((tmp_path / "f").stat().st_mtime_ns, 2**63 - 1)

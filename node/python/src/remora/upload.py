@@ -84,7 +84,8 @@ class _Sender:
 
 
 def _attributes(status: os.stat_result) -> dict[str, Any]:
-    attributes = {"mode": stat.S_IMODE(status.st_mode), "mtime_ns": status.st_mtime_ns}
+    mtime_ns = max(-(2**63), min(status.st_mtime_ns, 2**63 - 1))  # A volume stores the years 1677 to 2262.
+    attributes = {"mode": stat.S_IMODE(status.st_mode), "mtime_ns": mtime_ns}
     if os.geteuid() == 0:  # others cannot keep owners either
         attributes.update(uid=status.st_uid, gid=status.st_gid)
     return attributes

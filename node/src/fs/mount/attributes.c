@@ -3,6 +3,7 @@
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
+#include "replica/timespec.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -175,16 +176,6 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
     };
 }
 
-static struct timespec time_of(int64_t ns)
-{
-    struct timespec time = {.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
-    if (time.tv_nsec < 0) { /* before 1970 */
-        time.tv_sec--;
-        time.tv_nsec += 1000000000;
-    }
-    return time;
-}
-
 /* Not every hole is known here, and cp and tar look for holes only in a file that has fewer blocks than its size needs.
  * A file that may have any therefore lacks at least one block; lseek tells where they are. */
 static blkcnt_t count_blocks(const struct mount_found *found)
@@ -243,9 +234,9 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         .st_rdev = makedev(found.major, found.minor),
         .st_size = (off_t)found.size,
         .st_blocks = count_blocks(&found),
-        .st_mtim = time_of(found.mtime_ns),
-        .st_atim = time_of(atime_ns != 0 ? atime_ns : found.mtime_ns),
-        .st_ctim = time_of(ctime_ns),
+        .st_mtim = replica_timespec_from_ns(found.mtime_ns),
+        .st_atim = replica_timespec_from_ns(atime_ns != 0 ? atime_ns : found.mtime_ns),
+        .st_ctim = replica_timespec_from_ns(ctime_ns),
     };
 }
 

@@ -9,16 +9,12 @@
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
+#include "replica/timespec.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-
-static int64_t ns_of(const struct timespec *time)
-{
-    return time->tv_sec * 1000000000LL + time->tv_nsec;
-}
 
 /* An edit of the entry: looked up, changed, put back under all names of the file. */
 
@@ -78,7 +74,7 @@ bool mount_change_has_privileges(struct node_mount *mount, const struct mount_in
 
 static int64_t new_time(unsigned what, unsigned now, const struct timespec *given)
 {
-    return what & now ? mount_inodes_now_ns() : ns_of(given);
+    return what & now ? mount_inodes_now_ns() : replica_timespec_to_ns(given);
 }
 
 static int set_attributes(struct mount_edit *edit, struct replica_entry *entry)

@@ -2,6 +2,7 @@
 #include "data/draft/draft.h"
 
 #include "replica/error.h"
+#include "replica/timespec.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -446,7 +447,7 @@ uint64_t replica_draft_number(const struct replica_draft *draft)
 
 static int64_t mtime_of(const struct stat *status)
 {
-    return status->st_mtim.tv_sec * 1000000000LL + status->st_mtim.tv_nsec;
+    return replica_timespec_to_ns(&status->st_mtim);
 }
 
 static bool look_at_small(const struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns)

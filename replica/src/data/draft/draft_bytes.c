@@ -3,6 +3,7 @@
 
 #include "replica/contents_draft_verified.h"
 #include "replica/error.h"
+#include "replica/timespec.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -291,12 +292,7 @@ int replica_draft_allocate(struct replica_draft *draft, uint64_t offset, uint64_
 
 int draft_bytes_date(int fd, int64_t mtime_ns)
 {
-    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
-                                {.tv_sec = mtime_ns / 1000000000, .tv_nsec = mtime_ns % 1000000000}};
-    if (times[1].tv_nsec < 0) { /* before 1970 */
-        times[1].tv_sec--;
-        times[1].tv_nsec += 1000000000;
-    }
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, replica_timespec_from_ns(mtime_ns)};
     return futimens(fd, times) == 0 ? 0 : files_errno();
 }
 

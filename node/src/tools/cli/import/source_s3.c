@@ -68,6 +68,7 @@ static int submit_s3(struct bucket_source *bucket, struct import_request *reques
     if (request->address.failed)
         return cli_no_memory();
     request->s3.bucket = &bucket->bucket;
+    request->s3.outlasts_throttling = true;
     request->s3.done = on_s3_response;
     request->s3.context = request;
     request->source = &bucket->source;

@@ -18,6 +18,7 @@ import botocore.exceptions
 import botocore.session
 
 import remora
+import s3_profiles
 
 DRIVER = os.path.join(os.path.dirname(os.path.abspath(remora.REMORA)), "..", "tests", "s3_driver")
 SERVERS = os.environ.get("REMORA_S3_SERVERS") or os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "remora", "s3-servers")
@@ -134,6 +135,7 @@ def upload_headers(body):
 class Server:
     """A real server with an empty bucket named "bucket". It runs within a `with` block."""
     region = "us-east-1"
+    profile, variables = None, {}
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
@@ -165,34 +167,47 @@ class Server:
     def send(self, method, url, body=None, headers=None):
         """Sends one request to this server as it is, and returns the status."""
         assert url.startswith(self.url + "/"), url
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.ports[0], timeout=60)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.url.removeprefix("http://"), timeout=60)) as connection:
             connection.request(method, url.removeprefix(self.url), body, headers or {})
             return connection.getresponse().status
 
     def environment(self, endpoint=None, **variables):
-        return environment(endpoint or self.url, **{"AWS_REGION": self.region, **variables})
+        return environment(endpoint or self.url, **{"AWS_REGION": self.region, **self.variables, **variables})
 
 
 class Minio(Server):
+    """With a profile of s3_profiles.py, `url` is that of the stand-in, which is `service`. The client `s3` bypasses it."""
     region = "eu-test-1"
+
+    def __init__(self, profile=os.environ.get("REMORA_S3_PROFILE")):
+        self.profile = profile
+
+    def __enter__(self):
+        service_class = self.profile and s3_profiles.PROFILES[self.profile]
+        super().__enter__()
+        if service_class:
+            self.service = self.stack.enter_context(service_class(self.url))
+            self.url, self.variables = self.service.url, self.service.variables
+        return self
 
     def command(self):
         return [program("minio"), "server", "--quiet", "--address", f"127.0.0.1:{self.ports[0]}", "data"], {
             "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_SITE_REGION": self.region, "MINIO_DOMAIN": "localhost",
+            **({"MINIO_KMS_SECRET_KEY": f"{s3_profiles.KMS_KEY}:{base64.b64encode(bytes(32)).decode()}"} if self.profile == "aws" else {}),
             "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"}
 
     def session_with(self, actions, prefix=""):
         """The variables of temporary credentials that have only these permissions, and only under this prefix."""
         policy = {"Version": "2012-10-17", "Statement": [
             {"Effect": "Allow", "Action": [action], "Resource": ["arn:aws:s3:::bucket" + ("" if action == "s3:ListBucket" else f"/{prefix}*")]} for action in actions]}
-        with contextlib.closing(original("sts", self.url, self.region)) as sts:
+        with contextlib.closing(original("sts", self.s3.meta.endpoint_url, self.region)) as sts:
             keys = sts.assume_role(RoleArn="arn:minio:iam:::role/any", RoleSessionName="test", Policy=json.dumps(policy))["Credentials"]
         return {"AWS_ACCESS_KEY_ID": keys["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": keys["SecretAccessKey"], "AWS_SESSION_TOKEN": keys["SessionToken"]}
 
     def create_with_quota(self, bucket, size):
         self.s3.create_bucket(Bucket=bucket)
         body = json.dumps({"quota": size, "size": size, "quotatype": "hard"}).encode()
-        request = botocore.awsrequest.AWSRequest("PUT", f"{self.url}/minio/admin/v3/set-bucket-quota?bucket={bucket}", data=body)
+        request = botocore.awsrequest.AWSRequest("PUT", f"{self.s3.meta.endpoint_url}/minio/admin/v3/set-bucket-quota?bucket={bucket}", data=body)
         botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(KEY_ID, SECRET), "s3", self.region).add_auth(request)
         urllib.request.urlopen(urllib.request.Request(request.url, body, dict(request.headers), method="PUT")).close()
 

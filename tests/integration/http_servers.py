@@ -43,6 +43,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header(name, value)
         self.end_headers()
 
+    def refuse(self, status, code, message=""):
+        """Discards the request's body, and responds with an error of S3."""
+        body = f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.send_head(status, [("Content-Length", len(body))])
+        self.wfile.write(b"" if self.command == "HEAD" else body)
+
 
 class Server(http.server.ThreadingHTTPServer):
     """Runs within a `with` block. certificate: from make_certificate, to serve TLS."""
@@ -176,10 +183,7 @@ class Proxy(Server):
         size = int(handler.headers.get("Content-Length", 0))
         time.sleep(self.latency_s)
         if fault == "503":
-            body = b"<Error><Code>SlowDown</Code></Error>"
-            handler.rfile.read(size)
-            handler.send_head(503, [("Content-Length", len(body))])
-            handler.wfile.write(b"" if method == "HEAD" else body)
+            handler.refuse(503, "SlowDown")
             return
         connection = self.local.connection
         connection.putrequest(method, target if target[0] == "/" else "/" + target.split("/", 3)[3], skip_host=True, skip_accept_encoding=True)

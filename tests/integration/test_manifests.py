@@ -65,6 +65,10 @@ class Manifests(unittest.TestCase):
         with open(os.path.join(CONTAINERS, "../../../node/helm/Chart.yaml"), encoding="utf-8") as file:
             self.assertEqual(run("--version").stdout.decode(), f"remora {yaml.safe_load(file)['version']}\n")
 
+    def test_the_charts_endpoint_does_not_apply_to_sts(self):
+        with open(os.path.join(CONTAINERS, "../../../node/helm/templates/voters.yaml"), encoding="utf-8") as file:
+            self.assertEqual(re.findall(r"AWS_ENDPOINT\w+", file.read()), ["AWS_ENDPOINT_URL_S3"])
+
     def test_no_example_mounts_over_the_default_socket(self):
         with open(os.path.join(CONTAINERS, "../README.md"), encoding="utf-8") as file:
             places = re.findall(r"(?:-v \w+:|remora mount \w+ )(/[\w/]*)", file.read())

@@ -1,11 +1,13 @@
 """The main paths to a bucket under the rules of each cloud service (s3_profiles.py), and what Remora says about their refusals."""
 import concurrent.futures
+import json
 import os
 import unittest
 import unittest.mock
 
 import bucket_cluster
 import buckets
+import guides
 import http_servers
 import remora
 
@@ -92,6 +94,13 @@ class Aws(AnyService, unittest.TestCase):
         self.node.cli("volume", "create", "zone")
         for code, *command in (2, "bucket", "check"), (2, "import", "zone"), (2, "export", "zone"), (1, "volume", "create", "new", "--bucket"):
             self.assertIn("directory buckets", self.fails(code, *command, "s3://b--use1-az4--x-s3/p"))
+
+    def test_the_documented_lifecycle_rule_is_valid_and_covers_delete_markers(self):
+        rules = json.loads(guides.BLOCK.search(guides.section("buckets.md", "Lifecycle rules"))[2])
+        self.server.s3.put_bucket_lifecycle_configuration(Bucket="bucket", LifecycleConfiguration=rules)
+        (rule,) = self.server.s3.get_bucket_lifecycle_configuration(Bucket="bucket")["Rules"]
+        self.assertEqual(rule["Expiration"], {"ExpiredObjectDeleteMarker": True})
+        self.assertIn("NoncurrentVersionExpiration", rule)
 
     def test_import_and_export_outlast_throttling(self):
         def run_throttled(*words):
